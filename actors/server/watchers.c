@@ -125,8 +125,8 @@ start_notifier(struct watcher_child *child, const struct conf *conf)
     fcntl(child->reports, F_SETFL, O_NONBLOCK | O_ASYNC);
     snprintf(server, sizeof server, "%d", (int) getpid());
     spawn(child,
-        (char *[]){ "knarrd", "notify", "run", server, "--config", conf->file,
-            conf->cluster.role == AS_STANDBY ? "standby" : NULL, NULL },
+        (char *[]){ "knarrd", "--notify-for", server, "--config", conf->file,
+            conf->cluster.role == AS_STANDBY ? "--standby" : NULL, NULL },
         ends[1]);
     close(ends[1]);
     if (child->pid == 0)

@@ -22,7 +22,7 @@
 #define OBJECT_SHADOWED "%="
 
 /*
- * The snapshot of OpenViking's state (cli/knarrd/openviking/state.h). Its files are useful only
+ * The snapshot of OpenViking's state (cli/commands/openviking/state.h). Its files are useful only
  * together, and change every few seconds. So a restore takes these files from one whole point, and a
  * backup keeps old files only for its hourly and daily points.
  */

@@ -1,7 +1,7 @@
 /*
  * overwrite_test - a table for each decision, with a reason in each row.
  */
-#include "cli/knarr/overwrite.h"
+#include "cli/mirror/overwrite.h"
 #include "client/backups/rollback.h"
 #include "tests/check.h"
 

@@ -1,7 +1,7 @@
 /*
  * safeguards_test - a table for each decision, with a reason in each row.
  */
-#include "cli/knarrd/safeguards.h"
+#include "cli/setup/safeguards.h"
 #include "tests/check.h"
 
 static void

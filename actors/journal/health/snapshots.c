@@ -1,4 +1,4 @@
-/* snapshots - the reports of the process that saves OpenViking's index (cli/knarrd/openviking/state.h). */
+/* snapshots - the reports of the process that saves OpenViking's index (cli/commands/openviking/state.h). */
 
 #include "actors/journal/health/health_internal.h"
 

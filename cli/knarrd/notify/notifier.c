@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/program.h"
-#include "cli/knarrd/ask.h"
 #include "cli/knarrd/notify/post.h"
+#include "cli/setup/ask.h"
 
 #include <fcntl.h>
 #include <poll.h>

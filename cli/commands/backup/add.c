@@ -1,0 +1,236 @@
+/* add - adds a backup to ov.conf: in a directory, in a bucket, or at a worker. */
+
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "cli/commands/backup/workers.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/config/config.h"
+#include "cli/line/options.h"
+#include "cli/output/text.h"
+#include "cli/setup/revision.h"
+#include "conf/changes.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { ITEM_KEY_BYTES = 64, POLLS = 10, POLL_MS = 100, WORKER_PORT = 1935 };
+
+static char *keep_days, *s3_endpoint, *region, *access_key;
+static int has_worker, port, is_rclone;
+
+static bool
+begin_adding(struct revision *revision, const char *name, json_t *take_item)
+{
+    if (revision_begin(revision) && conf_find_backup(revision->conf, name))
+        revision->code = call_failed("the backup '%s' exists; choose another name", name);
+    revision_set(revision, KEY_BACKUPS "[]", take_item);
+    return revision->code == EXIT_DONE;
+}
+
+static bool
+check_newest(void *context, const struct knarr_backup_status *status)
+{
+    struct revision *revision = context;
+    const struct conf *conf = revision->conf;
+
+    if (strcmp(status->backup, conf->backups[conf->backup_count - 1].name) == 0 &&
+        (strcmp(status->state, "down") == 0 || strcmp(status->state, "paused") == 0))
+        revision->code =
+            call_failed("but the server cannot use the backup yet: %s", status->reason);
+    return true;
+}
+
+/*
+ * Poll the status for a second, and fail if the server cannot use the new backup.  The server has
+ * other rights and variables than this command, and remembers earlier disks.
+ */
+static void
+watch_newest(struct revision *revision)
+{
+    struct knarr_result result;
+
+    for (int i = 0; i < POLLS && revision->server.knarr && revision->code == EXIT_DONE; i++) {
+        usleep(POLL_MS * 1000);
+        knarr_status(revision->server.knarr, NULL, NULL, check_newest, NULL, revision, &result);
+        knarr_result_clear(&result);
+    }
+}
+
+static enum exit_code
+end_adding(struct revision *revision, const char *name)
+{
+    const struct conf_backend *added;
+
+    if (!revision_check(revision))
+        return revision_end(revision);
+    revision_check_backup(revision, name);
+    if (!revision_apply(revision))
+        return revision_end(revision);
+    added = &revision->conf->backups[revision->conf->backup_count - 1];
+    text_line(stdout, "Added the backup '%s' at %s.", name, added->place);
+    if (added->keep_days > 0)
+        printf("Deleted and overwritten files stay there for %u day%s.\n",
+            (unsigned) added->keep_days, added->keep_days == 1 ? "" : "s");
+    config_warn_of_disks(name);
+    watch_newest(revision);
+    return revision_end(revision);
+}
+
+static enum exit_code
+add_disk(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+    uint64_t days;
+    char *path;
+
+    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
+        return EXIT_USAGE;
+    path = *call->arguments[1] ? places_absolute(call->arguments[1]) : NULL;
+    if (!path)
+        return call_usage(call, "'%s' is not a path of a directory", call->arguments[1]);
+    begin_adding(&revision, name,
+        json_pack("{s:s, s:s, s:I, s:{s:s}}", "name", name, "backend", "local", "keep_days",
+            (json_int_t) days, "local", "local_dir", path));
+    free(path);
+    return end_adding(&revision, name);
+}
+
+static enum exit_code
+add_bucket(struct call *call)
+{
+    const char *name = call->arguments[0], *bucket = call->arguments[1] + strlen(URI_S3);
+    const char *slash = strchr(bucket, '/');
+    struct revision revision;
+    char key[ITEM_KEY_BYTES];
+    uint64_t days;
+    json_t *item;
+
+    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
+        return EXIT_USAGE;
+    item = json_pack("{s:s, s:s, s:I, s:{s:s%, s:s*, s:s*, s:s*, s:s*}}", "name", name, "backend",
+        "s3", "keep_days", (json_int_t) days, "s3", "bucket", bucket, strcspn(bucket, "/"),
+        "prefix", slash ? slash + 1 : NULL, "endpoint", s3_endpoint, "region", region, "access_key",
+        access_key);
+    if (is_rclone) /* concurrent writes leave wrong sizes in rclone's cache of directories */
+        json_object_update_new(json_object_get(item, "s3"),
+            json_pack("{s:s, s:b, s:i}", "directory_marker_mode", "none", "loses_metadata", true,
+                "connections", 1));
+    if (begin_adding(&revision, name, item) && access_key) {
+        snprintf(key, sizeof key, KEY_BACKUPS "[%zu].s3.secret_key", revision.conf->backup_count);
+        revision_ask(&revision, key, "Secret key (not shown): ");
+    }
+    return end_adding(&revision, name);
+}
+
+static void
+listen_for_workers(struct revision *revision)
+{
+    char *beside = memory_print("%.*s/workers",
+        (int) (strrchr(revision->path, '/') - revision->path), revision->path);
+    const bool is_service = strcmp(revision->conf->file, SERVICE_CONF) == 0;
+
+    revision_set(revision, KEY_KNARR ".worker_endpoint",
+        json_sprintf("tcp://*:%d", port ? port : WORKER_PORT));
+    if (!revision->conf->worker_curve_dir)
+        revision_set(revision, KEY_KNARR ".worker_curve_dir",
+            json_string(is_service ? "/etc/knarr/workers" : beside));
+    free(beside);
+}
+
+static enum exit_code
+add_worker(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+    struct report report;
+
+    if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")) &&
+        !revision.conf->worker_endpoint)
+        listen_for_workers(&revision);
+    if (revision_check(&revision))
+        revision.code = invite_prepare(call, revision.conf);
+    if (!revision_apply(&revision))
+        return revision_end(&revision);
+    if (workers_check_own_keys(revision.conf, &report) == DONE)
+        revision.code = run_backup_invite(call);
+    else
+        text_advice(stdout, "Added the backup '%s'. Only the leader invites a worker: %s.", name,
+            report.text);
+    return revision_end(&revision);
+}
+
+static const struct poptOption own_storage_options[] = {
+    { "keep-days", 0, POPT_ARG_STRING, &keep_days, 0,
+        "how long the backup keeps deleted and overwritten files (default: 30)", "DAYS" },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption bucket_options[] = {
+    { "s3-endpoint", 0, POPT_ARG_STRING, &s3_endpoint, 0, HELP_S3_ENDPOINT, "URL" },
+    { "region", 0, POPT_ARG_STRING, &region, 0, HELP_REGION, "REGION" },
+    { "access-key", 0, POPT_ARG_STRING, &access_key, 0, HELP_ACCESS_KEY, "ID" },
+    { "rclone", 0, POPT_ARG_NONE, &is_rclone, 0, "the S3 service is 'rclone serve s3'", NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption worker_options[] = {
+    { "worker", 0, POPT_ARG_NONE, &has_worker, 0,
+        "keep the backup on another machine, and print an invitation for it", NULL },
+    { "port", 0, POPT_ARG_INT, &port, 0,
+        "the port on which the server starts to listen for workers (default: 1935)", "PORT" },
+    INCLUDE_OPTIONS(backup_invite_options),
+    POPT_TABLEEND,
+};
+
+const struct poptOption backup_add_options[] = {
+    INCLUDE_OPTIONS(own_storage_options),
+    OPTIONS_UNDER("For a bucket:", bucket_options),
+    OPTIONS_UNDER("For another machine:", worker_options),
+    POPT_TABLEEND,
+};
+
+/* Without this check, `backup add region eu` would make the directory "eu" a backup. */
+static bool
+names_kind(const struct call *call)
+{
+    const char *first = call->arguments[0];
+
+    if (call->count == 3)
+        return strcmp(first, "disk") == 0 || strcmp(first, "s3") == 0;
+    return call->count == 2 && strcmp(first, "region") == 0 && !strchr(call->arguments[1], '/');
+}
+
+static enum exit_code
+suggest_without_kind(const struct call *call)
+{
+    const char *kind = call->arguments[0], *location = call->arguments[2];
+    const bool lacks_scheme = strcmp(kind, "s3") == 0 && !view_begins(view_of(location), URI_S3);
+
+    return call_usage(call, "leave out '%s': knarr backup add %s %s%s", kind,
+        shell_word(call->arguments[1]).text, lacks_scheme ? URI_S3 : "",
+        location ? shell_word(location).text : "--worker");
+}
+
+enum exit_code
+run_backup_add(struct call *call)
+{
+    const char *location = call->arguments[1];
+    const bool is_bucket = location && view_begins(view_of(location), URI_S3);
+
+    if (names_kind(call))
+        return suggest_without_kind(call);
+    if (call->count > 2 - has_worker)
+        return call_usage(call, "unexpected argument '%s'", call->arguments[2 - has_worker]);
+    if (!location && !has_worker)
+        return call_usage(call, "say where the backup goes: a directory, a bucket, or --worker");
+    if (location && !is_bucket && strstr(location, "://"))
+        return call_usage(call,
+            "give the bucket as s3://BUCKET/PREFIX, and its service with --s3-endpoint URL");
+    if ((!is_bucket &&
+            !options_refuse(call, bucket_options, "needs a bucket: s3://BUCKET/PREFIX")) ||
+        (!has_worker && !options_refuse(call, worker_options, "needs --worker")) ||
+        (has_worker && !options_refuse(call, own_storage_options, "belongs to knarr-worker join")))
+        return EXIT_USAGE;
+    return has_worker ? add_worker(call) : is_bucket ? add_bucket(call) : add_disk(call);
+}

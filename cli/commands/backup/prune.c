@@ -1,0 +1,204 @@
+/*
+ * prune - lists and removes files that a backup has and the primary never had, and files that a
+ * repair has set aside.
+ */
+
+#include "base/clock.h"
+#include "cli/commands/commands.h"
+#include "cli/line/call.h"
+#include "cli/line/options.h"
+#include "cli/output/json.h"
+#include "cli/output/text.h"
+#include "client/backups/lag.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+static bool
+find_down(void *context, const struct knarr_backup_status *status)
+{
+    const struct call *call = context;
+
+    if (strcmp(status->backup, call->arguments[0]) != 0 ||
+        (strcmp(status->state, "down") != 0 && !lag_is_away(status)))
+        return true;
+    text_advice(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
+        status->reason);
+    return true;
+}
+
+struct extras {
+    uint64_t held, versions, lost, set_aside;
+    struct json json;
+};
+
+/* Return true for a file that the server removes at a prune: set aside, held, or a bad version. */
+static bool
+is_prunable(const struct knarr_finding *file)
+{
+    const bool is_set_aside = !file->is_fault;
+
+    return is_set_aside || strcmp(file->kind, "held") == 0 ||
+        strcmp(file->kind, "bad_version") == 0;
+}
+
+static bool
+print_extra(void *context, const struct knarr_finding *file)
+{
+    const bool is_lost = strcmp(file->kind, "lost") == 0;
+    struct extras *self = context;
+    char bytes[TEXT_FIELD_BYTES];
+
+    if (!is_prunable(file) && !is_lost)
+        return true;
+    if (is_lost)
+        self->lost++;
+    else if (strcmp(file->kind, "bad_version") == 0)
+        self->versions++;
+    else if (file->is_fault)
+        self->held++;
+    else
+        self->set_aside++;
+    if (!options.json) {
+        text_line(stdout, "%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
+        return true;
+    }
+    json_open(&self->json, NULL, '{');
+    json_text(&self->json, "uri", file->uri);
+    json_text(&self->json, "path", file->path);
+    json_text(&self->json, "state", file->kind);
+    json_number(&self->json, "size", file->size);
+    json_close(&self->json, '}');
+    return true;
+}
+
+static void
+print_sum(const struct extras *self, const char *name)
+{
+    if (self->set_aside > 0)
+        text_advice(stdout,
+            "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
+            "removed by a client, or left out. To remove them: knarr prune %s --yes",
+            self->set_aside, name);
+    if (self->held > 0)
+        text_advice(stdout,
+            "%" PRIu64 " held: the primary never had them.  To remove them: knarr prune %s --yes",
+            self->held, name);
+    if (self->lost > 0)
+        text_advice(stdout,
+            "%" PRIu64
+            " missing on the primary, and no removal is recorded.  See knarr sync status",
+            self->lost);
+    if (self->versions > 0)
+        text_advice(stdout,
+            "%" PRIu64 " damaged among the kept versions.  To give them up: knarr prune %s --yes",
+            self->versions, name);
+    if (self->versions + self->held + self->lost + self->set_aside == 0)
+        printf("'%s' has no file to prune.\n", name);
+    text_advice(stdout, "This list is from the last scan.  For a new scan: knarr verify");
+}
+
+static enum exit_code
+list_extras(struct call *call, const char *name)
+{
+    struct knarr_result result;
+    struct extras list = { .json = { stdout, false } };
+
+    if (!options.json) {
+        knarr_status(call->knarr, NULL, NULL, find_down, NULL, call, &result);
+        knarr_result_clear(&result);
+    }
+    if (options.json)
+        json_open(&list.json, NULL, '[');
+    if (knarr_findings(call->knarr, name, print_extra, &list, &result) == KNARR_DONE &&
+        !options.json)
+        print_sum(&list, name);
+    if (options.json)
+        puts("]");
+    return call_end(&result);
+}
+
+static bool
+count_prunable(void *count, const struct knarr_finding *file)
+{
+    *(uint64_t *) count += is_prunable(file);
+    return true;
+}
+
+/*
+ * Let the server prune, and wait until the list is empty or stops shrinking.  A file leaves the
+ * list when its removal is durable.
+ */
+static enum exit_code
+remove_extras(struct call *call, const char *name)
+{
+    enum { POLL_MS = 50, STUCK_MS = 15000 };
+    struct knarr_result result;
+    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
+    uint64_t left = files, moved_ms = clock_ms();
+
+    while (result.outcome == KNARR_DONE && left > 0 && clock_ms() < moved_ms + STUCK_MS) {
+        const uint64_t before = left;
+
+        nanosleep(&(struct timespec){ .tv_nsec = POLL_MS * 1000000 }, NULL);
+        knarr_result_clear(&result);
+        left = 0;
+        knarr_findings(call->knarr, name, count_prunable, &left, &result);
+        moved_ms = left < before ? clock_ms() : moved_ms;
+    }
+    if (call_end(&result) != EXIT_DONE)
+        return EXIT_FAILED;
+    if (left > 0)
+        return call_failed("%" PRIu64 " of %" PRIu64
+                           " files are still on '%s'. The server's log has the reason",
+            left, files, name);
+    printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file is" : "files are", name);
+    return EXIT_DONE;
+}
+
+static enum exit_code
+prune_versions(struct call *call, const char *name)
+{
+    char size[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
+    struct knarr_result result;
+    struct period before;
+
+    if (!option_period(call, options.versions_before, &before))
+        return EXIT_USAGE;
+    if (!call_connect(call))
+        return call->status;
+    if (knarr_prune_versions(call->knarr, name, call->count > 1 ? call->arguments[1] : NULL,
+            before.first_ns, !options.yes, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (options.json)
+        printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
+            options.yes ? "true" : "false");
+    else
+        text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
+            options.yes ? "removed" : "would remove", size_text(result.count, size),
+            text_time(before.first_ns, time), name, options.yes ? "" : "; add --yes");
+    return call_end(&result);
+}
+
+enum exit_code
+run_backup_prune(struct call *call)
+{
+    if (options.versions_before)
+        return prune_versions(call, call->arguments[0]);
+    if (call->count > 1)
+        return call_usage(call, "a URI needs --versions-before");
+    if (!call_connect(call))
+        return call->status;
+    return options.yes ? remove_extras(call, call->arguments[0])
+                       : list_extras(call, call->arguments[0]);
+}
+
+const struct poptOption backup_prune_options[] = {
+    { "versions-before", 0, POPT_ARG_STRING, &options.versions_before, 0,
+        "instead, the versions that ended before this time or age", "TIME" },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the files that are held or set aside",
+        NULL },
+    INCLUDE_OPTIONS(json_option),
+    POPT_TABLEEND,
+};

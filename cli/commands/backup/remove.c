@@ -1,0 +1,82 @@
+/* remove - takes a backup out of ov.conf, and leaves its files where they are. */
+
+#include "cli/commands/commands.h"
+#include "cli/output/text.h"
+#include "cli/setup/revision.h"
+#include "conf/changes.h"
+
+enum { ITEM_KEY_BYTES = 64 };
+
+static int is_lost, is_forced;
+
+static bool
+find_backup(void *context, const struct knarr_backup_status *status)
+{
+    const char **name = context;
+
+    if (*name && strcmp(*name, status->backup) == 0 && strcmp(status->kind, "standby") != 0)
+        *name = NULL;
+    return true;
+}
+
+static bool
+server_has_backup(struct revision *revision, const char *name)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (revision->server.knarr)
+        knarr_status(revision->server.knarr, NULL, NULL, find_backup, NULL, &name, &result);
+    knarr_result_clear(&result);
+    return !name;
+}
+
+static void
+remove_item(struct revision *revision, const struct conf_backend *backup)
+{
+    const size_t b = (size_t) (backup - revision->conf->backups);
+    char key[ITEM_KEY_BYTES];
+
+    for (size_t rule = 0; rule < revision->conf->redirect_count && revision->code == EXIT_DONE;
+         rule++)
+        if (revision->conf->redirect_targets[rule].set >> b & 1)
+            revision->code =
+                call_failed("a rule redirects files to '%s'. First give the rule another target, "
+                            "or remove the rule: knarr config unset 'storage.agfs.redirects[%zu]'",
+                    backup->name, rule);
+    snprintf(key, sizeof key, KEY_BACKUPS "[%zu]", b);
+    revision_edit(revision, key, NULL);
+}
+
+/*
+ * Remove a backup from ov.conf.  --lost also accepts a backup that only the server still has, after
+ * a refused reload.
+ */
+enum exit_code
+run_backup_remove(struct call *call)
+{
+    const char *name = call->arguments[0];
+    struct revision revision;
+
+    if (!revision_begin(&revision))
+        return revision_end(&revision);
+    revision.lost = is_lost ? name : NULL;
+    revision.is_forced = is_forced || is_lost;
+    if (conf_find_backup(revision.conf, name))
+        remove_item(&revision, conf_find_backup(revision.conf, name));
+    else if (!is_lost || !server_has_backup(&revision, name))
+        revision.code = call_failed("the configuration has no backup '%s'", name);
+    if (revision_check(&revision) && !revision.server.knarr && !is_lost)
+        revision_check_backup(&revision, name);
+    if (revision_apply(&revision))
+        text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
+            conf_durable_receivers(revision.conf) ? "" : " Your files now have no backup.");
+    return revision_end(&revision);
+}
+
+const struct poptOption backup_remove_options[] = {
+    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
+        "also if all other backups exclude some files of this backup", NULL },
+    { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
+        "give up the redirected files that only this backup has", NULL },
+    POPT_TABLEEND,
+};

@@ -1,0 +1,143 @@
+/* config - reads and changes single settings of ov.conf. */
+
+#include "cli/commands/config/config.h"
+#include "base/health/assess.h"
+#include "base/memory.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/folder/folder.h"
+#include "cli/line/options.h"
+#include "cli/output/text.h"
+#include "cli/setup/revision.h"
+#include "conf/changes.h"
+
+#include <stdlib.h>
+
+bool
+config_is_rule(const char *key)
+{
+    return strstr(key, ".excludes") || strstr(key, ".redirects");
+}
+
+void
+config_advise_apply(void)
+{
+    call_notice("existing files leave a place only after: knarr plan --apply --wait");
+}
+
+/* Print the verdict's note `same_disk` as a warning.  Needs no running server. */
+static void
+warn_of_disk(const struct conf_backend *primary, const struct conf_backend *backup)
+{
+    const struct backup_facts facts = { .name = backup->name,
+        .shares_disk = resolved_path_shares_disk(&primary->resolved, &backup->resolved) };
+    struct health health =
+        health_assess(&(struct health_facts){ .backups = &facts, .backup_count = 1 });
+
+    for (size_t i = 0; i < health.count; i++)
+        call_notice("warning: %s, at %s; %s", health.items[i].text, backup->place,
+            health.items[i].remedy);
+    health_fini(&health);
+}
+
+void
+config_warn_of_disks(const char *name)
+{
+    struct conf *conf = call_conf(false);
+
+    for (size_t b = 0; conf && b < conf->backup_count; b++)
+        if (!name || strcmp(name, conf->backups[b].name) == 0)
+            warn_of_disk(&conf->primary, &conf->backups[b]);
+    conf_free(&conf);
+}
+
+/* Expand "knarr.KEY" and "backup.NAME.KEY".  A name may have dots, so the longest name counts. */
+static char *
+full_key(const struct conf *conf, const char *key)
+{
+    const char *name = strchrnul(key, '.') + 1;
+    size_t length;
+
+    if (view_begins(view_of(key), "knarr."))
+        return memory_print(KEY_KNARR ".%s", name);
+    if (!view_begins(view_of(key), "backup."))
+        return memory_print("%s", key);
+    length = strcspn(name, ".");
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const char *known = conf->backups[b].name;
+
+        if (strlen(known) > length && view_begins(view_of(name), known) &&
+            name[strlen(known)] == '.')
+            length = strlen(known);
+    }
+    return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
+}
+
+/*
+ * Set a value from the command line: JSON, a plain text, or "-" for standard input.  A '$' stays a
+ * variable.
+ */
+static void
+set_word(struct revision *revision, const char *key, const char *word)
+{
+    json_t *parsed = json_loads(word, JSON_DECODE_ANY, NULL), *text = json_string(word);
+    char *quoted = json_dumps(text, JSON_ENCODE_ANY);
+
+    if (strcmp(word, "-") == 0)
+        revision_ask(revision, key, "Value (not shown): ");
+    else
+        revision_edit(revision, key, parsed || !quoted ? word : quoted);
+    free(quoted);
+    json_decref(text);
+    json_decref(parsed);
+}
+
+static enum exit_code
+change_settings(const struct call *call, bool has_values)
+{
+    struct revision revision;
+    struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
+    bool has_rule = false;
+
+    for (int i = 0; old && i < call->count; i += 1 + has_values) {
+        char *key = full_key(old, call->arguments[i]);
+
+        has_rule |= config_is_rule(key);
+        if (has_values)
+            set_word(&revision, key, call->arguments[i + 1]);
+        else
+            revision_edit(&revision, key, NULL);
+        free(key);
+    }
+    if (revision_check(&revision))
+        revision.code = watch_check_new_folders(&revision, old);
+    for (size_t b = 0; old && b < old->backup_count && revision.code == EXIT_DONE; b++)
+        if (!revision.server.knarr && !conf_find_backup(revision.conf, old->backups[b].name))
+            revision_check_backup(&revision, old->backups[b].name);
+    if (watch_apply(&revision, old, NULL))
+        text_line(stdout, "Changed %s.", revision.conf->file);
+    if (revision.code == EXIT_DONE && revision.conf->ignored.length > old->ignored.length)
+        call_notice("knarr leaves these settings to OpenViking: %s", revision.conf->ignored.at);
+    if (revision.code == EXIT_DONE && has_rule)
+        config_advise_apply();
+    conf_free(&old);
+    return revision_end(&revision);
+}
+
+enum exit_code
+run_config_set(struct call *call)
+{
+    return call->count % 2 ? call_usage(call, "each setting needs a value")
+                           : change_settings(call, true);
+}
+
+enum exit_code
+run_config_unset(struct call *call)
+{
+    return change_settings(call, false);
+}
+
+const struct poptOption config_set_options[] = {
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let newly excluded files leave a folder's copy",
+        NULL },
+    POPT_TABLEEND,
+};

@@ -1,0 +1,315 @@
+#include "cli/commands/folder/folder.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "cli/commands/commands.h"
+#include "cli/line/arguments.h"
+#include "cli/line/options.h"
+#include "cli/mirror/watch/watcher.h"
+#include "cli/output/folders.h"
+#include "cli/output/text.h"
+#include "conf/conf.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+enum { POLL_MS = 50 };
+
+bool
+watch_is_named(const char *word, const char *directory, const char *uri)
+{
+    char *as_uri = arguments_uri(word);
+    char *as_path = *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
+    char *real = as_path ? realpath(as_path, NULL) : NULL;
+    const bool is_named = strcmp(as_uri, uri) == 0 ||
+        (as_path && strcmp(as_path, directory) == 0) || (real && strcmp(real, directory) == 0);
+
+    free(real);
+    free(as_uri);
+    free(as_path);
+    return is_named;
+}
+
+/* ---- folder list ----------------------------------------------------------------------------- */
+
+enum exit_code
+run_folder_list(struct call *call)
+{
+    struct folders folders = { NULL, 0 };
+    struct json json = { stdout, false };
+    struct knarr_result result;
+
+    if (!call_connect(call))
+        return call->status;
+    if (folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (options.json) {
+        folders_print_json(&folders, &json, NULL);
+        json_end(&json);
+    } else if (folders.count == 0) {
+        text_advice(stdout, "No folder is watched. To add a folder: knarr folder add DIRECTORY");
+    } else {
+        folders_print(&folders);
+    }
+    folders_fini(&folders);
+    return call_end(&result);
+}
+
+/* ---- folder watch ---------------------------------------------------------------------------- */
+
+static const struct folder *
+find_directory(const struct folders *folders, const char *directory)
+{
+    for (size_t i = 0; i < folders->count; i++)
+        if (strcmp(folders->at[i].directory, directory) == 0)
+            return &folders->at[i];
+    return NULL;
+}
+
+/*
+ * Take the directory from the command line, and its excludes from ov.conf if that is at hand. A link
+ * is resolved only if its own path is no folder: the owner of a folder may have replaced it.
+ */
+static void
+read_local_settings(struct local_settings *local, const char *word, const struct folders *folders)
+{
+    struct conf *conf = call_conf(false);
+    char *real;
+
+    local->directory = places_absolute(word);
+    real = local->directory ? realpath(local->directory, NULL) : NULL;
+    if (real && !watch_find_configured(conf, local->directory) &&
+        !find_directory(folders, local->directory)) {
+        free(local->directory);
+        local->directory = real;
+    } else {
+        free(real);
+    }
+    if (local->directory && watch_find_configured(conf, local->directory))
+        watch_add_excludes(local, watch_find_configured(conf, local->directory)->excludes);
+    conf_free(&conf);
+}
+
+static enum exit_code
+watch_external(struct call *call, const char *word, struct local_settings *local)
+{
+    struct folders folders = { NULL, 0 };
+    const struct folder *folder;
+    struct knarr_result result;
+    enum exit_code code;
+
+    /* The process has the secrets of ov.conf and a client's access, which its user may lack. */
+    prctl(PR_SET_DUMPABLE, 0);
+    if (!*word || arguments_has_scheme(word))
+        return call_usage(call, "name the folder's directory; see knarr folder list");
+    if (!call_connect(call))
+        return call->status;
+    folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
+    code = call_end(&result);
+    read_local_settings(local, word, &folders);
+    folder = local->directory ? find_directory(&folders, local->directory) : NULL;
+    if (code == EXIT_DONE && !folder)
+        code = call_failed("%s is no watched folder. To add it: knarr folder add --external %s",
+            word, shell_word(word).text);
+    else if (code == EXIT_DONE)
+        code = watch_run(call, folder->uri, local);
+    folders_fini(&folders);
+    return code;
+}
+
+/* The server gives its own watchers the URI. */
+enum exit_code
+run_folder_watch(struct call *call)
+{
+    struct local_settings local = { .directory = NULL };
+    const enum exit_code code = options.parent ? watch_run(call, call->arguments[0], &local)
+                                               : watch_external(call, call->arguments[0], &local);
+
+    for (char **pattern = local.excludes; pattern && *pattern; pattern++)
+        free(*pattern);
+    free(local.excludes);
+    free(local.directory);
+    return code;
+}
+
+/* ---- the wait for the watchers --------------------------------------------------------------- */
+
+/* Return the order of the first answer for this folder. A folder that is new since then has none. */
+static uint64_t
+order_of(const struct folders *first, const struct folder *folder)
+{
+    for (size_t i = 0; i < first->count; i++)
+        if (strcmp(first->at[i].uri, folder->uri) == 0)
+            return first->at[i].state.flushes;
+    return 0;
+}
+
+/* A watcher that has begun again since its flush knows nothing about the folder yet. */
+static bool
+is_flushed(const struct folders *first, const struct folder *folder)
+{
+    return folder->state.flushed >= order_of(first, folder) &&
+        folder->code != HEALTH_FOLDER_COMPARING;
+}
+
+enum flush_progress { FLUSH_ENDED, FLUSH_RUNS, FLUSH_FORGOTTEN /* by a restart of the server */ };
+
+static enum flush_progress
+progress_of(const struct folders *first, const struct folders *now)
+{
+    enum flush_progress progress = FLUSH_ENDED;
+
+    for (const struct folder *folder = now->at; folder < now->at + now->count; folder++)
+        if (folder->state.flushes < order_of(first, folder))
+            return FLUSH_FORGOTTEN;
+        else if (folder->state.watcher != WATCHER_SILENT && !is_flushed(first, folder))
+            progress = FLUSH_RUNS;
+    return progress;
+}
+
+static enum exit_code
+judge_flush(const struct folders *first, const struct folder *folder)
+{
+    const bool is_well = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
+
+    if (folder->state.watcher == WATCHER_SILENT)
+        return call_failed("%s may have unsent changes: its watcher does not run",
+            folder->directory);
+    if (!is_flushed(first, folder))
+        return call_failed("%s still has unsent changes", folder->directory);
+    if (!is_well)
+        return call_failed("%s is not complete on the primary: %s", folder->directory,
+            folder->trouble);
+    return EXIT_DONE;
+}
+
+enum exit_code
+watch_flush(struct knarr *knarr, const char *uri, uint64_t timeout_ms)
+{
+    const uint64_t until_ms = timeout_ms > 0 ? clock_ms() + timeout_ms : UINT64_MAX;
+    struct folders first = { NULL, 0 }, now = { NULL, 0 };
+    enum flush_progress progress = FLUSH_FORGOTTEN;
+    struct knarr_result result;
+    enum exit_code code;
+
+    do {
+        if (progress == FLUSH_RUNS)
+            usleep(POLL_MS * 1000);
+        else if (folders_ask(knarr, uri, FOLDER_FLUSH, &first, &result) != KNARR_DONE ||
+            first.count == 0)
+            break;
+        folders_ask(knarr, uri, FOLDER_LIST, &now, &result);
+        progress = progress_of(&first, &now);
+    } while (result.outcome == KNARR_DONE && progress != FLUSH_ENDED && clock_ms() < until_ms);
+    code = call_end(&result);
+    for (size_t i = 0; i < now.count; i++)
+        if (judge_flush(&first, &now.at[i]) != EXIT_DONE)
+            code = EXIT_FAILED;
+    folders_fini(&first);
+    folders_fini(&now);
+    return code;
+}
+
+/* ---- accept ---------------------------------------------------------------------------------- */
+
+/* Print the lines with an indent. Returns their number. */
+static uint64_t
+print_lines(const char *lines)
+{
+    uint64_t count = 0;
+
+    for (const char *end; (end = strchr(lines, '\n')); lines = end + 1, count++)
+        text_line(stdout, "    %.*s", (int) (end - lines), lines);
+    return count;
+}
+
+static void
+print_losses(const struct folder *folder)
+{
+    const struct message_folder *state = &folder->state;
+
+    if (state->held > 0) {
+        uint64_t named;
+
+        text_line(stdout,
+            "%s lacks or excludes these paths of %s, or has other content. The watcher would "
+            "remove or replace:",
+            folder->directory, folder->uri);
+        named = print_lines(folder->held_paths);
+        if (named < state->held)
+            printf("    and %" PRIu64 " more\n", state->held - named);
+    }
+    if (state->lost > 0) {
+        text_line(stdout,
+            "%" PRIu64
+            " files of %s were removed or replaced. Their versions would expire. The directories:",
+            state->lost, folder->directory);
+        print_lines(folder->lost_in);
+    }
+}
+
+static enum exit_code
+accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirmed)
+{
+    struct folders accepted = { NULL, 0 };
+    struct knarr_result result;
+
+    if (folder->state.held == 0 && folder->state.lost == 0) {
+        text_line(stdout, "%s has no loss to accept%s.", folder->directory,
+            folder->code == HEALTH_FOLDER_COMPARING ? " so far; the comparison is under way" : "");
+        return EXIT_DONE;
+    }
+    if (!is_confirmed) {
+        print_losses(folder);
+        fflush(stdout);
+        return call_failed(
+            "nothing was accepted. To save the server's files first: knarr get -r %s "
+            "NEW_DIRECTORY. To give these files up: knarr accept %s --yes",
+            folder->uri, folder->uri);
+    }
+    if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
+        accepted.count > 0) {
+        print_losses(accepted.at);
+        puts("Accepted. Backups with keep_days keep the earlier versions for their term.");
+    }
+    folders_fini(&accepted);
+    return call_end(&result);
+}
+
+const struct poptOption folder_watch_options[] = {
+    /* The process number of the server that runs this watcher. */
+    { "parent", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.parent, 0, NULL, NULL },
+    POPT_TABLEEND,
+};
+
+enum exit_code
+run_folder_accept(struct call *call)
+{
+    struct folders folders = { NULL, 0 };
+    const struct folder *folder = NULL;
+    struct knarr_result result;
+    enum exit_code code;
+
+    if (!call_connect(call))
+        return call->status;
+    folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
+    for (size_t i = 0; i < folders.count && !folder; i++)
+        if (watch_is_named(call->arguments[0], folders.at[i].directory, folders.at[i].uri))
+            folder = &folders.at[i];
+    code = call_end(&result);
+    if (code == EXIT_DONE)
+        code = folder ? accept_losses(call->knarr, folder, options.yes)
+                      : call_failed("'%s' is not a watched folder; see knarr folder list",
+                            call->arguments[0]);
+    folders_fini(&folders);
+    return code;
+}
+
+const struct poptOption folder_accept_options[] = {
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the listed files from the copy, too",
+        NULL },
+    POPT_TABLEEND,
+};

@@ -1,0 +1,49 @@
+#ifndef CLI_COMMANDS_FOLDER_FOLDER_H
+#define CLI_COMMANDS_FOLDER_FOLDER_H
+
+/*
+ * folder - the commands for watched folders, and the parts of other commands that concern folders.
+ *
+ *     folder.c         folder list, watch and accept; the wait for the watchers
+ *     setup.c          folder add, folder remove
+ *     new_excludes.c   the consent to new excludes
+ *     unit.c           the systemd unit of an external watcher
+ */
+
+#include "cli/line/call.h"
+#include "client/folder.h"
+
+#include <stdio.h>
+#include <sys/types.h>
+
+/* Return true if the word is the folder's directory, its URI, or a short form of that URI. */
+bool watch_is_named(const char *word, const char *directory, const char *uri);
+
+/*
+ * Make the watchers of the folders that overlap the URI send all changes, and wait. NULL: all folders.
+ * `timeout_ms` 0: no limit. Prints each folder that is not complete on the primary.
+ */
+enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms);
+
+/* setup.c */
+/* Find the folder with this directory. The configuration may be NULL. */
+const struct conf_folder *watch_find_configured(const struct conf *, const char *directory);
+/* Find the folder with the same directory and URI. */
+const struct conf_folder *watch_find_same(const struct conf *, const struct conf_folder *);
+/* Check the primary's space for the files that a checked revision adds to the folders of `old`. */
+struct revision;
+enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);
+
+/*
+ * new_excludes.c: like revision_apply(), but needs --yes if new excludes take files out of a copy. All
+ * excludes of the folder with the directory `named` count as new; it may be NULL.
+ */
+bool watch_apply(struct revision *, const struct conf *old, const char *named);
+
+/* unit.c */
+bool unit_is_available(const struct conf *); /* root, systemd, and the package's configuration */
+bool unit_exists(const char *directory);
+enum exit_code unit_enable(const char *directory, uid_t user);
+enum exit_code unit_disable(const char *directory);
+
+#endif

@@ -1,0 +1,573 @@
+/*
+ * setup - `knarr folder add` and `knarr folder remove` edit the folders in ov.conf.
+ *
+ *     the folder's watcher runs as       if
+ *     --------------------------------   --------------------------------------------------------
+ *     the directory's owner, in a unit   the server is the packaged service, and is not that owner
+ *     the user who starts the watcher    --external is given
+ *     the server's user                  otherwise; that user must be able to read all files
+ */
+
+#include "cli/commands/commands.h"
+#include "cli/commands/folder/folder.h"
+
+#include "base/disk.h"
+#include "base/memory.h"
+#include "base/names/patterns.h"
+#include "base/names/shell.h"
+#include "base/system/nofollow.h"
+#include "cli/line/arguments.h"
+#include "cli/line/options.h"
+#include "cli/mirror/copy_plan.h"
+#include "cli/mirror/exclude_options.h"
+#include "cli/mirror/local.h"
+#include "cli/output/text.h"
+#include "cli/setup/revision.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define KEY_FOLDERS KEY_KNARR ".folders"
+
+static int is_external; /* the option */
+
+const struct poptOption folder_add_options[] = {
+    INCLUDE_OPTIONS(exclude_options),
+    { "external", 0, POPT_ARG_NONE, &is_external, 0,
+        "the server does not read the folder; you run knarr folder watch", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let the excluded files leave the copy", NULL },
+    POPT_TABLEEND,
+};
+
+/* ---- rights and space ------------------------------------------------------------------------ */
+
+struct contents {
+    uint64_t files, bytes;
+    char unreadable[PATH_MAX]; /* the first such path; or "" */
+    bool is_complete;
+};
+
+struct count {
+    struct copy_plan plan;
+    struct contents *contents;
+};
+
+/* Count an entry and all below it, except what the watcher would leave out, and say so for knarr's own. */
+static void
+count_entry(void *context, const struct copy_item *item)
+{
+    struct count *count = context;
+    struct contents *contents = count->contents;
+    char *path;
+
+    if (*item->path && (item->is_link || copy_ignores(&count->plan, item)))
+        return;
+    path = copy_path(&count->plan, item);
+    if (access(path, R_OK) != 0) {
+        if (errno != ENOENT && !*contents->unreadable)
+            snprintf(contents->unreadable, sizeof contents->unreadable, "%s", path);
+    } else if (item->is_directory) {
+        copy_list_local(&count->plan, item->path, count_entry, count);
+    } else {
+        contents->files++;
+        contents->bytes += copy_space_for(&count->plan, item);
+    }
+    free(path);
+}
+
+static void
+count_tree(struct count *count)
+{
+    char top[] = "";
+
+    count->plan.top_fd = open(count->plan.directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    count_entry(count, &(struct copy_item){ .path = top, .is_directory = true });
+    count->contents->is_complete = true;
+}
+
+/* Become the user, with the groups of a login. Only root can; any other user stays. */
+static bool
+become(uid_t user)
+{
+    const struct passwd *entry = getpwuid(user);
+
+    if (geteuid() != 0 || user == 0)
+        return true;
+    if (entry)
+        return initgroups(entry->pw_name, entry->pw_gid) == 0 && setgid(entry->pw_gid) == 0 &&
+            setuid(user) == 0;
+    return setgroups(0, NULL) == 0 && setgid(user) == 0 && setuid(user) == 0;
+}
+
+static bool
+keeps_holes(const struct conf_backend *primary)
+{
+    const bool is_plain_disk = strcmp(primary->kind, "local") == 0 && !primary->is_encrypted;
+    const int fd = is_plain_disk ? open(primary->place, O_PATH | O_CLOEXEC) : -1;
+    const bool keeps = is_plain_disk && disk_keeps_holes(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return keeps;
+}
+
+/* Walk the directory in a child process, with the rights of the watcher's user. */
+static struct contents
+count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns)
+{
+    struct contents *shared =
+        mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    struct contents contents;
+    pid_t child;
+
+    if (shared == MAP_FAILED)
+        memory_exhausted();
+    fflush(stdout); /* a notice of the child flushes it, too */
+    child = fork();
+    if (child == 0) {
+        struct count count = { .plan = { .directory = directory,
+                                   .is_upload = true,
+                                   .excludes = patterns,
+                                   .keeps_holes = keeps_holes(&conf->primary) },
+            .contents = shared };
+
+        own_secrets_read(&count.plan.secrets);
+        if (become(user))
+            count_tree(&count);
+        _exit(0);
+    }
+    if (child > 0)
+        waitpid(child, NULL, 0);
+    contents = *shared;
+    munmap(shared, sizeof *shared);
+    return contents;
+}
+
+static enum exit_code
+check_rights(const struct contents *contents, const char *directory, uid_t user)
+{
+    const struct passwd *entry = getpwuid(user);
+
+    if (!contents->is_complete)
+        return call_failed("%s cannot be examined", directory);
+    if (*contents->unreadable)
+        return call_failed(
+            "the watcher's user %s cannot read %s. Change its rights, leave it out with "
+            "--exclude, or add --external and run the watcher yourself",
+            entry ? entry->pw_name : "", contents->unreadable);
+    return EXIT_DONE;
+}
+
+static bool
+add_size(void *bytes, const struct knarr_entry *entry)
+{
+    *(uint64_t *) bytes += entry->is_directory ? 0 : entry->size;
+    return true;
+}
+
+/* Return the bytes that the primary still lacks. An import may have brought the files already. */
+static uint64_t
+lacking_bytes(const struct revision *revision, const struct contents *contents, const char *uri)
+{
+    struct knarr_result result;
+    uint64_t stored = 0;
+
+    if (revision->server.knarr) {
+        knarr_list(revision->server.knarr, uri, 0, true, add_size, &stored, &result);
+        knarr_result_clear(&result);
+    }
+    return contents->bytes > stored ? contents->bytes - stored : 0;
+}
+
+/* Refuse copies that would take the last part of the primary's disk. */
+static enum exit_code
+check_space(const struct conf *conf, uint64_t bytes)
+{
+    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
+    struct statvfs space;
+
+    if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
+        bytes <= folder_free_bytes(&space))
+        return EXIT_DONE;
+    return call_failed(
+        "the primary holds a second copy of the folder, and needs %s of space. %s has "
+        "only %s beyond its last %d %%. Free some space, or exclude files",
+        size_text(bytes, needed), conf->primary.place,
+        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT);
+}
+
+const struct conf_folder *
+watch_find_same(const struct conf *conf, const struct conf_folder *folder)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].path, folder->path) == 0 &&
+            strcmp(conf->folders[i].uri, folder->uri) == 0)
+            return &conf->folders[i];
+    return NULL;
+}
+
+enum exit_code
+watch_check_new_folders(const struct revision *revision, const struct conf *old)
+{
+    const struct conf *conf = revision->conf;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        const struct conf_folder *folder = &conf->folders[i];
+        const struct conf_folder *before = watch_find_same(old, folder);
+        struct contents contents;
+
+        if (before && !patterns_find_missing(before->excludes, folder->excludes))
+            continue;
+        contents = count_as(conf, geteuid(), folder->path, folder->excludes);
+        bytes += lacking_bytes(revision, &contents, folder->uri);
+    }
+    return bytes > 0 ? check_space(conf, bytes) : EXIT_DONE;
+}
+
+/* ---- folder add ------------------------------------------------------------------------------ */
+
+struct new_folder {
+    char *directory, *uri;
+    uid_t user; /* of the watcher */
+    bool has_unit;
+    struct contents contents;
+};
+
+static uid_t
+server_user(const struct conf *conf)
+{
+    struct stat workspace;
+
+    return stat(conf->workspace, &workspace) == 0 ? workspace.st_uid : geteuid();
+}
+
+/* Describe a folder's directory as its watcher will open it. False: an error is printed. */
+static bool
+stat_top(const char *directory, struct stat *top)
+{
+    const int fd = nofollow_open_absolute(directory);
+    const bool is_found = fd >= 0 && fstat(fd, top) == 0;
+
+    if (!is_found && errno == ELOOP)
+        call_failed("%s leads through a symbolic link of another user; name the real directory",
+            directory);
+    else if (!is_found && errno == ENOTDIR)
+        call_failed("%s is not a directory", directory);
+    else if (!is_found)
+        call_failed("%s cannot be read: %s", directory, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return is_found;
+}
+
+/*
+ * Replace the path by one without links, because the watcher follows none. With a link to a directory
+ * of somebody else, a user could get that directory copied, so such a path stays as it is.
+ */
+static void
+resolve_links(char **directory)
+{
+    struct stat target, opened;
+    char *real = realpath(*directory, NULL);
+    const int fd =
+        real && lstat(real, &target) == 0 ? nofollow_open_top(*directory, target.st_uid) : -1;
+
+    if (fd >= 0 && fstat(fd, &opened) == 0 && opened.st_dev == target.st_dev &&
+        opened.st_ino == target.st_ino) {
+        free(*directory);
+        *directory = real;
+    } else {
+        free(real);
+    }
+    if (fd >= 0)
+        close(fd);
+}
+
+/* Choose the watcher's user, and check its rights and the space. */
+static enum exit_code
+examine(struct revision *revision, struct new_folder *folder)
+{
+    const struct conf *conf = revision->conf;
+    struct stat top;
+
+    if (!stat_top(folder->directory, &top))
+        return EXIT_FAILED;
+    folder->has_unit = !is_external && unit_is_available(conf) &&
+        (top.st_uid != server_user(conf) || conf->cluster.name);
+    folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
+    folder->contents = count_as(conf, folder->user, folder->directory, exclude_options_patterns());
+    if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
+        return EXIT_FAILED;
+    return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
+}
+
+/* NULL: a pattern is not UTF-8. */
+static json_t *
+excludes_as_json(void)
+{
+    json_t *list = json_array();
+
+    for (char *const *pattern = exclude_options_patterns(); pattern && *pattern; pattern++)
+        if (json_array_append_new(list, json_string(*pattern)) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    return list;
+}
+
+static json_t *
+settings_of(const struct new_folder *folder)
+{
+    json_t *settings = json_pack("{s:s, s:s, s:o}", "path", folder->directory, "uri", folder->uri,
+        "exclude", excludes_as_json());
+
+    if (!exclude_options_patterns())
+        json_object_del(settings, "exclude");
+    if (is_external || folder->has_unit)
+        json_object_set_new(settings, "external", json_true());
+    return settings;
+}
+
+static bool
+may_keep_versions(const struct conf *conf)
+{
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (conf->backups[b].keep_days > 0 || backup_has_worker(&conf->backups[b]))
+            return true;
+    return false;
+}
+
+static void
+print_added(const struct conf *conf, const struct new_folder *folder)
+{
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
+
+    text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
+    text_advice(stdout,
+        "The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
+        "wait",
+        text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
+        size_text(folder->contents.bytes, size));
+    puts("Note that knarr does not keep owners, extended attributes or hard links.");
+    if (is_external)
+        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+            shell_word(folder->directory).text);
+    fflush(stdout);
+    if (!may_keep_versions(conf))
+        call_notice("warning: removals follow, and no backup keeps versions. Add a backup, or set "
+                    "keep_days");
+}
+
+const struct conf_folder *
+watch_find_configured(const struct conf *conf, const char *directory)
+{
+    for (size_t i = 0; conf && i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].path, directory) == 0)
+            return &conf->folders[i];
+    return NULL;
+}
+
+/* Replace the excludes of a folder of `old`. With fewer excludes, more files need rights and space. */
+static void
+change_excludes(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    struct new_folder *folder)
+{
+    char key[sizeof KEY_FOLDERS + 32];
+
+    if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
+        revision->code = call_failed("%s is watched already, as %s. Only its excludes can change; "
+                                     "for anything else, first run knarr folder remove",
+            before->path, before->uri);
+    is_external |= before->is_external && !unit_is_available(old);
+    if (revision->code == EXIT_DONE &&
+        patterns_find_missing(before->excludes, exclude_options_patterns()))
+        revision->code = examine(revision, folder);
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
+    revision_set(revision, key, excludes_as_json());
+    if (watch_apply(revision, old, before->path))
+        text_advice(stdout, "Set the excludes of %s. To wait for the copy: knarr sync wait",
+            before->path);
+}
+
+/* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
+static void
+add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    struct new_folder *folder)
+{
+    const bool has_unit = before->is_external && !is_external && unit_is_available(old);
+    struct stat top;
+
+    if (exclude_options_are_given())
+        change_excludes(revision, old, before, folder);
+    else if (!has_unit)
+        revision->code = call_failed("%s is watched already, as %s. To change its excludes, give "
+                                     "the whole new list with --exclude or --exclude-from",
+            before->path, before->uri);
+    if (!has_unit || revision->code != EXIT_DONE)
+        return;
+    if (stat_top(before->path, &top) && unit_enable(before->path, top.st_uid) == EXIT_DONE)
+        text_line(stdout, "The folder %s is %s, and its watcher runs.", before->path, before->uri);
+    else
+        revision->code = EXIT_FAILED;
+}
+
+static void
+add_new(struct revision *revision, const struct conf *old, struct new_folder *folder)
+{
+    revision->code = examine(revision, folder);
+    revision_set(revision, KEY_FOLDERS "[]", settings_of(folder));
+    if (!watch_apply(revision, old, NULL))
+        return;
+    print_added(revision->conf, folder);
+    if (folder->has_unit && unit_enable(folder->directory, folder->user) != EXIT_DONE)
+        revision->code = EXIT_FAILED;
+}
+
+/* Return the folder with this URI, if its directory is gone. */
+static const struct conf_folder *
+find_moved(const struct conf *conf, const char *uri)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].uri, uri) == 0 && !places_exists(conf->folders[i].path) &&
+            errno == ENOENT)
+            return &conf->folders[i];
+    return NULL;
+}
+
+/*
+ * Give a folder its new directory. It keeps its copy, its history and its excludes. The user must name
+ * the URI, because an equal name proves nothing: the old directory may be on an unmounted disk.
+ */
+static void
+add_moved(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    const char *directory)
+{
+    const bool has_unit = before->is_external && !is_external && unit_is_available(old);
+    char key[sizeof KEY_FOLDERS + 32];
+    struct stat top;
+
+    if (!stat_top(directory, &top)) {
+        revision->code = EXIT_FAILED;
+        return;
+    }
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
+    revision_set(revision, key, json_string(directory));
+    if (!revision_apply(revision))
+        return;
+    text_line(stdout, "The folder %s is now in %s.", before->uri, directory);
+    if (has_unit &&
+        (unit_disable(before->path) != EXIT_DONE ||
+            unit_enable(directory, top.st_uid) != EXIT_DONE))
+        revision->code = EXIT_FAILED;
+    if (before->is_external && !has_unit)
+        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+            shell_word(directory).text);
+}
+
+/* Return the URI that the user has given; else that of the configured folder; else the default. */
+static char *
+choose_uri(const struct call *call, const struct conf_folder *configured, const char *name)
+{
+    return arguments_uri(call->count > 1 ? call->arguments[1]
+            : configured                 ? configured->uri
+                                         : name);
+}
+
+enum exit_code
+run_folder_add(struct call *call)
+{
+    struct new_folder folder = { .directory = NULL };
+    struct revision revision;
+    char *name;
+
+    if (!exclude_options_read())
+        return EXIT_USAGE;
+    folder.directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL;
+    if (!folder.directory)
+        return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
+    name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
+    resolve_links(&folder.directory);
+    if (revision_begin(&revision)) {
+        struct conf *old = conf_hold(revision.conf);
+        const struct conf_folder *configured = watch_find_configured(old, folder.directory);
+        const struct conf_folder *moved;
+
+        folder.uri = choose_uri(call, configured, name);
+        moved = find_moved(old, folder.uri);
+        if (configured)
+            add_again(&revision, old, configured, &folder);
+        else if (moved && call->count == 1)
+            revision.code =
+                call_failed("%s is the copy of %s, which is missing. If that folder has moved "
+                            "here, add this URI to the command; otherwise add a new URI",
+                    moved->uri, moved->path);
+        else if (moved && !exclude_options_are_given())
+            add_moved(&revision, old, moved, folder.directory);
+        else
+            add_new(&revision, old, &folder);
+        conf_free(&old);
+    }
+    free(name);
+    free(folder.directory);
+    free(folder.uri);
+    return revision_end(&revision);
+}
+
+/* ---- folder remove --------------------------------------------------------------------------- */
+
+/* The removal would end the problem of a large loss, and so let the versions expire. */
+static enum exit_code
+check_loss(struct knarr *knarr, const struct conf_folder *folder)
+{
+    struct folders found = { NULL, 0 };
+    struct knarr_result result;
+    bool has_loss;
+
+    folders_ask(knarr, folder->uri, FOLDER_LIST, &found, &result);
+    has_loss = found.count == 1 && found.at->state.lost > 0;
+    knarr_result_clear(&result);
+    folders_fini(&found);
+    return has_loss ? call_failed("%s has lost many files, whose versions would expire. To list "
+                                  "them first: knarr accept %s",
+                          folder->path, shell_word(folder->uri).text)
+                    : EXIT_DONE;
+}
+
+enum exit_code
+run_folder_remove(struct call *call)
+{
+    const char *word = call->arguments[0];
+    struct revision revision;
+    struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
+    const struct conf_folder *folder = NULL;
+    char key[sizeof KEY_FOLDERS + 24];
+
+    for (size_t i = 0; old && i < old->folder_count && !folder; i++)
+        if (watch_is_named(word, old->folders[i].path, old->folders[i].uri))
+            folder = &old->folders[i];
+    if (old && !folder)
+        revision.code = call_failed("%s is no watched folder; see knarr folder list", word);
+    if (folder && revision.server.knarr)
+        revision.code = check_loss(revision.server.knarr, folder);
+    if (folder && revision.code == EXIT_DONE) {
+        snprintf(key, sizeof key, KEY_FOLDERS "[%td]", folder - old->folders);
+        revision_edit(&revision, key, NULL);
+    }
+    if (folder && revision_apply(&revision)) {
+        text_line(stdout, "Removed the folder %s. Its copy stays at %s.", folder->path,
+            folder->uri);
+        if (folder->is_external && unit_is_available(old))
+            revision.code = unit_disable(folder->path);
+    }
+    conf_free(&old);
+    return revision_end(&revision);
+}

@@ -1,0 +1,182 @@
+/* get - downloads a file, or with -r a directory. */
+
+#include "base/memory.h"
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/line/past.h"
+#include "cli/line/several.h"
+#include "cli/mirror/local.h"
+#include "cli/mirror/local_target.h"
+#include "cli/mirror/symlink.h"
+#include "cli/mirror/tree_copy.h"
+#include "cli/output/receipt.h"
+#include "conf/conf.h"
+#include "conf/places.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/*
+ * Download a file, or with -r recreate a symbolic link.  get follows a path that the user has
+ * typed, so such a path never becomes a link.
+ */
+static void
+get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree_file target,
+    const struct knarr_read_options *read_options, struct knarr_result *result)
+{
+    const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
+    const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
+
+    if (options.recursive && result->outcome != KNARR_DONE)
+        return;
+    if (is_link && is_typed)
+        call_notice("%s is a symbolic link, and arrives as text. For a link, name a directory",
+            entry->uri);
+    if (is_link && !is_typed)
+        symlink_get(call->knarr, entry, target, result);
+    else if (strcmp(target.path, "-") == 0)
+        target_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
+    else if (!is_typed && local_is_link(target.path))
+        target_copy(call->knarr, entry, target, read_options, NULL, result);
+    else
+        target_get(call->knarr, entry, target, read_options, result);
+}
+
+static void
+get_to_path(struct call *call, const struct knarr_entry *entry, const char *path,
+    const struct knarr_read_options *read_options, struct knarr_result *result)
+{
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    char *directory = memory_print("%.*s.", (int) (name - path), path);
+    const struct tree_file target = { local_open_top(directory), name, path };
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (target.top_fd < 0 && strcmp(path, "-") != 0)
+        local_refuse(result, path, "written", errno);
+    else
+        get_link_or_file(call, entry, target, read_options, result);
+    if (target.top_fd >= 0)
+        close(target.top_fd);
+    free(directory);
+}
+
+static enum exit_code
+get_file(struct call *call, const struct knarr_entry *entry, const char *file,
+    const struct knarr_read_options *read_options)
+{
+    char *name = uri_unescape(view_of(local_name(entry->uri)));
+    char *target = local_is_directory(file) ? memory_print("%s/%s", file, name)
+                                            : memory_copy(file, strlen(file));
+    struct knarr_result result;
+    enum exit_code code;
+
+    if (local_is_directory(file) && strchr(name, '/')) {
+        code = call_failed("%s is not fetched: the name has a slash", entry->uri);
+    } else if (local_is_directory(file) && local_is_alias(target)) {
+        code = call_failed(LOCAL_ALIAS, entry->uri, target);
+    } else {
+        get_to_path(call, entry, target, read_options, &result);
+        code = receipt_end_read(entry->uri, strcmp(file, "-") == 0, &result);
+    }
+    free(target);
+    free(name);
+    return code;
+}
+
+static bool
+is_in_directory(const char *file, const char *directory)
+{
+    char *absolute = places_absolute(file);
+    struct resolved_path inner, outer;
+    enum relation relation;
+
+    if (!absolute)
+        return false;
+    resolved_path_init(&inner, absolute, directory);
+    resolved_path_init(&outer, directory, directory);
+    relation = resolved_path_compare(&inner, &outer);
+    resolved_path_fini(&inner);
+    resolved_path_fini(&outer);
+    free(absolute);
+    return relation == SAME || relation == INSIDE;
+}
+
+/*
+ * Return true if root fetches files back into the watched folder that they came from. As root's files
+ * they would be of no use to the folder's owner, and the watcher might be unable to read them.
+ */
+static bool
+returns_to_folder(const char *uri, const char *file)
+{
+    struct conf *conf = geteuid() == 0 ? call_conf(false) : NULL;
+    char path[PATH_BYTES_MAX + 1];
+    struct report report;
+    bool returns = false;
+
+    if (conf && conf->folder_count > 0 && call_path(uri, path, &report) == DONE)
+        for (const struct conf_folder *folder = conf->folders;
+             folder < conf->folders + conf->folder_count; folder++)
+            returns |= (strcmp(path, folder->target) == 0 ||
+                           path_is_under(view_of(path), view_of(folder->target))) &&
+                is_in_directory(file, folder->path);
+    conf_free(&conf);
+    return returns;
+}
+
+static enum exit_code
+get_found(struct call *call, const struct knarr_entry *found,
+    const struct knarr_read_options *read_options)
+{
+    const char *file = call->arguments[1];
+
+    if (!found->uri)
+        return call_failed("%s: the server sent no attributes", call->arguments[0]);
+    if (!found->is_directory && folder_has_options())
+        return call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
+    local_inherit_owners(returns_to_folder(found->uri, file));
+    if (!found->is_directory)
+        return get_file(call, found, file, read_options);
+    if (!options.recursive)
+        return call_failed("%s is a directory; get it with -r", found->uri);
+    if (options.has_several && local_is_alias(file))
+        return call_failed(LOCAL_ALIAS, found->uri, file);
+    if (options.has_several && local_is_link(file))
+        return call_failed("%s is not fetched: %s is a symbolic link", found->uri, file);
+    if (strcmp(found->uri, "viking://") == 0)
+        call_notice("viking:// does not include buckets; get these from " URI_S3);
+    return folder_get(call->knarr, found->uri, file, read_options);
+}
+
+enum exit_code
+run_get(struct call *call)
+{
+    struct knarr_entry found = { .uri = NULL };
+    struct knarr_result result;
+    struct knarr_read_options read_options;
+    enum exit_code code;
+
+    if (!options_for_read(call, &read_options))
+        return EXIT_USAGE;
+    if (!past_connect(call, call->arguments[0]))
+        return call->status;
+    if (past_stat(call->knarr, call->arguments[0], call_copy_entry_and_uri, &found, &result) ==
+        KNARR_DONE)
+        code = get_found(call, &found, &read_options);
+    else
+        code = call_refused(&result);
+    knarr_result_clear(&result);
+    free((void *) (uintptr_t) found.uri);
+    return code;
+}
+
+const struct poptOption get_options[] = {
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
+        NULL },
+    INCLUDE_OPTIONS(folder_options),
+    INCLUDE_OPTIONS(consistency_options),
+    INCLUDE_OPTIONS(past_options),
+    POPT_TABLEEND,
+};

@@ -1,0 +1,87 @@
+/* ls - lists directories, as they are now or as they were. */
+
+#include "cli/commands/commands.h"
+#include "cli/commands/versions.h"
+#include "cli/line/options.h"
+#include "cli/line/past.h"
+#include "cli/line/several.h"
+#include "cli/output/entry.h"
+#include "cli/output/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct listing {
+    struct json json;
+    char *base; /* printed names are relative to this URI; NULL: print the last part only */
+};
+
+static bool
+print_entry(void *context, const struct knarr_entry *entry)
+{
+    struct listing *listing = context;
+    char time[TEXT_FIELD_BYTES];
+
+    if (options.json)
+        entry_json(&listing->json, NULL, entry);
+    else if (options.is_long)
+        entry_line(entry, listing->base, options.is_human, text_moment(entry->mtime_ns, time));
+    else
+        entry_name(entry, listing->base);
+    return true;
+}
+
+static enum exit_code
+end_listing(const struct listing *listing, struct knarr_result *result)
+{
+    free(listing->base);
+    return call_end(result);
+}
+
+static void
+list(struct call *call, const char *uri, struct listing *listing, struct knarr_result *result)
+{
+    past_ls(call->knarr, uri, options.recursive ? 0 : 1, options.all, print_entry, listing, result);
+    if (strcmp(result->cause, "not_a_directory") == 0)
+        knarr_stat(call->knarr, uri, print_entry, listing, result);
+}
+
+enum exit_code
+run_ls(struct call *call)
+{
+    const char *uri = call->count > 0 ? call->arguments[0] : URI_TOP;
+    struct listing listing = { .json = { stdout, false } };
+    struct knarr_result result;
+
+    if (options.deleted)
+        return versions_list_deleted(call, uri);
+    if (!past_connect(call, uri))
+        return call->status;
+    if (options.has_several && !options.json && several_is_directory(call, uri))
+        text_line(stdout, "%s:", uri);
+    /* Entries begin with the server's spelling of the URI, so ask for it. */
+    if (options.recursive &&
+        past_stat(call->knarr, uri, call_copy_uri, &listing.base, &result) != KNARR_DONE)
+        return end_listing(&listing, &result);
+    if (options.json)
+        json_open(&listing.json, NULL, '[');
+    list(call, uri, &listing, &result);
+    if (options.json) {
+        json_close(&listing.json, ']');
+        json_end(&listing.json);
+    }
+    return end_listing(&listing, &result);
+}
+
+const struct poptOption ls_options[] = {
+    { "long", 'l', POPT_ARG_NONE, &options.is_long, 0, "mode, size and time too", NULL },
+    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "sizes in KiB, MiB, GiB", NULL },
+    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also list all subdirectories",
+        NULL },
+    { "deleted", 0, POPT_ARG_NONE, &options.deleted, 0,
+        "the deleted files instead; -l adds the time for --at", NULL },
+    INCLUDE_OPTIONS(json_option),
+    INCLUDE_OPTIONS(past_options),
+    POPT_TABLEEND,
+};

@@ -1,0 +1,91 @@
+/* put - uploads a file, or with -r the new and changed files of a directory. */
+
+#include "base/memory.h"
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/line/several.h"
+#include "cli/mirror/local.h"
+#include "cli/mirror/local_source.h"
+#include "cli/mirror/tree_copy.h"
+#include "cli/output/receipt.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Add the file's name to a URI that ends with a slash: "viking://dir/file". */
+static char *
+uri_for(const char *uri, const char *file)
+{
+    const bool is_open = *uri && uri[strlen(uri) - 1] == '/' && strcmp(file, "-") != 0;
+    size_t length = strlen(file);
+    char *trimmed, *name, *made;
+
+    while (length > 1 && file[length - 1] == '/')
+        length--;
+    trimmed = memory_print("%.*s", (int) length, file);
+    name = uri_escape(view_of(local_name(trimmed)), ESCAPE_TO_WRITE);
+    made = memory_print("%s%s", uri, is_open && strcmp(name, ".") != 0 ? name : "");
+    free(name);
+    free(trimmed);
+    return made;
+}
+
+/*
+ * Upload a single file.  The file gets the present time.  With its own time, new content of the old
+ * size could look unchanged when a backup is compared with the primary.
+ */
+static enum exit_code
+put_file(struct call *call, const char *file, const char *uri,
+    struct knarr_write_options *write_options)
+{
+    struct knarr_result result;
+    struct local_source source;
+
+    if (!source_open(&source, file))
+        return errno == EISDIR ? call_failed("%s is a directory; put it with -r", file)
+                               : call_failed("%s cannot be read: %s", file, strerror(errno));
+    if (folder_has_options())
+        call->status =
+            call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
+    if (folder_has_options() || !call_connect(call)) {
+        source_close(&source);
+        return call->status;
+    }
+    several_announce_bucket(call, uri);
+    write_options->mode = source.mode;
+    source_put(&source, call->knarr, uri, write_options, &result);
+    source_close(&source);
+    return receipt_end(uri, &result);
+}
+
+enum exit_code
+run_put(struct call *call)
+{
+    const char *file = call->arguments[0];
+    struct knarr_write_options write_options;
+    enum exit_code code;
+    char *uri;
+
+    if (!options_for_write(call, &write_options))
+        return EXIT_USAGE;
+    uri = uri_for(call->arguments[1], file);
+    if (!options.recursive || !local_is_directory(file)) {
+        code = put_file(call, file, uri, &write_options);
+    } else if (call_connect(call)) {
+        several_announce_bucket(call, uri);
+        code = folder_put(call->knarr, file, uri, &write_options);
+    } else {
+        code = call->status;
+    }
+    free(uri);
+    return code;
+}
+
+const struct poptOption put_options[] = {
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
+        NULL },
+    INCLUDE_OPTIONS(folder_options),
+    INCLUDE_OPTIONS(change_options),
+    POPT_TABLEEND,
+};

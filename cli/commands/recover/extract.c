@@ -1,0 +1,380 @@
+/*
+ * extract - `restore --from PLACE --to DIR [PATH]`: only the files, without a server.
+ *
+ * An ordinary restore runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
+ * moves the files up. The workspace stays until nothing is missing, and allows the next run in DIR.
+ * That run begins with a new catalog, and fetches only what neither DIR nor the primary has. So it
+ * does not matter where the last run has stopped.
+ *
+ * No byte of the backup changes. After a crash, its last changes may be only in its intake log. A copy
+ * of the log is then redone in the workspace, and the restore reads these files first.
+ */
+#include "cli/commands/recover/recover_internal.h"
+
+#include "actors/backup/intake/intake.h"
+#include "actors/policy/rules.h"
+#include "actors/restore/restore.h"
+#include "actors/server/serve.h"
+#include "base/disk.h"
+#include "base/names/path.h"
+#include "base/names/shell.h"
+#include "base/names/uri.h"
+#include "cli/output/restored.h"
+#include "cli/output/text.h"
+#include "conf/changes.h"
+#include "conf/invitation.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WORKSPACE "/" INTERNAL_PREFIX "-unfinished" /* in DIR */
+#define LOG_COPY WORKSPACE "/log"
+#define RECORDS WORKSPACE "/delivered"
+#define STATE WORKSPACE "/" INTERNAL_PREFIX
+
+enum { COPY_BYTES = 1 << 20 };
+
+static bool
+has(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const bool exists = access(path, F_OK) == 0;
+
+    free(path);
+    return exists;
+}
+
+static bool
+remove_below(const char *directory, const char *name)
+{
+    char *path = memory_print("%s%s", directory, name);
+    const bool is_removed = files_remove_tree(path);
+
+    free(path);
+    return is_removed;
+}
+
+/* Call `each` with the paths of an entry in both directories. False: see errno. */
+static bool
+for_each_entry(const char *from, const char *to,
+    bool (*each)(const char *name, const char *from, const char *to))
+{
+    struct dirent **entries = NULL;
+    const int count = scandir(from, &entries, NULL, NULL);
+    bool is_ok = count >= 0;
+
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        char *source = memory_print("%s/%s", from, name);
+        char *target = memory_print("%s/%s", to, name);
+
+        if (is_ok && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            is_ok = each(name, source, target);
+        free(source);
+        free(target);
+        free(entries[i]);
+    }
+    free(entries);
+    return is_ok;
+}
+
+/* ---- the copy of the log ------------------------------------------------------------------- */
+
+/* Copy a regular file. A running server may have removed the file meanwhile. */
+static bool
+copy_file(const char *name, const char *from, const char *to)
+{
+    const int source = open(from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    struct stat found;
+    const bool is_file = source >= 0 && fstat(source, &found) == 0 && S_ISREG(found.st_mode);
+    const int target = is_file ? open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+    char *buffer = memory_new(COPY_BYTES);
+    bool is_ok = target >= 0 || (!is_file && (source >= 0 || errno == ENOENT));
+    ssize_t got = COPY_BYTES;
+
+    (void) name;
+    for (off_t at = 0; target >= 0 && is_ok && got == COPY_BYTES; at += got) {
+        got = disk_read_all(source, buffer, COPY_BYTES, at);
+        is_ok = got >= 0 && disk_write_all(target, buffer, (size_t) got, at) == 0;
+    }
+    if (source >= 0)
+        close(source);
+    if (target >= 0)
+        close(target);
+    free(buffer);
+    return is_ok;
+}
+
+static enum outcome
+redo_copy(const char *name, const char *copy, struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_find("local");
+    const struct backend_args args = { .name = name, .place = copy };
+    struct backend *backend;
+    enum outcome outcome = kind->open(&backend, &args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = intake_redo(kind, backend, &args, report);
+    kind->close(&backend);
+    return outcome;
+}
+
+/* Copy the backup's log into a new directory, and redo its changes there. */
+static enum outcome
+redo_log(struct recovery *self, const char *copy)
+{
+    char *from = memory_print("%s/" INTAKE_NAME, self->probe->backups->place);
+    char *to = memory_print("%s/" INTAKE_NAME, copy);
+    const bool is_copied = files_remove_tree(copy) && mkdir(copy, 0700) == 0 &&
+        mkdir(to, 0700) == 0 && (for_each_entry(from, to, copy_file) || errno == ENOENT);
+    const enum outcome outcome = is_copied
+        ? redo_copy(self->draft.name, copy, &self->report)
+        : report_errno_at(&self->report, errno, from, "cannot copy %.200s", from);
+
+    free(from);
+    free(to);
+    return outcome;
+}
+
+/* ---- the restore --------------------------------------------------------------------------- */
+
+static bool
+is_unused_name(const char *name, const char *from, const char *to)
+{
+    (void) from, (void) to;
+    errno = ENOTEMPTY;
+    return !name_shows_use(name);
+}
+
+/* Make or lock the workspace. The lock ends with the process. */
+static enum outcome
+begin_directory(struct recovery *self, const char *directory, const char *workspace)
+{
+    enum outcome outcome;
+    int lock;
+
+    if (access(directory, F_OK) == 0 && access(workspace, F_OK) != 0 &&
+        !for_each_entry(directory, directory, is_unused_name))
+        return errno == ENOTEMPTY
+            ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
+            : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
+    outcome = invitation_make_directory(view_of(workspace), self->owner, &self->report);
+    if (outcome != DONE)
+        return outcome;
+    lock = open(workspace, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (lock >= 0 && disk->lock(lock, LOCK_EX) != 0 && errno == EWOULDBLOCK)
+        return recovery_refuse(self, "another restore is writing to %.200s", directory);
+    return lock >= 0 && remove_below(directory, STATE)
+        ? DONE
+        : report_errno_at(&self->report, errno, workspace, "cannot write to %.200s", workspace);
+}
+
+/* Take the escaping of the bucket's keys from the old settings, if there are any. */
+static void
+take_escaping(const struct recovery *self, const struct conf *conf, struct bucket *bucket)
+{
+    const struct conf_backend *old = conf ? conf_find_backup(conf, self->place.marker.name) : NULL;
+
+    if (old && old->bucket) {
+        free(bucket->escaped);
+        bucket->escaped = memory_print("%s", old->bucket->escaped);
+    }
+}
+
+/* Give the settings the keys, which lie in no file. The primary stays plain. */
+static void
+complete_settings(struct recovery *self, const struct conf *old)
+{
+    struct conf *conf = self->conf;
+
+    conf->encrypts = self->draft.encrypts;
+    conf->allows_plain = self->is_unverified;
+    conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
+    conf->backups[0].is_read_only = true;
+    conf->backups[0].is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
+    if (conf->backups[0].bucket)
+        take_escaping(self, old, conf->backups[0].bucket);
+}
+
+static enum outcome
+make_settings(struct recovery *self, const struct conf *old, const char *directory)
+{
+    char *workspace = memory_print("%s" WORKSPACE, directory);
+    struct draft draft = self->draft;
+    enum outcome outcome = origin_check_kit(self, old);
+
+    draft.directory = workspace;
+    draft.port = HTTP_PORT;
+    draft.vault = NULL;
+    if (outcome == DONE)
+        outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
+    if (outcome == DONE)
+        outcome = begin_directory(self, directory, workspace);
+    if (outcome == DONE)
+        complete_settings(self, old);
+    free(workspace);
+    return outcome;
+}
+
+/* Keep the log beside the files if it names a path. */
+static bool
+keep_log(const char *directory)
+{
+    char *log = memory_print("%s" STATE "/" RESTORE_LOG, directory);
+    char *kept = memory_print("%s/" INTERNAL_PREFIX "-" RESTORE_LOG, directory);
+    struct stat found;
+    const bool is_ok = stat(log, &found) == 0 && found.st_size > 0
+        ? rename(log, kept) == 0
+        : unlink(kept) == 0 || errno == ENOENT;
+
+    free(log);
+    free(kept);
+    return is_ok;
+}
+
+static enum outcome
+restore_files(struct recovery *self, struct extraction *extraction, struct restored *restored)
+{
+    const bool has_log = self->draft.disk && has(self->probe->backups->place, "/" INTAKE_NAME);
+    char *copy = has_log ? memory_print("%s" LOG_COPY, restored->workspace) : NULL;
+    struct restore_options options = { .backup = self->draft.name,
+        .redone_directory = copy,
+        .is_whole = self->is_whole,
+        .takes_unlisted = self->takes_unlisted,
+        .at_ns = self->at_ns,
+        .overwrites = true,
+        .extraction = extraction,
+        .show = restored_show,
+        .context = restored };
+    enum outcome outcome = copy ? redo_log(self, copy) : DONE;
+
+    if (outcome == DONE)
+        outcome = serve_restore(self->conf, &options, &self->report);
+    free(copy);
+    progress_end(&restored->progress);
+    if (options.has_hung) {
+        fputs("knarr restore: the backup hangs. Repeat the command.\n", stderr);
+        fflush(NULL);
+        _exit(EXIT_FAILURE);
+    }
+    return outcome;
+}
+
+/* Fill the directory. `has_all` false: another run may bring more. */
+static enum outcome
+fill_directory(struct recovery *self, struct extraction *extraction, struct restored *restored,
+    bool *has_all)
+{
+    const char *directory = restored->workspace;
+    char *records = memory_print("%s" RECORDS, directory);
+    struct tree *tree;
+    enum outcome outcome = tree_open(&tree, directory, records, &self->report);
+
+    extraction->find = tree_find;
+    extraction->context = tree;
+    if (outcome == DONE)
+        outcome = restore_files(self, extraction, restored);
+    *has_all = !extraction->has_faults;
+    if (outcome == DONE)
+        outcome =
+            tree_deliver(tree, self->conf->workspace, extraction->path, has_all, &self->report);
+    tree_close(&tree);
+    free(records);
+    if (outcome == DONE &&
+        !(keep_log(directory) && remove_below(directory, *has_all ? WORKSPACE : STATE)))
+        outcome = report_errno(&self->report, errno, "cannot complete %.200s", directory);
+    return outcome;
+}
+
+/* ---- the command --------------------------------------------------------------------------- */
+
+/*
+ * Find the PATH in the backup. Apart from a URI, it may be a path of a watched folder on the old
+ * machine, or /ACCOUNT/... as in the backup itself.
+ */
+static enum outcome
+resolve_path(struct recovery *self, const struct conf *old, char path[PATH_BYTES_MAX + 1])
+{
+    struct view word = view_of(self->only ? self->only : "/");
+    const char *top = "";
+    enum outcome outcome = REFUSED;
+
+    word.length -= word.length > 1 && word.at[word.length - 1] == '/';
+    for (size_t i = 0; old && i < old->folder_count && !*top; i++)
+        if (view_is(word, old->folders[i].path) ||
+            path_is_under(word, view_of(old->folders[i].path))) {
+            top = old->folders[i].target;
+            word = view_after(word, strlen(old->folders[i].path));
+        }
+    if (!*top && !view_is(word, "/")) {
+        char *uri = conf_s3_expand_uri(old ? &old->s3 : NULL, self->only);
+
+        outcome = uri_to_path(view_of(uri), view_of(old ? old->default_account : "default"),
+            view_of("default"), path, &self->report);
+        free(uri);
+        if (outcome == DONE || word.at[0] != '/')
+            return outcome;
+    }
+    if (snprintf(path, PATH_BYTES_MAX + 1, "%s%.*s", top, VIEW(word)) > PATH_BYTES_MAX ||
+        path_flaw(view_of(path)))
+        return recovery_refuse(self, "%.200s is no path of a backup", self->only);
+    return DONE;
+}
+
+/* Return the other backups of the old settings that may have acknowledged a write without this one. */
+static uint64_t
+find_unread(const struct recovery *self, const struct conf *old)
+{
+    const struct conf_backend *own = old ? settings_find_backup(self, old) : NULL;
+
+    return old ? rules_sole_acknowledgers(old, ~(own ? UINT64_C(1) << (own - old->backups) : 0))
+               : 0;
+}
+
+static void
+advise_unread(const struct recovery *self, const struct conf_backend *backup)
+{
+    const bool is_here = !backup_has_worker(backup);
+
+    recovery_say(self,
+        "The backup '%s' was not read, and may have acknowledged writes that '%s' lacks. If it is "
+        "lost, go on with these files. Otherwise repeat the command%s with --from %s and another "
+        "directory for --to.",
+        backup->name, self->draft.name, is_here ? "" : " on its worker's machine",
+        is_here ? shell_word(backup->place).text : "DIRECTORY");
+}
+
+enum outcome
+extract(struct recovery *self)
+{
+    char *directory = places_absolute(self->to);
+    struct conf *old = settings_of_old_server(self);
+    const uint64_t unread = find_unread(self, old);
+    struct restored restored = { directory, self->wants_json, .is_only_files = true,
+        .lacks_changes = unread != 0, .is_ok = unread == 0 };
+    enum outcome outcome =
+        directory ? DONE : recovery_refuse(self, "the home directory is unknown");
+    struct extraction extraction = { .has_faults = false };
+    bool has_all = false;
+
+    self->owner = geteuid();
+    if (outcome == DONE)
+        outcome = resolve_path(self, old, extraction.path);
+    if (outcome == DONE)
+        outcome = make_settings(self, old, directory);
+    if (outcome == DONE)
+        outcome = fill_directory(self, &extraction, &restored, &has_all);
+    for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
+        if (unread >> b & 1)
+            advise_unread(self, &old->backups[b]);
+    if (outcome == DONE && !(restored.is_ok && has_all))
+        outcome = recovery_refuse(self, "files may be missing or old%s",
+            has_all ? "" : ". If you repeat the command, it fetches only the rest");
+    conf_free(&old);
+    free(directory);
+    return outcome;
+}

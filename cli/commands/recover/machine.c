@@ -1,0 +1,234 @@
+/*
+ * machine - makes way for the recovered server.
+ *
+ * The package has started a server without files and without backups. That server stops, and its
+ * workspace is emptied. Every other server, and every workspace with files, is left alone.
+ */
+#include "cli/commands/recover/recover_internal.h"
+
+#include "actors/catalog/catalog.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
+#include "base/names/path.h"
+#include "base/system/socket_file.h"
+#include "conf/invitation.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#define SERVICE_STATE SERVICE_WORKSPACE "/" INTERNAL_PREFIX
+#define SERVICE_PRIMARY SERVICE_WORKSPACE "/viking"
+
+/* ---- the package's server ------------------------------------------------------------------ */
+
+static bool
+replaces_server(const struct recovery *self)
+{
+    return self->is_service && self->replaces_package;
+}
+
+static int
+stop_at_file(const char *path, const struct stat *found, int type, struct FTW *position)
+{
+    const struct view below = view_of(path + strlen(SERVICE_PRIMARY));
+
+    (void) found;
+    return type != FTW_D && !(position->level == 1 && place_is_own_name(path + position->base)) &&
+        !(below.length > 0 && path_is_internal(below));
+}
+
+static enum outcome
+check_unused(struct recovery *self)
+{
+    if (access(SERVICE_PRIMARY, F_OK) != 0 ||
+        nftw(SERVICE_PRIMARY, stop_at_file, 16, FTW_PHYS) == 0)
+        return DONE;
+    return recovery_refuse(self,
+        "the service has files in " SERVICE_WORKSPACE
+        ". Stop the server, move that directory away, "
+        "and repeat the command%s",
+        recovery_hint(self));
+}
+
+static enum outcome
+remove_server(struct recovery *self)
+{
+    install_control_service(self->file, "stop");
+    if (install_is_locked(SERVICE_STATE, "/lock"))
+        return recovery_refuse(self,
+            "the empty server still runs. Stop the server, and repeat the command");
+    if (check_unused(self) != DONE)
+        return REFUSED;
+    if (!files_remove_tree(SERVICE_STATE) || !files_remove_tree(SERVICE_PRIMARY))
+        return report_errno(&self->report, errno, "cannot empty " SERVICE_WORKSPACE);
+    return DONE;
+}
+
+/* ---- the workspace and the backup ---------------------------------------------------------- */
+
+/* Return true for a directory that is missing, empty, or a workspace. */
+static bool
+may_be_workspace(const char *directory)
+{
+    struct dirent **entries = NULL;
+    const int count = scandir(directory, &entries, NULL, NULL);
+    bool has_own = false,
+         has_others = count < 0 && errno != ENOENT && errno != EACCES && errno != ENOTDIR;
+
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+
+        has_own |= strcmp(name, INTERNAL_PREFIX) == 0 || strcmp(name, "viking") == 0;
+        has_others |= name[0] != '.' && name_shows_use(name);
+        free(entries[i]);
+    }
+    free(entries);
+    return has_own || !has_others;
+}
+
+/* Refuse to follow the kit into the workspace of a server that does not know this backup. */
+static enum outcome
+check_catalog(struct recovery *self)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, self->conf->workspace);
+    struct catalog *catalog = NULL;
+    struct catalog_backup known;
+    struct report ignored;
+    bool is_foreign;
+
+    if (self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
+        catalog_open_read_only(&catalog, state, &ignored);
+    is_foreign = catalog && !catalog_backup_by_place(catalog, self->place.marker.id, &known);
+    catalog_close(&catalog);
+    free(state);
+    return is_foreign
+        ? recovery_refuse(self,
+              "%.200s belongs to another server. Name a new or empty directory with --dir",
+              self->conf->workspace)
+        : DONE;
+}
+
+/* A primary may have survived its ov.conf. Only an ordinary restore of the same files may use it. */
+static enum outcome
+check_primary(struct recovery *self)
+{
+    const struct conf_backend *primary = &self->conf->primary;
+    struct report ignored;
+    struct place found;
+
+    if (self->keeps_file || (primary->bucket && !self->probe) ||
+        place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
+        return DONE;
+    if (!found.marker.workspace[0] ||
+        strcmp(found.marker.workspace, self->place.marker.workspace) != 0)
+        return found.is_empty
+            ? check_catalog(self)
+            : recovery_refuse(self, "%.200s has other files. %s", primary->place,
+                  primary->bucket ? "Move them away, or get only the files with --to DIR"
+                                  : "Name a new or empty directory with --dir");
+    if (self->is_whole && !found.is_empty && !primary->bucket)
+        return recovery_refuse(self,
+            "%.200s has the server's files, and --whole would set them back. Name a new directory "
+            "with --dir, or add --to DIR",
+            primary->place);
+    return DONE;
+}
+
+static enum outcome
+check_workspace(struct recovery *self)
+{
+    const char *workspace = self->conf->workspace;
+    const bool has_backup =
+        self->draft.disk && path_is_under(view_of(self->probe->backups->place), view_of(workspace));
+
+    if (!draft_can_create(workspace))
+        return recovery_refuse(self,
+            "%.200s cannot be written. Name another directory for the files with --dir", workspace);
+    if (!self->keeps_file && !has_backup && !may_be_workspace(workspace))
+        return recovery_refuse(self,
+            "%.200s has other files. Name a new or empty directory with --dir", workspace);
+    if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
+        install_server_runs(workspace))
+        return recovery_refuse(self, "a server runs in %.200s%s", workspace, recovery_hint(self));
+    return check_primary(self);
+}
+
+/* A socket replaces a socket, so the kit must not name the socket of another running program. */
+static enum outcome
+check_sockets(struct recovery *self)
+{
+    const char *const endpoints[] = { self->conf->endpoint, self->conf->worker_endpoint };
+
+    for (size_t i = 0; i < sizeof endpoints / sizeof *endpoints; i++)
+        if (endpoints[i] && socket_file_is_in_use(endpoints[i]) &&
+            !(replaces_server(self) &&
+                strcmp(endpoints[i], "ipc://" SERVICE_STATE "/knarr.sock") == 0))
+            return recovery_refuse(self,
+                "a program listens at %.200s, which the settings name. Stop that program%s",
+                endpoints[i], recovery_hint(self));
+    return DONE;
+}
+
+enum outcome
+machine_check(struct recovery *self)
+{
+    const char *place = self->draft.disk ? self->probe->backups->place : NULL;
+
+    if (place && install_is_locked(place, ""))
+        return recovery_refuse(self,
+            "a server still writes to %.200s. Stop that server, and repeat the command. To get "
+            "only the files, add --to DIR",
+            place);
+    if (replaces_server(self) && check_unused(self) != DONE)
+        return REFUSED;
+    return check_workspace(self) == DONE ? check_sockets(self) : REFUSED;
+}
+
+static uid_t former_owner, next_owner; /* for nftw() */
+
+static int
+change_owner(const char *path, const struct stat *found, int type, struct FTW *position)
+{
+    (void) type, (void) position;
+    return found->st_uid == former_owner ? lchown(path, next_owner, (gid_t) -1) : 0;
+}
+
+/*
+ * Give the backup to the server's user, who has another number on each machine. The top comes
+ * last, so an interrupted change goes on. exFAT has no owners, so a failure is left to the restore.
+ */
+static void
+give_backup(const struct recovery *self)
+{
+    const char *place = self->probe->backups->place;
+    const struct passwd *user = getpwuid(self->owner);
+    char *marker = memory_print("%s" PLACE_MARKER, place);
+    struct stat found, top;
+    const bool is_foreign = lstat(marker, &found) == 0 && stat(place, &top) == 0 &&
+        (found.st_uid != self->owner || top.st_uid != self->owner);
+
+    free(marker);
+    if (!is_foreign || geteuid() != 0 || self->owner == 0)
+        return;
+    if (found.st_uid == self->owner)
+        found = top;
+    former_owner = found.st_uid;
+    next_owner = self->owner;
+    if (nftw(place, change_owner, 16, FTW_DEPTH | FTW_PHYS) == 0)
+        fprintf(recovery_out(self), "%s belongs to the user %s now.\n", place,
+            user ? user->pw_name : "of the server");
+}
+
+enum outcome
+machine_prepare(struct recovery *self)
+{
+    if (replaces_server(self) && remove_server(self) != DONE)
+        return REFUSED;
+    if (self->draft.disk)
+        give_backup(self);
+    return invitation_make_directory(view_of(self->conf->workspace), self->owner, &self->report);
+}

@@ -1,0 +1,135 @@
+#ifndef CLI_COMMANDS_RECOVER_RECOVER_INTERNAL_H
+#define CLI_COMMANDS_RECOVER_RECOVER_INTERNAL_H
+
+/*
+ * recover_internal - one recovery, shared by
+ *
+ *     recover.c    the options, and the order of the steps
+ *     origin.c     the backup: its marker, the key, and the kit
+ *     suspect.c    a kit that an intruder may have written: saves its text, and says what to do
+ *     settings.c   the ov.conf for this machine
+ *     files.c      the root key and the other files that ov.conf names
+ *     machine.c    the package's service, and the backup's directory
+ *     extract.c    --to
+ *     tree.c       the directory of --to
+ *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
+ */
+
+#include "actors/encryption/kit.h"
+#include "actors/restore/restore.h"
+#include "backends/place/place.h"
+#include "base/memory.h"
+#include "cli/setup/draft.h"
+#include "cli/setup/install.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/types.h>
+
+#define KEY_FILE_SETTING "encryption.local.key_file"
+
+struct recovery {
+    /* The options. The draft has the place, --dir and --port. */
+    struct draft draft;
+    char *from, *to, *key, *vault_settings, *config, *at;
+    int uses_vault, is_whole, takes_unlisted, is_unverified, trusts_kit, overwrites, wants_json;
+    uint64_t at_ns;
+    const char *only; /* the PATH of --to, as typed; or NULL */
+
+    /* origin.c */
+    struct conf *probe; /* has the place as its only backup; NULL in a join */
+    struct place place;
+    struct keys *keys;  /* NULL: the files are plain, and no kit is open */
+    struct kit kit;     /* without `settings`: no kit is open, or the kit is suspect */
+    char *suspect_text; /* the settings of a suspect kit, which nothing obeys; or NULL */
+
+    /* settings.c */
+    char *file, *text; /* the new ov.conf */
+    struct conf *conf;
+    bool is_service;
+    bool keeps_file;       /* the present ov.conf has this backup, and counts instead of the kit */
+    bool replaces_package; /* the present ov.conf is the unedited file of the package */
+    bool was_region;       /* a worker has kept the backup */
+    uid_t owner;           /* the user of the server */
+
+    struct report report;
+};
+
+#define recovery_refuse(self, ...) report_set(&(self)->report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
+
+/* Return true if the recovery may follow an attack. An intruder on the server can write any kit. */
+static inline bool
+recovery_suspects_kit(const struct recovery *self)
+{
+    return self->at && !self->trusts_kit;
+}
+
+/* Return the stream for explanations. With --json, standard output has only the result. */
+static inline FILE *
+recovery_out(const struct recovery *self)
+{
+    return self->wants_json ? stderr : stdout;
+}
+
+/* Return the last sentence of a refusal: a way to the files without a server. */
+static inline const char *
+recovery_hint(const struct recovery *self)
+{
+    return self->probe ? ". To get only the files, add --to DIR" : "";
+}
+
+/* origin.c */
+enum outcome origin_open(struct recovery *);
+/* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
+enum outcome origin_unlock(struct recovery *, const struct conf *present);
+/* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */
+enum outcome origin_check_kit(struct recovery *, const struct conf *);
+
+/* suspect.c */
+enum outcome suspect_save(struct recovery *); /* beside the new ov.conf */
+void suspect_advise(const struct recovery *);
+
+/* settings.c */
+struct conf *settings_load(const char *file); /* NULL: missing or invalid */
+/* Return the kit's settings; without them, this machine's ov.conf if it has the backup; or NULL. */
+struct conf *settings_of_old_server(const struct recovery *);
+/* Return the item of these settings that stands for the backup, or NULL. */
+const struct conf_backend *settings_find_backup(const struct recovery *, const struct conf *);
+enum outcome settings_prepare(struct recovery *);
+/* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
+enum outcome settings_set(struct recovery *, const char *key, const char *text);
+enum outcome settings_parse(struct recovery *);
+void settings_show(const struct recovery *);
+void settings_show_warnings(const struct recovery *); /* among them each unset variable */
+enum outcome settings_save(struct recovery *);
+
+/* files.c */
+enum outcome files_choose_paths(struct recovery *); /* may change the settings */
+enum outcome files_save(struct recovery *);
+bool files_remove_tree(const char *path); /* false: see errno */
+
+/* machine.c */
+enum outcome machine_check(struct recovery *);
+enum outcome machine_prepare(struct recovery *);
+
+/* recover.c */
+/* Print a line of explanation. A text of the backup may be hostile, so no control character passes. */
+void recovery_say(const struct recovery *, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void recovery_fini(struct recovery *);
+
+/* extract.c */
+enum outcome extract(struct recovery *);
+
+/* tree.c. `records` is a directory for what one run tells the next. */
+struct tree;
+
+enum outcome tree_open(struct tree **, const char *top, const char *records, struct report *);
+void tree_close(struct tree **); /* also after a failed open */
+bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
+/* Move the files of a restored workspace into the tree. Each failure is named, and clears the flag. */
+enum outcome tree_deliver(struct tree *, const char *workspace, const char *path, bool *has_all,
+    struct report *);
+
+#endif

@@ -1,0 +1,12 @@
+#ifndef CLI_COMMANDS_RECOVER_RUN_H
+#define CLI_COMMANDS_RECOVER_RUN_H
+
+/* run - reads the backups of a configuration without a server, for `recover` and `drill`. */
+
+#include "actors/server/serve.h"
+#include "cli/line/call.h"
+
+/* Recover or drill as the server's user, and print the progress and the result. */
+enum exit_code recovery_run(struct conf *, struct restore_options *);
+
+#endif

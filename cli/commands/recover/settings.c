@@ -1,0 +1,557 @@
+/*
+ * settings - the ov.conf of a recovery.
+ *
+ *     this machine has                     the new ov.conf is
+ *     ----------------------------------   -----------------------------------------------------
+ *     no ov.conf, or that of the package   the kit's text, with this backup at its present place;
+ *                                          without a kit or with a suspect one, a minimal text
+ *     an ov.conf with this backup          that file, unchanged
+ *     another ov.conf                      refused
+ */
+#include "cli/commands/recover/recover_internal.h"
+
+#include "actors/backup/backup.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
+#include "base/names/path.h"
+#include "base/names/shell.h"
+#include "base/system/embed.h"
+#include "base/system/listener.h"
+#include "cli/output/text.h"
+#include "conf/changes.h"
+#include "conf/invitation.h"
+#include "conf/named_files.h"
+#include "conf/text/edit.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
+
+EMBED_FILE(package_conf, "packaging/ov.conf");
+
+/* ---- the file ------------------------------------------------------------------------------ */
+
+/* An OpenViking on knarr has two files. The other file comes back as a named file. */
+static void
+choose_openviking_file(struct recovery *self)
+{
+    char *given = places_absolute(
+        install_named_file(self->config) ? install_named_file(self->config) : USER_CONF);
+
+    if (given) {
+        free(self->file);
+        self->file =
+            memory_print("%.*s/" OPENVIKING_NAME, (int) (strrchr(given, '/') - given), given);
+    }
+    free(given);
+}
+
+struct conf *
+settings_load(const char *file)
+{
+    struct conf_problems problems;
+    struct conf *conf = NULL;
+
+    conf_load(&conf, file, &problems);
+    conf_problems_free(&problems);
+    return conf;
+}
+
+/* Return NULL if the text is invalid. */
+static struct conf *
+parse_quietly(const char *text, const char *file)
+{
+    struct conf_problems problems;
+    struct conf *conf = NULL;
+
+    conf_parse(&conf, text, strlen(text), file, &problems);
+    conf_problems_free(&problems);
+    return conf;
+}
+
+/* Return NULL without a kit, or if its settings are invalid on this machine. */
+static struct conf *
+settings_of_kit(const struct recovery *self)
+{
+    return self->kit.settings ? parse_quietly(self->kit.settings, self->kit.file) : NULL;
+}
+
+/* Return the backup of a configuration that lies at the place; or NULL. */
+static const struct conf_backend *
+find_place(const struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *wanted = self->probe->backups;
+
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *backup = &conf->backups[b];
+
+        if (strcmp(backup->kind, wanted->kind) == 0 &&
+            (backup->bucket ? strcmp(backup->place, wanted->place) == 0
+                            : resolved_path_compare(&backup->resolved, &wanted->resolved) == SAME))
+            return backup;
+    }
+    return NULL;
+}
+
+const struct conf_backend *
+settings_find_backup(const struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *named = conf_find_backup(conf, self->place.marker.name);
+
+    return named ? named : find_place(self, conf);
+}
+
+struct conf *
+settings_of_old_server(const struct recovery *self)
+{
+    struct conf *present = settings_load(self->file);
+
+    if (present && find_place(self, present) && !self->kit.settings)
+        return present;
+    conf_free(&present);
+    return settings_of_kit(self);
+}
+
+/* An attempt without the right key has left minimal settings, which would replace the kit. */
+static bool
+kit_has_more(const struct recovery *self, const struct conf *present)
+{
+    struct conf *old = settings_of_kit(self);
+    const bool has_more = old &&
+        (old->backup_count > present->backup_count ||
+            old->redirect_count > present->redirect_count ||
+            old->folder_count > present->folder_count);
+
+    conf_free(&old);
+    return has_more;
+}
+
+static enum outcome
+keep_file(struct recovery *self, const struct conf *present)
+{
+    char *directory = self->draft.directory ? places_absolute(self->draft.directory) : NULL;
+    const bool differs = (directory && strcmp(directory, present->workspace) != 0) ||
+        (self->draft.port >= 0 && (uint64_t) self->draft.port != present->http.port);
+
+    free(directory);
+    if (differs)
+        return recovery_refuse(self,
+            "%.200s has this backup, but another directory or port. Leave out --dir and --port, or "
+            "name a new file with --config",
+            self->file);
+    if (kit_has_more(self, present))
+        return recovery_refuse(self,
+            "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
+            "that file away, and repeat the command. To keep the file, run: knarr restore %s",
+            self->file, find_place(self, present)->name);
+    self->keeps_file = true;
+    self->text = memory_print("%s", present->text);
+    free(self->draft.name);
+    self->draft.name = memory_print("%s", find_place(self, present)->name);
+    return DONE;
+}
+
+/* Decide about the ov.conf that this machine has. */
+static enum outcome
+examine_file(struct recovery *self)
+{
+    struct conf *present = install_may_exist(self->file) ? settings_load(self->file) : NULL;
+    struct conf *package = parse_quietly(package_conf_begin, self->file);
+    enum outcome outcome = DONE;
+
+    self->replaces_package = present && package && json_equal(present->json, package->json);
+    if (present && self->probe && find_place(self, present))
+        outcome = keep_file(self, present);
+    else if (install_may_exist(self->file) && !self->replaces_package)
+        outcome = recovery_refuse(self,
+            "%.200s has other settings, and stays. Move that file away, or name a new file with "
+            "--config%s",
+            self->file, recovery_hint(self));
+    conf_free(&package);
+    conf_free(&present);
+    return outcome;
+}
+
+/* ---- the text ------------------------------------------------------------------------------ */
+
+static enum outcome
+set_json(struct recovery *self, const char *key, json_t *take_value)
+{
+    char *value = edit_literal(take_value, JSON_ENCODE_ANY);
+    const enum outcome outcome = value ? edit_text(&self->text, key, value, &self->report)
+                                       : recovery_refuse(self, "the value of %s is not UTF-8", key);
+
+    free(value);
+    return outcome;
+}
+
+/* A refused removal may leave new parents, and so works on a copy. */
+static void
+remove_if_present(struct recovery *self, const char *key)
+{
+    char *copy = memory_print("%s", self->text);
+    struct report ignored;
+    const bool is_removed = edit_text(&copy, key, NULL, &ignored) == DONE;
+
+    free(is_removed ? self->text : copy);
+    self->text = is_removed ? copy : self->text;
+}
+
+enum outcome
+settings_set(struct recovery *self, const char *key, const char *text)
+{
+    if (text)
+        return set_json(self, key, json_string(text));
+    remove_if_present(self, key);
+    return DONE;
+}
+
+enum outcome
+settings_parse(struct recovery *self)
+{
+    struct conf_problems problems;
+    enum outcome outcome;
+
+    conf_free(&self->conf);
+    outcome = conf_parse(&self->conf, self->text, strlen(self->text), self->file, &problems);
+    if (outcome != DONE) {
+        conf_problems_print(&problems);
+        recovery_refuse(self,
+            "the %s settings are not valid on this machine. Set their variables, and repeat the "
+            "command%s",
+            self->probe ? "old" : "leader's", recovery_hint(self));
+    }
+    conf_problems_free(&problems);
+    return outcome;
+}
+
+static enum outcome
+set_in_item(struct recovery *self, const struct conf_backend *backup, const char *member,
+    json_t *take_value)
+{
+    char *key = conf_item_key(backup, member);
+    enum outcome outcome = DONE;
+
+    if (take_value)
+        outcome = set_json(self, key, take_value);
+    else
+        remove_if_present(self, key);
+    free(key);
+    return outcome;
+}
+
+/* Give the bucket the address and the credentials that have just worked. Other parameters stay. */
+static enum outcome
+update_bucket(struct recovery *self, const struct conf_backend *backup)
+{
+    const struct bucket *bucket = self->probe->backups->bucket;
+    const char *const pairs[][2] = { { "endpoint", bucket->server }, { "region", bucket->region },
+        { "bucket", bucket->name }, { "prefix", bucket->prefix },
+        { "access_key", self->draft.access_key }, { "secret_key", self->draft.secret_key },
+        { "access_key_id", NULL }, { "secret_access_key", NULL }, { "session_token", NULL } };
+    enum outcome outcome = DONE;
+
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs && outcome == DONE; i++) {
+        char *member = memory_print("%s.%s", backup->parameters_key, pairs[i][0]);
+
+        outcome = set_in_item(self, backup, member, json_string(pairs[i][1]));
+        free(member);
+    }
+    if (outcome == DONE &&
+        (self->draft.is_host_style ||
+            (!backup->bucket->is_path_style && bucket->found_style == STYLE_PATH))) {
+        char *member = memory_print("%s.use_path_style", backup->parameters_key);
+
+        outcome =
+            set_in_item(self, backup, member, self->draft.is_host_style ? json_false() : NULL);
+        free(member);
+    }
+    return outcome;
+}
+
+/* Return the item of the place, as in minimal settings. */
+static json_t *
+minimal_item(const struct recovery *self)
+{
+    json_t *json = self->probe->json;
+
+    for (const char *const *key = (const char *[]){ "storage", "agfs", "backups", "items", NULL };
+         *key; key++)
+        json = json_object_get(json, *key);
+    return json_array_get(json, 0);
+}
+
+/* Give the backup the kind and the parameters of the place. Its rules stay. */
+static enum outcome
+replace_parameters(struct recovery *self, const struct conf_backend *backup)
+{
+    const char *kind = self->probe->backups->kind;
+    enum outcome outcome = set_in_item(self, backup, backup->parameters_key, NULL);
+
+    if (outcome == DONE)
+        outcome = set_in_item(self, backup, "backend", json_string(kind));
+    if (outcome == DONE)
+        outcome =
+            set_in_item(self, backup, kind, json_incref(json_object_get(minimal_item(self), kind)));
+    if (outcome == DONE && backup_has_worker(backup))
+        outcome = set_in_item(self, backup, "keep_days",
+            json_integer((json_int_t) self->draft.keep_days));
+    return outcome;
+}
+
+static bool
+is_reachable(const struct recovery *self, const struct conf_backend *backup)
+{
+    struct report ignored;
+    struct place place;
+
+    return !backup->bucket ||
+        place_inspect_timed(self->conf, backup, PRIMARY_TIMEOUT_MS, &place, &ignored) == DONE;
+}
+
+/* Let the backup of the marker's name lie at the place. */
+static enum outcome
+move_backup(struct recovery *self)
+{
+    const struct conf_backend *backup = settings_find_backup(self, self->conf);
+
+    if (!backup)
+        return recovery_refuse(self,
+            "the old settings have no backup '%s'. To get only the files, add --to DIR",
+            self->draft.name);
+    free(self->draft.name);
+    self->draft.name = memory_print("%s", backup->name);
+    self->was_region = backup_has_worker(backup);
+    if (backup == find_place(self, self->conf) && is_reachable(self, backup))
+        return DONE;
+    return backup->bucket && self->draft.bucket ? update_bucket(self, backup)
+                                                : replace_parameters(self, backup);
+}
+
+/*
+ * Return the workspace. The old path counts, unless the server changes to or from the service. Root
+ * would give the directory to the service, so it creates none just because a kit names it.
+ */
+static char *
+choose_workspace(const struct recovery *self)
+{
+    if (self->draft.directory)
+        return places_absolute(self->draft.directory);
+    if (self->kit.settings && self->is_service == (strcmp(self->kit.file, SERVICE_CONF) == 0) &&
+        (!self->is_service || places_exists(self->kit.workspace)))
+        return memory_print("%s", self->kit.workspace);
+    return places_absolute(self->is_service ? SERVICE_WORKSPACE : USER_WORKSPACE);
+}
+
+/* Take the usual key file, if this user cannot even look at the old file. */
+static enum outcome
+avoid_bad_key_file(struct recovery *self)
+{
+    char *usual = draft_key_file(self->file);
+    enum outcome outcome = DONE;
+    struct conf_problems problems;
+    struct conf *conf;
+
+    conf_parse(&conf, self->text, strlen(self->text), self->file, &problems);
+    for (size_t i = 0; i < problems.count && outcome == DONE; i++)
+        if (strcmp(problems.at[i].path, KEY_FILE_SETTING) == 0)
+            outcome = settings_set(self, KEY_FILE_SETTING, usual);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    free(usual);
+    return outcome;
+}
+
+static enum outcome
+adapt_kit(struct recovery *self, const char *workspace)
+{
+    enum outcome outcome;
+
+    self->text = memory_print("%s", self->kit.settings);
+    remove_if_present(self,
+        self->probe ? "storage.agfs.knarr.cluster" : "storage.agfs.knarr.openviking_config");
+    outcome = avoid_bad_key_file(self);
+    if (outcome == DONE)
+        outcome = settings_parse(self);
+    if (outcome == DONE && self->probe)
+        outcome = move_backup(self);
+    if (outcome == DONE &&
+        (self->conf->is_relative || strcmp(self->conf->workspace, workspace) != 0))
+        outcome = settings_set(self, "storage.workspace", workspace);
+    if (outcome == DONE && self->draft.port >= 0)
+        outcome = set_json(self, "server.port", json_integer(self->draft.port));
+    return outcome;
+}
+
+/* Return true if a worker has kept the backup, as far as the directory shows that. */
+static bool
+looks_like_region(const struct recovery *self)
+{
+    char *index = memory_print("%s" INDEX_DIRECTORY, self->probe->backups->place);
+    const bool has_index = self->draft.disk && places_exists(index);
+
+    free(index);
+    return has_index && self->place.marker.name[0];
+}
+
+static enum outcome
+write_minimal(struct recovery *self, const char *workspace)
+{
+    struct draft *draft = &self->draft;
+    enum outcome outcome;
+
+    self->was_region = recovery_suspects_kit(self) && looks_like_region(self);
+    free(draft->directory);
+    draft->directory = memory_print("%s", workspace);
+    draft->key_file = draft_key_file(self->file);
+    if (draft->port < 0)
+        draft->port = self->is_service ? HTTP_PORT : (int) listener_free_port(HTTP_PORT);
+    outcome = draft_text(draft, &self->text, &self->report);
+    if (outcome == DONE && draft->encrypts && self->place.shape != SHAPE_ENCRYPTED)
+        outcome = set_json(self, "storage.agfs.backups.items[0].encryption.enabled", json_false());
+    return outcome;
+}
+
+static enum outcome
+make_text(struct recovery *self)
+{
+    char *workspace = choose_workspace(self);
+    enum outcome outcome;
+
+    free(self->text);
+    self->text = NULL;
+    if (!workspace)
+        return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
+    if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
+        outcome = recovery_refuse(self, /* root would give that directory to the service */
+            "the old server had its files in %.150s. To use that directory, repeat the command "
+            "with --dir %s",
+            workspace, shell_word(workspace).text);
+    else
+        outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
+    free(workspace);
+    return outcome;
+}
+
+enum outcome
+settings_prepare(struct recovery *self)
+{
+    const bool is_openviking = self->probe && self->kit.settings &&
+        view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
+    enum outcome outcome;
+
+    if (is_openviking && geteuid() == 0 && install_is_service(self->file) &&
+        !install_named_file(self->config))
+        return recovery_refuse(self,
+            "the backup is from an OpenViking on knarr. Run the command as OpenViking's user, or "
+            "name OpenViking's ov.conf with --config");
+    if (is_openviking)
+        choose_openviking_file(self);
+    self->is_service = install_is_service(self->file);
+    if (self->is_service && geteuid() != 0)
+        return recovery_refuse(self,
+            "this machine has the service knarr, so run the command with sudo. For a server of "
+            "your own, add --config " USER_CONF "%s",
+            recovery_hint(self));
+    outcome = examine_file(self);
+    if (outcome == DONE && !self->keeps_file)
+        outcome = make_text(self);
+    if (outcome == DONE)
+        outcome = settings_parse(self);
+    if (outcome == DONE && !self->keeps_file && self->probe)
+        outcome = origin_check_kit(self, self->conf);
+    if (outcome != DONE)
+        return outcome;
+    self->owner = install_owner(self->conf);
+    return DONE;
+}
+
+/* ---- the result ---------------------------------------------------------------------------- */
+
+static void
+show_backup(const struct recovery *self, const struct conf_backend *backup)
+{
+    const bool is_paused =
+        backup->receives && !backup->is_volatile && strcmp(backup->name, self->draft.name) != 0;
+    char days[48] = "";
+
+    if (backup->keep_days > 0)
+        snprintf(days, sizeof days, ", versions for %" PRIu64 " days", backup->keep_days);
+    recovery_say(self, "    backup      %s: %s%s%s%s", backup->name,
+        backup_has_worker(backup) ? "a region" : backup->place, days,
+        backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
+}
+
+void
+settings_show_warnings(const struct recovery *self)
+{
+    struct conf_problems problems;
+    struct conf *conf;
+
+    conf_parse(&conf, self->text, strlen(self->text), self->file, &problems);
+    conf_problems_print(&problems);
+    conf_problems_free(&problems);
+    conf_free(&conf);
+}
+
+void
+settings_show(const struct recovery *self)
+{
+    const struct conf *conf = self->conf;
+    char time[TEXT_FIELD_BYTES];
+
+    if (self->keeps_file)
+        recovery_say(self, "%s has this backup, and stays as it is:", self->file);
+    else if (self->kit.settings)
+        recovery_say(self,
+            "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
+    else if (self->suspect_text)
+        recovery_say(self,
+            "An intruder may have written the settings in the backup, so --at takes them only with "
+            "--trust-kit. The new settings are:");
+    else
+        recovery_say(self,
+            "Other backups, rules and folders do not come back. The new settings are:");
+    recovery_say(self, "    workspace   %s", conf->workspace);
+    if (conf->primary.bucket)
+        recovery_say(self, "    primary     %s", conf->primary.place);
+    recovery_say(self, "    encryption  %s", conf->encrypts ? "on" : "off");
+    for (size_t b = 0; b < conf->backup_count; b++)
+        show_backup(self, &conf->backups[b]);
+    if (conf->redirect_count > 0)
+        recovery_say(self, "    redirects   %zu", conf->redirect_count);
+    for (size_t i = 0; i < conf->folder_count; i++)
+        recovery_say(self, "    folder      %s", conf->folders[i].path);
+    fflush(recovery_out(self));
+    settings_show_warnings(self);
+}
+
+/* The kit's text comes first, because a repeated command finds ov.conf, and saves nothing. */
+static enum outcome
+save_text(struct recovery *self, const char *text)
+{
+    if (invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
+            DONE ||
+        suspect_save(self) != DONE)
+        return REFUSED;
+    if (self->replaces_package)
+        return conf_replace(self->file, text, &self->report);
+    return invitation_save(self->file, text, self->is_service ? 0640 : 0600,
+        self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+}
+
+enum outcome
+settings_save(struct recovery *self)
+{
+    char *text = memory_print("%s%s", self->text, strchr(self->text, '\0')[-1] == '\n' ? "" : "\n");
+    enum outcome outcome = DONE;
+
+    if (!self->keeps_file)
+        outcome = save_text(self, text);
+    if (outcome == DONE && !self->keeps_file)
+        recovery_say(self, "Wrote %s.", self->file);
+    free(text);
+    return outcome;
+}

@@ -1,0 +1,161 @@
+/*
+ * suspect - the kit in a recovery with --at, which an intruder may have written.
+ *
+ * Nothing obeys the settings of such a kit. We save their text for the operator, and read it as bare
+ * JSON, only to name its secrets and its other backups. The reader of ov.conf would expand variables
+ * and open files.
+ */
+#include "cli/commands/recover/recover_internal.h"
+
+#include "cli/output/text.h"
+#include "conf/changes.h"
+#include "conf/invitation.h"
+#include "conf/places.h"
+#include "conf/text/comments.h"
+
+#include <ctype.h>
+
+#define SAVED_ENDING ".from-backup"
+
+enum { NAMES_MAX = 64 }; /* in one list */
+
+/* A file of an earlier attempt stays, because the operator may have begun to work with it. */
+enum outcome
+suspect_save(struct recovery *self)
+{
+    char *path = memory_print("%s" SAVED_ENDING, self->file);
+    enum outcome outcome = DONE;
+
+    if (self->suspect_text && places_exists(path))
+        recovery_say(self, "%s exists already, and stays as it is.", path);
+    else if (self->suspect_text)
+        outcome = invitation_save(path, self->suspect_text, 0600,
+            self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+    free(path);
+    return outcome;
+}
+
+/* ---- the text as bare JSON ----------------------------------------------------------------- */
+
+/* Replace each variable outside of a string by 0, so that the text is JSON. */
+static void
+blank_variables(char *text)
+{
+    bool is_in_string = false;
+
+    for (char *at = text; *at; at++) {
+        if (is_in_string && *at == '\\' && at[1]) {
+            at++;
+        } else if (*at == '"') {
+            is_in_string = !is_in_string;
+        } else if (!is_in_string && *at == '$') {
+            const bool has_braces = at[1] == '{';
+
+            *at = '0';
+            while (
+                has_braces ? at[1] && at[1] != '}' : isalnum((unsigned char) at[1]) || at[1] == '_')
+                *++at = ' ';
+            if (has_braces && at[1])
+                *++at = ' ';
+        }
+    }
+}
+
+/* Return NULL if the text is no JSON. A byte order mark may precede the object. */
+static json_t *
+parse_bare(const char *text)
+{
+    struct conf_problems problems = { 0 };
+    size_t length = 0;
+    char *plain = comments_blank(&(struct conf_reader){ .problems = &problems },
+        view_of(view_begins(view_of(text), "\xef\xbb\xbf") ? text + 3 : text), &length);
+    json_t *json = NULL;
+
+    if (plain) {
+        blank_variables(plain);
+        json = json_loadb(plain, length, 0, NULL);
+    }
+    conf_problems_free(&problems);
+    free(plain);
+    return json;
+}
+
+/* ---- the advice ---------------------------------------------------------------------------- */
+
+static bool
+names_secret(const char *key)
+{
+    static const char *const endings[] = { "_key", "token", "secret", "password", "curve_dir",
+        "notify_url", "key_file", NULL };
+    const size_t length = strlen(key);
+
+    for (const char *const *ending = endings; *ending; ending++)
+        if (length >= strlen(*ending) && strcmp(key + length - strlen(*ending), *ending) == 0)
+            return true;
+    return false;
+}
+
+/* Print the settings at and below `path` that have a secret, or name its file. */
+static void
+list_secrets(const struct recovery *self, json_t *json, char *take_path, size_t *count)
+{
+    const char *key;
+    json_t *value;
+    size_t index;
+
+    if (json_string_length(json) > 0 && names_secret(take_path) &&
+        strcmp(take_path, KEY_FILE_SETTING) != 0 && (*count)++ < NAMES_MAX)
+        recovery_say(self, "    %.200s", take_path);
+    json_object_foreach(json, key, value)
+    {
+        list_secrets(self, value, memory_print("%.200s%s%s", take_path, *take_path ? "." : "", key),
+            count);
+    }
+    json_array_foreach(json, index, value)
+    {
+        list_secrets(self, value, memory_print("%.200s[%zu]", take_path, index), count);
+    }
+    free(take_path);
+}
+
+static void
+list_unread_backups(const struct recovery *self, json_t *json)
+{
+    json_t *items = NULL, *item;
+    size_t index, count = 0;
+
+    json_unpack(json, "{s:{s:{s:{s:o}}}}", "storage", "agfs", "backups", "items", &items);
+    json_array_foreach(items, index, item)
+    {
+        const char *name = json_string_value(json_object_get(item, "name"));
+
+        if (!name || conf_find_backup(self->conf, name) || count >= NAMES_MAX)
+            continue;
+        if (count++ == 0)
+            recovery_say(self, "The old settings have other backups, which were not read:");
+        recovery_say(self, "    %.200s", name);
+    }
+}
+
+void
+suspect_advise(const struct recovery *self)
+{
+    char *saved = memory_print("%s" SAVED_ENDING, self->file);
+    json_t *json = self->suspect_text ? parse_bare(self->suspect_text) : NULL;
+    size_t count = 0;
+
+    if (places_exists(saved))
+        recovery_say(self, "The old settings are in %s. Copy from there only what you recognise.",
+            saved);
+    list_unread_backups(self, json);
+    recovery_say(self,
+        "An intruder knows every secret of the old server, also the keys of its workers. Replace:");
+    if (self->keys)
+        recovery_say(self, "    the root key: knarr key rotate");
+    recovery_say(self, "    the access keys. To list them once the server runs: knarr access list");
+    if (self->draft.bucket)
+        recovery_say(self, "    the keys of the bucket");
+    list_secrets(self, json, memory_new(1), &count);
+    json_decref(json);
+    free(saved);
+}

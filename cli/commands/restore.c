@@ -1,0 +1,273 @@
+/*
+ * restore - reads the files of an earlier time like get --at, and writes them to the primary.
+ *
+ * client/backups/rollback.h decides about each file.
+ * No file is removed, and an interrupted restore can start again. Access keys and bucket settings
+ * return only with their account and URI, because an earlier state may undo a revocation.
+ */
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/commands/commands.h"
+#include "cli/line/call.h"
+#include "cli/line/options.h"
+#include "cli/line/past.h"
+#include "cli/output/text.h"
+#include "client/backups/rollback.h"
+#include "client/folder.h"
+#include "conf/conf.h"
+#include "conf/gateway/key_list.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Reading and writing overlap, so each has a connection. */
+struct restore {
+    struct call *writer, reader;
+    struct rollback rollback;
+    struct folders folders;       /* that overlap the restored tree */
+    char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
+    bool is_file;                 /* the last path */
+    bool is_aborted;              /* the server does not answer any more */
+    bool skipped_access;          /* the account with the keys and the bucket settings */
+    uint64_t directories, restored, unchanged, skipped, failed;
+    struct progress progress;
+};
+
+/* Count and print a failure, and clear the result. */
+static bool
+is_done(struct restore *self, struct knarr_result *result)
+{
+    if (result->outcome != KNARR_DONE) {
+        self->failed++;
+        self->is_aborted |=
+            strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
+        progress_end(&self->progress);
+    }
+    return call_end(result) == EXIT_DONE;
+}
+
+/* ---- one path -------------------------------------------------------------------------------- */
+
+static void
+print_path(struct restore *self, const char *uri, const char *text, const char *more)
+{
+    progress_end(&self->progress);
+    text_line(stdout, "%s %s%s", uri, text, more);
+}
+
+static void
+count_file(struct restore *self, const char *uri, enum rollback_action action)
+{
+    if (action == ROLLBACK_UNCHANGED) {
+        self->unchanged++;
+    } else if (action < ROLLBACK_CREATE) {
+        self->skipped++;
+        print_path(self, uri,
+            action == ROLLBACK_KEEP_DIRECTORY ? "is a directory now" : "has changed",
+            ", and stays");
+    } else {
+        self->restored++;
+        if (self->rollback.is_dry)
+            text_line(stdout, "would %s %s", action == ROLLBACK_CREATE ? "restore" : "replace",
+                uri);
+        else if (action == ROLLBACK_SET_ASIDE)
+            print_path(self, uri,
+                "had a version that no backup keeps. The primary has set it aside as ",
+                self->rollback.aside.reason);
+    }
+    progress_add_file(&self->progress);
+}
+
+/* Return true if the path belongs to a watched folder, whose watcher would undo a restore. */
+static bool
+is_watched(const struct restore *self, const char *path)
+{
+    for (size_t i = 0; i < self->folders.count; i++) {
+        char target[PATH_BYTES_MAX + 1];
+
+        if (call_path(self->folders.at[i].uri, target, &(struct report){ CAUSE_NONE, "" }) ==
+                DONE &&
+            (strcmp(path, target) == 0 || path_is_under(view_of(path), view_of(target))))
+            return true;
+    }
+    return false;
+}
+
+static bool
+restore_path(void *context, const struct earlier_entry *earlier)
+{
+    struct restore *self = context;
+    enum rollback_action action = ROLLBACK_UNCHANGED;
+    struct knarr_result result;
+
+    if (is_watched(self, earlier->path))
+        return true;
+    if (strcmp(self->top, earlier->path) == 0)
+        rollback_parents(&self->rollback, self->top);
+    if (earlier->entry.is_directory)
+        rollback_directory(&self->rollback, earlier, &result);
+    else
+        action = rollback_file(&self->rollback, earlier, &result);
+    if (!is_done(self, &result))
+        call_failed("%s is not restored", earlier->entry.uri);
+    else if (earlier->entry.is_directory)
+        self->directories += !path_is_scope(view_of(earlier->path));
+    else
+        count_file(self, earlier->entry.uri, action);
+    self->is_file = !earlier->entry.is_directory;
+    return !self->is_aborted;
+}
+
+/* ---- all paths ------------------------------------------------------------------------------- */
+
+static void
+restore_tree(struct restore *self, const char *path)
+{
+    struct knarr_result result;
+
+    self->rollback.writer = self->writer->knarr;
+    self->is_file = false;
+    if (past_visit(self->reader.knarr, path, SCOPE_PATH, restore_path, self, &result) ==
+            KNARR_DONE &&
+        !self->is_file)
+        past_visit(self->reader.knarr, path, SCOPE_TREE, restore_path, self, &result);
+    is_done(self, &result);
+    rollback_finish(&self->rollback, &result);
+    is_done(self, &result);
+}
+
+/* Restore an account with its own connection. No URI leads into another account. */
+static bool
+restore_account(void *context, const struct earlier_entry *account)
+{
+    struct restore *self = context;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (strcmp(account->path, "/" GATEWAY_ACCOUNT) == 0)
+        self->skipped_access = true;
+    else if (account->entry.is_directory && call_connect_for(self->writer, account->path, uri))
+        restore_tree(self, account->path);
+    self->failed += self->writer->status != EXIT_DONE;
+    return !self->is_aborted && self->writer->status == EXIT_DONE;
+}
+
+static void
+count_bytes(void *progress, uint64_t count)
+{
+    progress_add(progress, count);
+}
+
+static enum exit_code
+print_summary(const struct restore *self, const char *uri)
+{
+    char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
+
+    if (self->skipped_access)
+        puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
+    text_moment(self->rollback.time.at_ns, time);
+    if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
+        return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
+            uri ? uri : "");
+    printf("%s %s file%s as of %s; %s unchanged\n",
+        self->rollback.is_dry ? "would restore" : "restored", text_count(self->restored, files),
+        self->restored == 1 ? "" : "s", time, text_count(self->unchanged, same));
+    if (self->skipped + self->failed > 0)
+        printf("%s not restored%s\n", text_count(self->skipped + self->failed, files),
+            self->rollback.overwrites || self->skipped == 0
+                ? ""
+                : ". To replace changed files, add --overwrite");
+    return self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+static enum exit_code
+restore_all(struct restore *self, const char *uri)
+{
+    struct rollback *rollback = &self->rollback;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    rollback->reader = self->reader.knarr;
+    rollback->time = past_chosen_time();
+    rollback->began_ns = clock_wall_ns();
+    rollback->sets_aside = true;
+    rollback->on_bytes = count_bytes;
+    rollback->context = &self->progress;
+    if (!rollback->is_dry)
+        progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    if (!uri)
+        past_visit(rollback->reader, "/", SCOPE_CHILDREN, restore_account, self, &result);
+    else if (call_path(uri, self->top, &(struct report){ CAUSE_NONE, "" }) == DONE)
+        restore_tree(self, self->top);
+    is_done(self, &result);
+    progress_end(&self->progress);
+    return print_summary(self, uri);
+}
+
+/* Restore all files outside of watched folders, and name these folders. */
+static enum exit_code
+restore_unwatched(struct restore *self, const char *uri)
+{
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct knarr_result result;
+    enum exit_code code = EXIT_FAILED;
+
+    if (folders_ask(self->writer->knarr, uri, FOLDER_LIST, &self->folders, &result) != KNARR_DONE)
+        return call_end(&result);
+    if (uri)
+        call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
+    if (!is_watched(self, path))
+        code = past_connect(&self->reader, uri) ? restore_all(self, uri) : self->reader.status;
+    fflush(stdout);
+    for (size_t i = 0; i < self->folders.count; i++) {
+        const struct folder *folder = &self->folders.at[i];
+        char top[PATH_BYTES_MAX + 1] = "", *command;
+
+        call_path(folder->uri, top, &(struct report){ CAUSE_NONE, "" });
+        command = folder_command_to_get(folder, top, path, options.at);
+        code = call_failed("%s is not restored, because it follows a watched folder. To put the "
+                           "earlier files into that folder: %s",
+            is_watched(self, path) ? uri : folder->uri, command);
+        free(command);
+    }
+    folders_fini(&self->folders);
+    return code;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int overwrites, is_dry;
+
+const struct poptOption restore_options[] = {
+    INCLUDE_OPTIONS(past_options),
+    { "all", 0, POPT_ARG_NONE, &options.all, 0,
+        "restore the files of all accounts, instead of one PATH", NULL },
+    { "overwrite", 0, POPT_ARG_NONE, &overwrites, 0,
+        "also replace files that have changed since then", NULL },
+    { "dry-run", 'n', POPT_ARG_NONE, &is_dry, 0, "list the files, and change nothing", NULL },
+    POPT_TABLEEND,
+};
+
+enum exit_code
+run_restore(struct call *call)
+{
+    struct restore self = { .writer = call,
+        .reader.command = call->command,
+        .rollback = { .overwrites = overwrites, .is_dry = is_dry } };
+    enum exit_code code;
+
+    if (!options.at)
+        return call_usage(call,
+            "say with --at TIME which state you want back. If the primary is lost, see knarr "
+            "recover --help. If it only has missing or damaged files, run knarr verify --repair");
+    if (call->count + options.all != 1)
+        return call_usage(call, "give either a PATH or --all");
+    if (!option_period(call, options.at, &(struct period){ 0, 0 }))
+        return EXIT_USAGE;
+    if (!call_has_server())
+        return call_failed("restore needs a running server. If the primary is lost, see knarr "
+                           "recover --help. Otherwise start the server");
+    if (!call_connect(call))
+        return call->status;
+    code = restore_unwatched(&self, call->arguments[0]);
+    knarr_close(&self.reader.knarr);
+    return code;
+}

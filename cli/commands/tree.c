@@ -1,0 +1,37 @@
+/* tree - prints a directory with its subdirectories. */
+
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/output/entry.h"
+
+#include <stdlib.h>
+
+enum exit_code
+run_tree(struct call *call)
+{
+    const char *uri = call->count > 0 ? call->arguments[0] : URI_TOP;
+    char *base = NULL;
+    struct branches branches = { .count = 0 };
+    struct knarr_result result;
+    uint64_t depth;
+
+    if (!option_number(call, "--depth", options.depth, 0, &depth))
+        return EXIT_USAGE;
+    if (!call_connect(call))
+        return call->status;
+    if (knarr_stat(call->knarr, uri, call_copy_uri, &base, &result) != KNARR_DONE)
+        return call_end(&result);
+    branches.base = base;
+    knarr_list(call->knarr, uri, depth, options.all, branches_add, &branches, &result);
+    branches_print(&branches, options.json);
+    branches_free(&branches);
+    free(base);
+    return call_end(&result);
+}
+
+const struct poptOption tree_options[] = {
+    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
+    { "depth", 'L', POPT_ARG_STRING, &options.depth, 0, "levels at most", "COUNT" },
+    INCLUDE_OPTIONS(json_option),
+    POPT_TABLEEND,
+};

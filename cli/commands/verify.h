@@ -1,0 +1,20 @@
+#ifndef CLI_COMMANDS_VERIFY_H
+#define CLI_COMMANDS_VERIFY_H
+
+/*
+ * verify - the commands that let the server scan all places: verify and key audit.
+ *
+ * The server scans, classifies and repairs (actors/journal/scans/scans.h).  The commands only
+ * print.
+ */
+#include "base/bytes.h"
+#include "cli/line/call.h"
+#include "transport/verify.h"
+
+/* Count the keys silently. `answer` gets the VERIFIEDs and their COUNTERs. False: the failure is printed. */
+bool verify_keys(struct call *, struct bytes *answer);
+
+/* Scan without content, and only leave the findings in the server. */
+void verify_silently(struct call *);
+
+#endif

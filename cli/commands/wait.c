@@ -1,0 +1,69 @@
+/* wait - returns when the backups have one change, or all changes so far. */
+
+#include "base/clock.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/folder/folder.h"
+#include "cli/line/arguments.h"
+#include "cli/line/options.h"
+#include "cli/output/receipt.h"
+#include "client/pages.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+/* Like knarr_sync_wait(), but a disk that is away need not hold us up. */
+static void
+wait_and_name_away(struct knarr *knarr, const struct delay *what, uint64_t timeout_ms,
+    struct knarr_result *result)
+{
+    const struct message message = { .tag = WAIT_SYNC,
+        .wait_sync = { .seq = what->seq,
+            .uri = view_of(what->uri ? what->uri : ""),
+            .backup = view_of(what->backup ? what->backup : ""),
+            .timeout_ms = timeout_ms,
+            .excuses_away = true } };
+
+    pages_ask(knarr, &message, result);
+    delay_end();
+    for (size_t i = 0; i < result->copy_count && result->outcome == KNARR_DONE; i++)
+        if (strcmp(result->copies[i].state, "away") == 0)
+            call_notice("'%s' is %s", result->copies[i].backup, result->copies[i].reason);
+}
+
+enum exit_code
+run_wait(struct call *call)
+{
+    const char *what = call->arguments[0];
+    bool is_seq = what && *what && strspn(what, "0123456789") == strlen(what);
+    const uint64_t began_ms = clock_ms();
+    uint64_t seq = 0, timeout_ms;
+    enum exit_code flushed, code;
+    struct knarr_result result;
+
+    if ((is_seq && !option_number(call, "SEQ", what, 0, &seq)) ||
+        !option_seconds(call, "--timeout", options.timeout, &timeout_ms))
+        return EXIT_USAGE;
+    if (is_seq && seq == 0)
+        return call_usage(call, "no change has the number 0");
+    if (what && !is_seq && !arguments_has_scheme(what))
+        return call_usage(call,
+            "'%s' is neither the number of a change nor a URI, and no watched folder", what);
+    call->is_wait = true;
+    call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };
+    if (!call_connect(call))
+        return call->status;
+    flushed = is_seq ? EXIT_DONE : watch_flush(call->knarr, what, timeout_ms);
+    if (timeout_ms > 0)
+        timeout_ms -= MIN(clock_ms() - began_ms, timeout_ms - 1);
+    wait_and_name_away(call->knarr, &call->delay, timeout_ms, &result);
+    code = receipt_end(what ? what : "", &result);
+    return code == EXIT_DONE ? flushed : code;
+}
+
+const struct poptOption wait_options[] = {
+    { "on", 0, POPT_ARG_STRING, &options.on, 0, "wait only for this backup", "NAME" },
+    { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0, "default: no limit", "SECONDS" },
+    { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0, "print what each backup has", NULL },
+    INCLUDE_OPTIONS(json_option),
+    POPT_TABLEEND,
+};

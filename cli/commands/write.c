@@ -1,0 +1,94 @@
+/* write - creates, replaces or changes a single file. */
+
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/line/several.h"
+#include "cli/mirror/local_source.h"
+#include "cli/output/receipt.h"
+
+#include <errno.h>
+#include <string.h>
+
+/* Read the kind of write from --mode, --append and --offset, which exclude each other. */
+static bool
+parse_write_mode(const struct call *call, struct knarr_write_options *write_options)
+{
+    static const char *const names[] = {
+        [KNARR_REPLACE] = "replace",
+        [KNARR_APPEND] = "append",
+        [KNARR_CREATE] = "create",
+    };
+    const char *mode = options.append ? "append" : options.mode;
+
+    if (!!options.append + !!options.mode + !!options.offset > 1) {
+        call_usage(call, "give only one of --append, --mode and --offset");
+        return false;
+    }
+    write_options->how = options.offset ? KNARR_AT_OFFSET : KNARR_REPLACE;
+    if (!mode)
+        return option_number(call, "--offset", options.offset, 0, &write_options->offset);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(mode, names[i]) == 0) {
+            write_options->how = (enum knarr_write_mode) i;
+            return true;
+        }
+    call_usage(call, "--mode: '%s' is none of create, replace and append", mode);
+    return false;
+}
+
+/* Find the content: --content or a file.  False: the mistake is printed. */
+static bool
+find_source(struct call *call, const char **file)
+{
+    *file = options.from_file ? options.from_file : call->arguments[1];
+    if (call->count > 1 && strcmp(call->arguments[1], "-") != 0) {
+        call_usage(call,
+            "'%s': the bytes come from --content, --from-file, or - for standard input",
+            call->arguments[1]);
+        return false;
+    }
+    if (!!options.content + !!options.from_file + (call->count > 1) == 1)
+        return true;
+    call_usage(call, "one of --content, --from-file and - must say what to write");
+    return false;
+}
+
+enum exit_code
+run_write(struct call *call)
+{
+    const char *uri = call->arguments[0], *file;
+    struct local_source source = { .fd = 0 };
+    struct knarr_result result;
+    struct knarr_write_options write_options;
+
+    if (!options_for_write(call, &write_options) || !parse_write_mode(call, &write_options) ||
+        !find_source(call, &file))
+        return EXIT_USAGE;
+    if (!options.content && !source_open(&source, file))
+        return call_failed("%s cannot be read: %s", file, strerror(errno));
+    if (!call_connect(call)) {
+        source_close(&source);
+        return call->status;
+    }
+    several_announce_bucket(call, uri);
+    if (options.content)
+        knarr_write(call->knarr, uri, options.content, strlen(options.content), &write_options,
+            &result);
+    else
+        source_put(&source, call->knarr, uri, &write_options, &result);
+    source_close(&source);
+    return receipt_end(uri, &result);
+}
+
+const struct poptOption write_command_options[] = {
+    { "content", 0, POPT_ARG_STRING, &options.content, 0, "the bytes", "TEXT" },
+    { "from-file", 0, POPT_ARG_STRING, &options.from_file, 0, "take the bytes from a file",
+        "FILE" },
+    { "append", 0, POPT_ARG_NONE, &options.append, 0, "add to the end of the file", NULL },
+    { "mode", 0, POPT_ARG_STRING, &options.mode, 0,
+        "create (only a new file), replace (the default) or append", "MODE" },
+    { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "overwrite the file from this byte on",
+        "BYTES" },
+    INCLUDE_OPTIONS(change_options),
+    POPT_TABLEEND,
+};

@@ -1,0 +1,248 @@
+#include "cli/line/arguments.h"
+
+#include "base/memory.h"
+#include "base/names/uri.h"
+#include "cli/line/call.h"
+#include "cli/line/options.h"
+#include "cli/line/several.h"
+#include "cli/line/usage.h"
+#include "cli/line/watched_path.h"
+#include "cli/table.h"
+#include "conf/conf.h"
+#include "conf/places.h"
+#include "conf/text/guess.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Return true for a percent sign with two hexadecimal digits that is none of the six escapes. */
+static bool
+is_other_escape(const char *at)
+{
+    char *sign;
+    bool is_other;
+
+    if (at[0] != '%' || !isxdigit((unsigned char) at[1]) || !isxdigit((unsigned char) at[2]))
+        return false;
+    sign = uri_unescape((struct view){ at, 3 });
+    is_other = sign[1] != '\0';
+    free(sign);
+    return is_other;
+}
+
+char *
+arguments_writable(const char *uri)
+{
+    char *escaped = memory_new(3 * strlen(uri) + 1), *end = escaped;
+
+    for (const char *at = uri; *at; at++)
+        if (*at == '#' || *at == '?' || is_other_escape(at))
+            end += snprintf(end, 4, "%%%02X", (unsigned char) *at);
+        else
+            *end++ = *at;
+    return escaped;
+}
+
+bool
+arguments_has_scheme(const char *word)
+{
+    return view_begins(view_of(word), "viking://") || view_begins(view_of(word), URI_S3);
+}
+
+char *
+arguments_uri(const char *word)
+{
+    const bool may_be_mapped =
+        view_begins(view_of(word), URI_S3) && (options.config || !options.endpoint);
+    struct conf *conf = may_be_mapped ? call_conf(false) : NULL;
+    char *uri = conf_s3_expand_uri(conf ? &conf->s3 : NULL, word);
+
+    conf_free(&conf);
+    return uri;
+}
+
+/*
+ * Return the URI of the watched folder that the word names, on the heap; or NULL. An absolute path may
+ * also lie in that folder. A relative path in the folder could be a short URI.
+ */
+static char *
+resolve_folder(const char *word)
+{
+    struct conf *conf = options.config || !options.endpoint ? call_conf(false) : NULL;
+    char *path = conf && *word && !arguments_has_scheme(word) ? places_absolute(word) : NULL;
+    char *real = path && conf->folder_count > 0 ? realpath(path, NULL) : NULL, *uri = NULL;
+
+    for (size_t i = 0; path && !uri && i < conf->folder_count; i++)
+        if (strcmp(path, conf->folders[i].path) == 0 ||
+            (real && strcmp(real, conf->folders[i].path) == 0) ||
+            (*word == '/' && path_is_under(view_of(path), view_of(conf->folders[i].path))))
+            uri = memory_print("%s", conf->folders[i].uri);
+    free(real);
+    free(path);
+    conf_free(&conf);
+    return uri;
+}
+
+static bool
+is_digits(const char *word)
+{
+    return *word && strspn(word, "0123456789") == strlen(word);
+}
+
+/*
+ * Return the word on the heap, with a short path expanded.  "sync wait 12x" is a mistyped number.
+ * A wait for the path "12x" would succeed at once.
+ */
+static char *
+expand(const char *placeholder, const char *word)
+{
+    const bool is_number =
+        strstr(placeholder, "SEQ") && isdigit((unsigned char) *word) && !strchr(word, '/');
+    char *folder =
+        strstr(placeholder, "PATH|DIR") && !is_digits(word) ? resolve_folder(word) : NULL;
+
+    if (folder)
+        return folder;
+    return usage_role(placeholder) == ROLE_URI && !is_number ? arguments_uri(word)
+                                                             : memory_print("%s", word);
+}
+
+static void
+expand_options(const struct usage *usage)
+{
+    for (int i = 0; i < usage->option_count; i++) {
+        const struct poptOption *row = usage->options[i].row;
+        char **value = row->arg, *given;
+
+        if (row->argInfo != POPT_ARG_STRING || usage_role(usage->options[i].value) != ROLE_URI ||
+            !*value)
+            continue;
+        given = *value;
+        *value = arguments_uri(given);
+        free(given);
+    }
+}
+
+static void
+free_words(char **words)
+{
+    for (char **word = words; *word; word++)
+        free(*word);
+    free(words);
+}
+
+/* ---- hints after a failure --------------------------------------------------------------- */
+
+void
+arguments_backups(void (*found)(void *context, const char *name), void *context)
+{
+    struct conf *conf = call_conf(false);
+
+    for (size_t i = 0; conf && i < conf->backup_count; i++)
+        found(context, conf->backups[i].name);
+    conf_free(&conf);
+}
+
+static void
+try_backup(void *context, const char *name)
+{
+    struct guess *guess = context;
+
+    guess_try(guess, name);
+    if (guess->best) /* the name does not outlive the call */
+        snprintf(guess->phrase, sizeof guess->phrase, "%s", name);
+    guess->best = NULL;
+}
+
+/*
+ * Suggest a correction for an argument.  A short path that begins with "resources" is often a URI
+ * without its scheme.
+ */
+static void
+hint(const char *placeholder, const char *word)
+{
+    struct guess guess = guess_begin(word);
+    const size_t length = strcspn(word, "/");
+
+    if (usage_role(placeholder) == ROLE_BACKUP)
+        arguments_backups(try_backup, &guess);
+    if (*guess.phrase && strcmp(guess.phrase, word) != 0)
+        call_failed("did you mean '%s'?", guess.phrase);
+    if (usage_role(placeholder) == ROLE_URI && length == strlen("resources") &&
+        strncmp(word, "resources", length) == 0)
+        call_failed("a short path begins below viking://resources; did you mean 'viking://%s'?",
+            word);
+}
+
+/* ---- the arguments ------------------------------------------------------------------------- */
+
+/*
+ * Turn "chmod URI 600" into "chmod 600 URI".  Users expect that order, because the other commands
+ * begin with the URI.
+ */
+static void
+put_mode_first(const struct usage *usage, const char **words, int count)
+{
+    const char *first = words[0];
+    const bool takes_mode_and_uri = count == 2 && strcmp(usage->slots[0], "MODE") == 0;
+
+    if (!takes_mode_and_uri || is_digits(first) || (!is_digits(words[1]) && !strchr(first, '/')))
+        return;
+    words[0] = words[1];
+    words[1] = first;
+}
+
+/* Return the word as the command gets it, on the heap. NULL: the mistake is printed. */
+static char *
+prepare(struct call *call, const char *placeholder, const char *given)
+{
+    const unsigned traits = call->command->traits;
+    char *word, *escaped;
+
+    if (!(traits & HAS_SHORT_PATHS))
+        return memory_print("%s", given);
+    if ((traits & HAS_LOCAL_PATHS) && usage_role(placeholder) == ROLE_URI)
+        return watched_path_uri(call, given);
+    word = expand(placeholder, given);
+    if (!(traits & HAS_NEW_PATHS) || strcmp(word, given) == 0)
+        return word;
+    escaped = arguments_writable(word);
+    free(word);
+    return escaped;
+}
+
+enum exit_code
+arguments_run(struct call *call)
+{
+    const char **given = call->arguments;
+    const int count = call->count;
+    struct usage usage;
+    enum exit_code code = EXIT_DONE;
+    char **words;
+
+    usage_read(&usage, call->command);
+    if (count < call->command->least)
+        return call_usage(call, "missing argument %s", usage_slot(&usage, count, count + 1));
+    if (count > call->command->most)
+        return call_usage(call, "unexpected argument '%s'", given[call->command->most]);
+    put_mode_first(&usage, given, count);
+    expand_options(&usage);
+    words = memory_new(((size_t) count + 1) * sizeof *words);
+    for (int i = 0; i < count && code == EXIT_DONE; i++) {
+        words[i] = prepare(call, usage_slot(&usage, i, count), given[i]);
+        if (!words[i])
+            code = call->status == EXIT_DONE ? EXIT_FAILED : call->status;
+    }
+    call->arguments = (const char **) words;
+    if (code == EXIT_DONE)
+        code = several_run(call, &usage);
+    if (code == EXIT_FAILED && count > 0)
+        hint(usage.slots[0], given[0]);
+    if (code == EXIT_FAILED && options.on)
+        hint("BACKUP", options.on);
+    call->arguments = given;
+    free_words(words);
+    return code;
+}

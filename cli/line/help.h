@@ -1,0 +1,12 @@
+#ifndef CLI_LINE_HELP_H
+#define CLI_LINE_HELP_H
+
+/* help - prints the help of the program, of a group and of a command, from the table. */
+
+#include "cli/table.h"
+
+void help_print_program(void);
+void help_print_group(const char **words, int count); /* the first `count` words name the group */
+void help_print_command(const struct command *, poptContext);
+
+#endif

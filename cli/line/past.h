@@ -1,0 +1,46 @@
+#ifndef CLI_LINE_PAST_H
+#define CLI_LINE_PAST_H
+
+/*
+ * past - the files of an earlier time, for every command with --at, and for versions.h.
+ *
+ * The server merges the rows of all backups (client/backups/earlier.h). These functions print every
+ * doubt about the answer, and the command then ends with 1.
+ *
+ * Without --at, these functions are call_connect, knarr_stat, knarr_list and knarr_get.
+ */
+
+#include "cli/line/call.h"
+#include "client/backups/earlier.h"
+
+extern const struct poptOption past_options[];
+
+/* Connect, and check that a backup keeps versions. The URI may be NULL. */
+bool past_connect(struct call *, const char *uri);
+/* The same for a command that looks back from now. Gives the path of the URI. */
+bool past_connect_now(struct call *, const char *uri, char path[PATH_BYTES_MAX + 1]);
+/* Print a notice if no backup's history goes back to the time. */
+void past_warn_if_too_early(struct knarr *, uint64_t since_ns);
+/* Return EXIT_FAILED instead of EXIT_DONE after a doubt. */
+enum exit_code past_exit_code(enum exit_code);
+
+/* Stat, list or read the files of the chosen time. `depth` is 1, or 0 for all levels. */
+enum knarr_outcome past_stat(struct knarr *, const char *uri, knarr_found *, void *context,
+    struct knarr_result *);
+enum knarr_outcome past_ls(struct knarr *, const char *uri, uint64_t depth, bool hidden,
+    knarr_found *, void *context, struct knarr_result *);
+enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_read_options *, struct knarr_result *);
+
+/* Visit the files and directories of the chosen time that have a URI. */
+enum knarr_outcome past_visit(struct knarr *, const char *path, enum history_scope,
+    bool (*visit)(void *context, const struct earlier_entry *), void *context,
+    struct knarr_result *);
+/* Visit all changes; or with ROWS_LAST, the last versions of the paths that are deleted now. */
+enum knarr_outcome past_visit_rows(struct knarr *, const char *path, enum history_scope,
+    enum history_rows, bool (*visit)(void *context, const struct earlier_entry *), void *context,
+    struct knarr_result *);
+struct earlier_time past_chosen_time(void);
+
+#endif

@@ -1,0 +1,229 @@
+#include "cli/line/watched_path.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "cli/line/arguments.h"
+#include "cli/line/options.h"
+#include "client/backups/earlier.h"
+#include "client/folder.h"
+#include "conf/conf.h"
+#include "conf/places.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Read once for all arguments. */
+static struct {
+    struct {
+        char *directory, *uri;
+    } at[FOLDERS_MAX];
+    size_t count;
+    bool is_read;
+} folders;
+
+static void
+add_folder(const char *directory, const char *uri)
+{
+    if (folders.count == FOLDERS_MAX)
+        return;
+    folders.at[folders.count].directory = memory_print("%s", directory);
+    folders.at[folders.count++].uri = memory_print("%s", uri);
+}
+
+/* With only --endpoint we have no ov.conf, and ask the server if `may_ask`. False: it is not there. */
+static bool
+read_folders(struct call *call, bool may_ask)
+{
+    struct folders told = { NULL, 0 };
+    struct knarr_result result;
+
+    if (!folders.is_read && (options.config || !options.endpoint)) {
+        struct conf *conf = call_conf(false);
+
+        for (size_t i = 0; conf && i < conf->folder_count; i++)
+            add_folder(conf->folders[i].path, conf->folders[i].uri);
+        folders.is_read = conf;
+        conf_free(&conf);
+    }
+    if (folders.is_read || !may_ask)
+        return true;
+    if (!call_connect(call))
+        return false;
+    folders_ask(call->knarr, NULL, FOLDER_LIST, &told, &result);
+    for (size_t i = 0; i < told.count; i++)
+        add_folder(told.at[i].directory, told.at[i].uri);
+    folders_fini(&told);
+    folders.is_read = true;
+    return call_end(&result) == EXIT_DONE;
+}
+
+/* ---- from a local path to a URI -------------------------------------------------------------- */
+
+/* Resolve the links of a path, as far as it exists. Only the file systems of `near` are touched. */
+static char *
+without_links(const char *path, const char *near)
+{
+    struct resolved_path resolved;
+    char *name;
+
+    resolved_path_init(&resolved, path, near);
+    name = memory_print("%s", resolved.name);
+    resolved_path_fini(&resolved);
+    return name;
+}
+
+static char *
+uri_below(const char *path, const char *directory, const char *top)
+{
+    char *names, *uri;
+
+    if (strcmp(path, directory) != 0 && !path_is_under(view_of(path), view_of(directory)))
+        return NULL;
+    names = uri_escape(view_of(path + strlen(directory)), ESCAPE_TO_WRITE);
+    uri = memory_print("%s%s", top, names + (*names && top[strlen(top) - 1] == '/'));
+    free(names);
+    return uri;
+}
+
+/* `take_path` is absolute. The path of a folder has links if somebody has edited ov.conf. */
+static char *
+uri_in_folder(char *take_path)
+{
+    char *uri = NULL;
+
+    for (size_t i = 0; i < folders.count && !uri; i++)
+        uri = uri_below(take_path, folders.at[i].directory, folders.at[i].uri);
+    for (size_t i = 0; i < folders.count && !uri; i++) {
+        char *real = without_links(folders.at[i].directory, take_path);
+
+        uri = uri_below(take_path, real, folders.at[i].uri);
+        free(real);
+    }
+    free(take_path);
+    return uri;
+}
+
+/* If the working directory was deleted, too, only the shell knows its name. */
+static char *
+absolute_path(const char *word)
+{
+    char *path = places_absolute(word), *joined;
+
+    if (path || !getenv("PWD"))
+        return path;
+    joined = memory_print("%s/%s", getenv("PWD"), word);
+    path = places_absolute(joined);
+    free(joined);
+    return path;
+}
+
+/* A link in a folder has versions of its own, so we follow the last part only as a second choice. */
+static char *
+find_copy(const char *word)
+{
+    char *path = folders.count > 0 ? absolute_path(word) : NULL, *parent, *real, *uri = NULL;
+
+    if (!path)
+        return NULL;
+    parent = view_dup(path_parent(view_of(path)));
+    real = without_links(parent, path);
+    if (word[strlen(word) - 1] != '/')
+        uri = uri_in_folder(memory_print("%s%s", real[1] ? real : "", strrchr(path, '/')));
+    if (!uri)
+        uri = uri_in_folder(without_links(path, path));
+    if (!uri)
+        uri = uri_in_folder(memory_print("%s", path));
+    free(real);
+    free(parent);
+    free(path);
+    return uri;
+}
+
+/* ---- a short path, or a local one? ----------------------------------------------------------- */
+
+static bool
+note_found(void *is_found, const struct earlier_entry *entry)
+{
+    *(bool *) is_found |= entry->exists;
+    return true;
+}
+
+/* Return true if the primary or a backup has the URI, now or earlier. */
+static bool
+is_known(struct knarr *knarr, const char *uri)
+{
+    char path[PATH_BYTES_MAX + 1];
+    struct knarr_result result;
+    bool is_found = knarr_stat(knarr, uri, call_copy_entry, &(struct knarr_entry){ .size = 0 },
+                        &result) == KNARR_DONE;
+    struct earlier_listing listing = { { .at_ns = clock_wall_ns() }, path, SCOPE_PATH, note_found,
+        .context = &is_found, .rows = ROWS_LAST };
+
+    knarr_result_clear(&result);
+    if (!is_found && call_path(uri, path, &(struct report){ CAUSE_NONE, "" }) == DONE)
+        earlier_list(knarr, &listing, &result);
+    knarr_result_clear(&result);
+    return is_found;
+}
+
+/* Return true if a plain relative word means the copy. Say so if it could mean either. */
+static bool
+means_copy(struct call *call, const char *word, const char *short_uri, const char *copy)
+{
+    if (strcmp(short_uri, copy) == 0 || !call_has_server() || !call_connect(call) ||
+        !is_known(call->knarr, copy))
+        return false;
+    if (!is_known(call->knarr, short_uri))
+        return true;
+    call_notice("%s means %s. For %s in the watched folder, write ./%s", word, short_uri, copy,
+        word);
+    return false;
+}
+
+static bool
+has_first_part(const char *word, const char *part)
+{
+    return view_is((struct view){ word, strcspn(word, "/") }, part);
+}
+
+/* Return true for a word such as /home/ann or ../a, which cannot be a URI. */
+static bool
+is_only_local(const char *word)
+{
+    char path[PATH_BYTES_MAX + 1], *top;
+    bool has_scope;
+
+    if (*word != '/')
+        return has_first_part(word, "..");
+    top = memory_copy(word, 1 + strcspn(word + 1, "/"));
+    has_scope = call_path(top, path, &(struct report){ CAUSE_NONE, "" }) == DONE;
+    free(top);
+    return !has_scope;
+}
+
+char *
+watched_path_uri(struct call *call, const char *word)
+{
+    const bool is_plain = *word != '/' && !has_first_part(word, ".") && !has_first_part(word, "..");
+    char *uri = arguments_uri(word), *copy;
+
+    if (!*word || strstr(word, ":/"))
+        return uri;
+    if (!read_folders(call, !is_plain)) {
+        free(uri);
+        return NULL;
+    }
+    copy = find_copy(word);
+    if (copy && (!is_plain || means_copy(call, word, uri, copy))) {
+        free(uri);
+        return copy;
+    }
+    free(copy);
+    if (!is_only_local(word))
+        return uri;
+    call_failed("%s is not in a watched folder. Name a file by its URI, such as "
+                "viking://resources/a.txt, or see knarr folder list",
+        word);
+    free(uri);
+    return NULL;
+}

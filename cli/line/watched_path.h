@@ -1,0 +1,22 @@
+#ifndef CLI_LINE_WATCHED_PATH_H
+#define CLI_LINE_WATCHED_PATH_H
+
+/*
+ * watched_path - lets the commands that read files take a local path in a watched folder.
+ *
+ *     the word              in a watched folder                    elsewhere
+ *     ------------------    -----------------------------------    ----------------------------
+ *     /home/ann/a  ../a     the copy of that file                  an error; but /resources/a
+ *     ./a  .                the copy of that file                  a short path
+ *     a                     a short path if knarr has ever had     a short path
+ *                           that file; else the copy
+ *
+ * The local file need not exist any more.
+ */
+
+#include "cli/line/call.h"
+
+/* Return the URI for a word of the user, on the heap. NULL: the mistake is printed. */
+char *watched_path_uri(struct call *, const char *word);
+
+#endif

@@ -1,0 +1,22 @@
+#ifndef CLI_OUTPUT_RECEIPT_H
+#define CLI_OUTPUT_RECEIPT_H
+
+/*
+ * receipt - prints how a change or a read ended: results on stdout, errors on stderr.
+ */
+
+#include "cli/line/call.h"
+
+/* Print the receipt of a change, if --receipt or --json asks for a receipt. */
+void receipt_print(const char *uri, const struct knarr_result *, bool is_one_of_many);
+
+/* Print the receipt and any error, and clear the result.  The last step of every change. */
+enum exit_code receipt_end(const char *uri, struct knarr_result *);
+
+/*
+ * End a read in the same way.  `is_printed`: the file goes to stdout, so the receipt goes to
+ * stderr.
+ */
+enum exit_code receipt_end_read(const char *uri, bool is_printed, struct knarr_result *);
+
+#endif

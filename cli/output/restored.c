@@ -1,0 +1,145 @@
+#include "cli/output/restored.h"
+
+#include "cli/output/text.h"
+
+#include <jansson.h>
+
+#include <string.h>
+
+static uint64_t
+number(const json_t *object, const char *name)
+{
+    return (uint64_t) json_integer_value(json_object_get(object, name));
+}
+
+static const char *
+string(const json_t *value)
+{
+    return json_is_string(value) ? json_string_value(value) : "";
+}
+
+static void
+print_amount(const char *before, const json_t *amount)
+{
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
+
+    printf("%s %s file%s, %s, ", before, text_count(number(amount, "files"), files),
+        number(amount, "files") == 1 ? "" : "s", size_text(number(amount, "bytes"), size));
+}
+
+static void
+print_note(const struct restored *self, const char *kind, const json_t *note)
+{
+    const json_t *names = json_object_get(note, "first");
+    const uint64_t more = number(note, "count") - json_array_size(names);
+    char count[TEXT_FIELD_BYTES];
+
+    text_advice(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
+        string(json_object_get(note, "meaning")));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = string(json_array_get(names, i));
+        const bool is_file = *name == '/' || strncmp(name + strcspn(name, ": "), "://", 3) == 0;
+
+        (is_file ? text_line : text_advice)(stdout, "    %s", name);
+    }
+    if (more > 0 && self->workspace)
+        text_line(stdout, "    and %s more: see %s/.knarr%srestore.log", text_count(more, count),
+            self->workspace, self->is_only_files ? "-" : "/");
+    else if (more > 0)
+        printf("    and %s more\n", text_count(more, count));
+}
+
+static void
+print_result(const struct restored *self, const json_t *result)
+{
+    const json_t *backups = json_object_get(result, "backups");
+    const uint64_t moment_ns = number(result, "moment_ns"), whole_ns = number(result, "whole_ns");
+    char text[TEXT_FIELD_BYTES];
+    const char *kind;
+    json_t *notes = json_object_get(result, "notes"), *note;
+    const bool may_differ_from_point = json_object_get(notes, "returned") ||
+        json_object_get(notes, "unknown") || json_object_get(notes, "unproved");
+
+    print_amount(self->workspace ? "restored" : "verified", json_object_get(result, "fetched"));
+    for (size_t i = 0; i < json_array_size(backups); i++)
+        printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
+    printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
+        text_duration(number(result, "spent_ms"), text));
+    print_amount(self->is_only_files ? "the directory has"
+            : self->workspace        ? "the primary has"
+                                     : "a restore would bring",
+        json_object_get(result, "found"));
+    printf("as of %s",
+        moment_ns ? text_moment(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
+    if (whole_ns > 0 && whole_ns < moment_ns)
+        printf(", with some later writes up to %s", text_moment(moment_ns, text));
+    else if (whole_ns > 0 && self->is_ok && !may_differ_from_point)
+        printf(", a whole point");
+    putchar('\n');
+    if (!self->workspace)
+        printf("expected time: about %s, and the time to write the new primary\n",
+            text_duration(number(result, "expected_ms") + 999, text));
+    if (json_is_true(json_object_get(result, "key_copy")))
+        puts("your copy of the root key is right");
+    json_object_foreach(notes, kind, note)
+    {
+        print_note(self, kind, note);
+    }
+}
+
+static void
+print_json(const json_t *result)
+{
+    json_dumpf(result, stdout, JSON_COMPACT);
+    putchar('\n');
+}
+
+static bool
+names_lost_files(const json_t *notes)
+{
+    static const char *const kinds[] = { "backups", "forged", "key", "missing", "older", NULL };
+
+    for (const char *const *kind = kinds; *kind; kind++)
+        if (json_object_get(notes, *kind))
+            return true;
+    return false;
+}
+
+const char *
+restored_failure(const struct restored *self)
+{
+    return self->has_all_files ? "a restore on a new machine would fail"
+                               : "a restore may lack files";
+}
+
+bool
+restored_show(void *restored, const char *text)
+{
+    struct restored *self = restored;
+    json_t *json = json_loads(text, 0, NULL);
+    const json_t *planned = json_object_get(json, "planned"), *done = json_object_get(json, "done");
+    const json_t *notes = json_object_get(json, "notes");
+    const uint64_t files = number(planned, "files") ? number(planned, "files") : PROGRESS_UNKNOWN;
+
+    if (self->lacks_changes)
+        json_object_set_new(json, "ok", json_false());
+    self->is_ok = json_is_true(json_object_get(json, "ok"));
+    self->has_all_files = !self->lacks_changes && !names_lost_files(notes);
+    self->has_seen_damage = json_object_get(notes, "damaged") ||
+        json_object_get(notes, "backups") || json_object_get(notes, "kit");
+    if (planned && self->progress.total_files != files) {
+        progress_end(&self->progress);
+        progress_begin_files(&self->progress, files, number(planned, "bytes"));
+    }
+    if (planned)
+        progress_set(&self->progress, number(done, "files"), number(done, "bytes"));
+    else
+        progress_end(&self->progress);
+    if (!planned && self->wants_json)
+        print_json(json);
+    else if (!planned)
+        print_result(self, json);
+    fflush(stdout);
+    json_decref(json);
+    return true;
+}

@@ -1,0 +1,32 @@
+/*
+ * restored - prints the progress and the result of a restore or a drill.
+ *
+ *     restored 1,234 files, 5.0 GiB, from 'b', 'c' in 0:41
+ *     the primary has 1,234 files, 5.0 GiB, as of 2026-05-12 10:02:03
+ *     missing (1): no backup that was seen has a right copy
+ *         viking://resources/a.zip
+ */
+#ifndef CLI_OUTPUT_RESTORED_H
+#define CLI_OUTPUT_RESTORED_H
+
+#include "cli/output/progress.h"
+
+/* Start with the first fields, and zeros. */
+struct restored {
+    const char *workspace; /* NULL: a drill */
+    bool wants_json;
+    bool is_only_files; /* `workspace` gets the files themselves */
+    bool lacks_changes; /* the server has changes that reach no backup */
+
+    struct progress progress;
+    bool has_seen_damage; /* of a copy, or of a backup */
+    bool has_all_files;   /* only the key or the kit may have failed the drill */
+    bool is_ok;           /* the result has come, and nothing lacks */
+};
+
+/* Print a report of progress, or the result.  The callback of knarr_drill() and serve_restore(). */
+bool restored_show(void *restored, const char *json);
+/* Return the closing sentence of a drill that has failed. */
+const char *restored_failure(const struct restored *);
+
+#endif

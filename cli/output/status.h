@@ -1,0 +1,45 @@
+#ifndef CLI_OUTPUT_STATUS_H
+#define CLI_OUTPUT_STATUS_H
+
+/*
+ * status - prints the state of the backups, and of every path on each backup.
+ *
+ * The JSON of the paths has OpenViking's format; "backups" is an addition.  OpenViking's
+ * "cache_hits" count here the reads from backups in memory.
+ */
+
+#include "base/health/health.h"
+#include "cli/output/json.h"
+#include "client/folder.h"
+#include "client/knarr.h"
+
+/* A backup that does not get the path; kept until the end of the path's JSON. */
+struct excluded {
+    char *backup, *rule;
+    bool is_removed; /* the backup has no copy, or no longer */
+};
+
+struct status {
+    const char *uri; /* NULL: print no paths */
+    const char *path;
+    struct json json;
+    bool has_begun, has_backups, has_targets; /* open parts of the JSON */
+    char *current;                            /* the path of the current targets */
+    bool is_synced;                           /* so far, on every backup of the path */
+    struct excluded *excluded;
+    size_t excluded_count;
+    uint64_t paths, pending;
+    struct health health;
+    struct folders folders;
+};
+
+bool status_backup(void *status, const struct knarr_backup_status *);
+bool status_path(void *status, const struct knarr_path_status *);
+void status_end(struct status *, bool is_done);
+
+bool status_primary_json(void *status, const struct knarr_primary_status *);
+bool status_backup_json(void *status, const struct knarr_backup_status *);
+bool status_path_json(void *status, const struct knarr_path_status *);
+void status_end_json(struct status *, bool is_done);
+
+#endif

@@ -1,0 +1,50 @@
+#ifndef CLI_OUTPUT_TEXT_H
+#define CLI_OUTPUT_TEXT_H
+
+/*
+ * text - makes foreign names and sentences safe to print.
+ *
+ * A name may contain any bytes.  On a terminal, a control character could move the cursor or do
+ * worse, so it becomes \xHH.  A file or a pipe gets the unchanged name, for the next program.
+ */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include "base/names/size.h"
+
+bool text_is_terminal(FILE *);
+
+void text_print(FILE *, const char *);
+/* Format a line, print the line like text_print(), and add a newline. */
+void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same for a message that may name commands: each fits the reader, and ends its line. */
+void text_advice(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Print at most `characters` characters, always escaped; for a line that is redrawn. */
+void text_print_cut(FILE *, const char *, size_t characters);
+
+enum { TEXT_FIELD_BYTES = 40 };
+
+/* Write a count as "12,304", and return `into`. */
+const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
+
+/* Write a duration as "1:35" or "2:01:35". */
+const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
+
+/* Write a local time as "2026-11-22 19:30:01"; with its offset in the hour that a year has twice. */
+const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
+/* The same with the fraction that --at needs to arrive at exactly this time. */
+const char *text_moment(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
+
+/*
+ * colour - prints a state in green (good), yellow (in progress) or red (needs a person).
+ *
+ * Only a terminal gets colours.  $NO_COLOR (no-color.org) and TERM=dumb switch the colours off.
+ */
+
+/* Print the state, and blanks up to `width`.  An unknown state has no colour. */
+void colour_print(FILE *, const char *state, int width);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * owner - root becomes the user of the server, so that new files belong to that user.
+ *
+ * The server's user owns the workspace. If the workspace was on the lost disk, the new disk
+ * belongs to root. Then the service's ov.conf means the service's user, and another ov.conf means
+ * the owner of that file. A backup never decides: its owner may be hostile, and on another machine
+ * the same number is another user.
+ */
+#ifndef CLI_SETUP_OWNER_H
+#define CLI_SETUP_OWNER_H
+
+#include "conf/conf.h"
+#include "conf/service.h"
+
+#include <sys/types.h>
+
+/*
+ * Switch from root to the server's user.  `may_be_new`: the user also gets a workspace that is
+ * missing, or belongs to root.
+ */
+enum outcome owner_become(const struct conf *, bool may_be_new, struct report *);
+
+/* Return the user of this process after owner_become() with `may_be_new`. */
+uid_t owner_after_restore(const struct conf *);
+
+/*
+ * Create a directory for the server's user, as root.  The caller checks the result: exFAT has no
+ * owners.
+ */
+void owner_provide(const struct conf *, const char *directory);
+
+#endif

@@ -1,0 +1,303 @@
+#include "cli/table.h"
+
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+
+#ifdef KNARR_WITH_SERVER
+#define WITH_SERVER(function, table) .run = function, .options = table
+#else
+#define WITH_SERVER(function, table) .run = NULL
+#endif
+
+enum {
+    TAKES_PATHS = CONNECTS | HAS_ACCOUNT | HAS_SHORT_PATHS,
+    READS_FILES = TAKES_PATHS | HAS_LOCAL_PATHS,
+    WRITES_FILES = TAKES_PATHS | HAS_NEW_PATHS,
+};
+
+static const struct command setup_commands[] = {
+    { "init", "[--dir DIR] [--disk DIR] [--bucket BUCKET/PREFIX]",
+        "Create a configuration for a new server",
+        "knarr init\n"
+        "knarr init --dir /srv/knarr --disk /mnt/usb/knarr",
+        0, 0, 0, WITH_SERVER(run_init, init_options),
+        .details = "Without options, it asks where to store your files and their first backups.\n"
+                   "Afterwards you start the server with knarrd." },
+    { "backup add", "NEW-NAME DIR|s3://BUCKET/PREFIX|--worker",
+        "Add a backup on a disk, in a bucket or on another machine",
+        "knarr backup add usb /mnt/usb/knarr\n"
+        "knarr backup add cloud s3://my-bucket/knarr --region eu-west-1\n"
+        "knarr backup add office --worker",
+        0, 1, 3, .run = run_backup_add, .options = backup_add_options,
+        .details = "The directory or prefix must be new or empty. The server copies your existing\n"
+                   "files there by itself; 'knarr wait' returns when it has finished." },
+    { "backup list", "[NAME]", "List the backups, or their workers",
+        "knarr backup list\n"
+        "knarr backup list --workers",
+        0, 0, 1, .run = run_backup_list, .options = backup_list_options },
+    { "backup remove", "NAME", "Stop using a backup, without deleting its files",
+        "knarr backup remove usb", 0, 1, 1, .run = run_backup_remove,
+        .options = backup_remove_options },
+    { "backup rename", "OLD NEW-NAME", "Record that you renamed a backup in ov.conf",
+        "knarr backup rename usb attic", 0, 2, 2, WITH_SERVER(run_backup_rename, NULL),
+        .details = "Stop the server and edit ov.conf first." },
+    { "backup pause", "NAME", "Pause a backup, so that you can unplug its disk",
+        "knarr backup pause usb", CONNECTS, 1, 1, .run = run_backup_pause,
+        .details =
+            "The pause ends with 'knarr backup resume', or when a disk with away_days returns." },
+    { "backup resume", "NAME", "Let a paused backup catch up", "knarr backup resume usb", CONNECTS,
+        1, 1, .run = run_backup_resume },
+    { "backup limit", "NAME [RATE|off]", "Limit the bytes per second that go to a backup",
+        "knarr backup limit cloud 2M --between 08:00-18:00\n"
+        "knarr backup limit cloud off",
+        CONNECTS, 1, 2, .run = run_backup_limit, .options = backup_limit_options,
+        .details = "Without a rate, it prints the current limits." },
+    { "backup retry", "[PATH]", "Try failed copies again now", "knarr backup retry --wait",
+        TAKES_PATHS, 0, 1, .run = run_backup_retry, .options = backup_retry_options },
+    { "backup accept", "NAME|primary", "Go on with a disk or bucket that was replaced or changed",
+        "knarr backup accept usb", CONNECTS, 1, 1,
+        WITH_SERVER(run_backup_accept, backup_accept_options),
+        .details = "knarr stops writing to a disk or bucket that it does not recognise, and\n"
+                   "'knarr status' says so. Accept it if you replaced it on purpose." },
+    { "backup prune", "NAME|primary [PATH]", "Delete leftover files or old versions from a backup",
+        "knarr backup prune usb\n"
+        "knarr backup prune usb --versions-before 7d --yes",
+        TAKES_PATHS, 1, 2, .run = run_backup_prune, .options = backup_prune_options,
+        .details =
+            "Leftovers are files that only this backup has, and files that a repair set aside.\n"
+            "The command only lists them until you add --yes." },
+    { "backup invite", "NAME", "Print an invitation for the worker of a backup",
+        "knarr backup invite office --host hq.example.com", 0, 1, 1, .run = run_backup_invite,
+        .options = backup_invite_options,
+        .details = "On the other machine, give the invitation to 'knarr-worker join'." },
+    { "backup allow", "NAME KEY", "Allow a worker by its public key, without an invitation",
+        "knarr backup allow office office.pub", 0, 2, 2, .run = run_backup_allow,
+        .details = "KEY is the public key itself, or its file." },
+    { "backup revoke", "NAME [KEY]", "Lock out one worker of a backup, or all of them",
+        "knarr backup revoke office", 0, 1, 2, .run = run_backup_revoke },
+    { "backup check", "NAME [forced]", "Check a backup of the configuration on standard input",
+        "knarr backup check usb <next.conf", IS_INTERNAL, 1, 2,
+        WITH_SERVER(run_backup_check, NULL) },
+    { "folder add", "DIR [PATH]", "Keep a copy of a local folder, or change its excludes",
+        "knarr folder add ~/Photos\n"
+        "knarr folder add ~/src code --exclude '*.o'",
+        HAS_SHORT_PATHS, 1, 2, .run = run_folder_add, .options = folder_add_options,
+        .details =
+            "knarr watches the folder, and copies each change to the server and its backups.\n"
+            "The copy is at PATH, or else under the folder's own name." },
+    { "folder list", "", "List the watched folders and their state", "knarr folder list", CONNECTS,
+        0, 0, .run = run_folder_list, .options = json_option },
+    { "folder remove", "DIR", "Stop watching a folder, without deleting any file",
+        "knarr folder remove ~/Photos", 0, 1, 1, .run = run_folder_remove },
+    { "folder accept", "DIR", "Confirm that files left a folder on purpose",
+        "knarr folder accept ~/Photos\n"
+        "knarr folder accept ~/Photos --yes",
+        CONNECTS, 1, 1, .run = run_folder_accept, .options = folder_accept_options,
+        .details =
+            "If many files vanish from a folder, knarr keeps their copies and raises an alarm.\n"
+            "The command only lists these files until you add --yes." },
+    { "folder watch", "DIR", "Watch a folder that was added with --external",
+        "knarr folder watch ~/Photos", CONNECTS, 1, 1, .run = run_folder_watch,
+        .options = folder_watch_options, .details = "It runs with your rights until you stop it." },
+    { "config set", "SETTING VALUE [SETTING VALUE]...", "Change settings in ov.conf, and reload it",
+        "knarr config set backup.usb.keep_days 90\n"
+        "knarr config set knarr.notify_url -",
+        0, 2, MANY, .run = run_config_set, .options = config_set_options,
+        .details = "The value '-' is read from standard input. ov.conf(5) lists the settings." },
+    { "config unset", "SETTING [SETTING]...", "Remove settings from ov.conf, and reload it",
+        "knarr config unset knarr.notify_url", 0, 1, MANY, .run = run_config_unset },
+    { "config reload", "", "Have the server read ov.conf again after you edited it",
+        "knarr config reload", CONNECTS, 0, 0, .run = run_config_reload, .options = json_option },
+    { "config plan", "NEW.conf", "Show what another configuration would change",
+        "knarr config plan new.conf", 0, 1, 1, WITH_SERVER(run_config_plan, json_option) },
+    { "config apply", "", "Apply new redirects and excludes to the existing files",
+        "knarr config apply --wait", CONNECTS, 0, 0, .run = run_config_apply,
+        .options = config_apply_options },
+    { "config explain", "PATH", "Show which backups get a file, and why others do not",
+        "knarr config explain videos/a.mp4", TAKES_PATHS, 1, 1, .run = run_config_explain,
+        .options = config_explain_options },
+    { "key init", "", "Create the root key that ov.conf names", "knarr key init", 0, 0, 0,
+        WITH_SERVER(run_key_init, NULL) },
+    { "key encrypt", "", "Turn encryption on, and encrypt the existing files", "knarr key encrypt",
+        0, 0, 0, WITH_SERVER(run_key_encrypt, key_encrypt_options),
+        .details = "If it is interrupted, run it again." },
+    { "key rotate", "", "Replace the root key with a new one", "knarr key rotate", 0, 0, 0,
+        WITH_SERVER(run_key_rotate, NULL) },
+    { "key audit", "", "Count the files that need each root key", "knarr key audit", CONNECTS, 0, 0,
+        .run = run_key_audit, .options = json_option },
+    { "access add", "ID", "Create a key for an HTTP user, or with --bucket for S3",
+        "knarr access add ann\n"
+        "knarr access add camera --bucket photos --add-only",
+        CONNECTS | HAS_ACCOUNT, 1, 1, .run = run_access_add, .options = access_add_options },
+    { "access list", "", "List the keys for HTTP and S3, without their secrets",
+        "knarr access list", CONNECTS | HAS_ACCOUNT, 0, 0, .run = run_access_list },
+    { "access revoke", "[ID]", "Revoke a key, or with --user all HTTP keys of a user",
+        "knarr access revoke camera", CONNECTS | HAS_ACCOUNT, 0, 1, .run = run_access_revoke },
+    { "access keygen", "FILE", "Create a key pair for encrypted ZeroMQ connections",
+        "knarr access keygen ~/laptop", HAS_NO_CONFIG, 1, 1, .run = run_access_keygen,
+        .details = "FILE gets the public key, and FILE_secret the secret key." },
+    { "cluster status", "", "Show the nodes, and which of them leads", "knarr cluster status", 0, 0,
+        0, WITH_SERVER(run_cluster_status, json_option) },
+    { "cluster init", "NODE [NODE]... --etcd URLS",
+        "Make this machine the first node, and invite the others",
+        "knarr cluster init a b c --etcd http://a:2379,http://b:2379,http://c:2379", 0, 0, MANY,
+        WITH_SERVER(run_cluster_init, cluster_init_options) },
+    { "cluster invite", "NODE", "Print the command with which a machine joins as this node",
+        "knarr cluster invite c", 0, 1, 1, WITH_SERVER(run_cluster_invite, NULL) },
+    { "cluster join", "LINE|-", "Make this machine a node, with the leader's settings and keys",
+        "knarr cluster join - --dir /srv/knarr", 0, 1, 1,
+        WITH_SERVER(run_cluster_join, cluster_join_options),
+        .details =
+            "LINE comes from 'knarr cluster init' or 'knarr cluster invite'; '-' asks for it." },
+    { "cluster switch", "[NODE]", "Make another node the leader", "knarr cluster switch b", 0, 0, 1,
+        WITH_SERVER(run_cluster_switch, cluster_switch_options) },
+    { "openviking attach", "OV.conf", "Move an OpenViking's files to knarr, and let it run on them",
+        "knarr openviking attach ~/.openviking/ov.conf", HAS_NO_CONFIG, 1, 1,
+        WITH_SERVER(run_openviking_attach, openviking_attach_options) },
+    { "openviking detach", "OV.conf", "Give an attached OpenViking its files back",
+        "knarr openviking detach ~/.openviking/ov.conf", HAS_NO_CONFIG, 1, 1,
+        WITH_SERVER(run_openviking_detach, openviking_detach_options) },
+    { "openviking export", "", "Prepare knarr's own directory, so that OpenViking can take it over",
+        "knarr openviking export", 0, 0, 0, WITH_SERVER(run_openviking_export, NULL),
+        .details = "Stop the server first." },
+    { .name = NULL },
+};
+
+static const struct command check_commands[] = {
+    { "status", "[PATH]", "Show the state of the backups, and any problems",
+        "knarr status\n"
+        "knarr status photos/a.jpg",
+        TAKES_PATHS, 0, 1, .run = run_status, .options = status_options,
+        .details = "With a PATH, it also shows which backups have each file there." },
+    { "wait", "[SEQ|PATH|DIR]", "Wait until the backups have all changes",
+        "knarr wait\n"
+        "knarr wait photos --on usb --timeout 60",
+        TAKES_PATHS, 0, 1, .run = run_wait, .options = wait_options,
+        .details = "You can also wait for one PATH, for the watched folder DIR, or for the change\n"
+                   "with the number SEQ from a receipt." },
+    { "doctor", "", "Check the configuration, the disks and the buckets", "knarr doctor", 0, 0, 0,
+        WITH_SERVER(run_doctor, doctor_options),
+        .details = "It changes nothing, and works with or without a running server." },
+    { "verify", "[PATH]", "Look for missing or damaged copies, and repair them",
+        "knarr verify\n"
+        "knarr verify photos --repair",
+        TAKES_PATHS, 0, 1, .run = run_verify, .options = verify_options },
+    { "drill", "[NAME]", "Test that you could recover from the backups",
+        "knarr drill\n"
+        "knarr drill cloud --all --key /mnt/stick/master.key",
+        CONNECTS, 0, 1, WITH_SERVER(run_drill, drill_options),
+        .details = "It reads the backups, or only the backup NAME, and writes nothing." },
+    { "health", "", "Check that the server answers", "openviking health", CONNECTS | IS_UNLISTED, 0,
+        0, .run = run_health, .options = json_option },
+    { "system backend sync-status", "PATH", "The same as 'knarr status PATH'",
+        "openviking system backend sync-status viking://resources", TAKES_PATHS | IS_UNLISTED, 1, 1,
+        .run = run_status, .options = json_option },
+    { "system backend sync-retry", "PATH", "The same as 'knarr backup retry PATH'",
+        "openviking system backend sync-retry viking://resources", TAKES_PATHS | IS_UNLISTED, 1, 1,
+        .run = run_backup_retry, .options = backup_retry_options },
+    { .name = NULL },
+};
+
+static const struct command rescue_commands[] = {
+    { "versions", "PATH", "List the earlier versions of a file",
+        "knarr versions notes/todo.txt\n"
+        "knarr versions -r notes --since yesterday",
+        READS_FILES, 1, 1, .run = run_versions, .options = versions_options,
+        .details =
+            "To find a deleted file, use 'knarr ls --deleted'. To get a version, give its time\n"
+            "to 'knarr get --at' or 'knarr restore --at'." },
+    { "restore", "PATH|--all --at TIME", "Undo a mistake: set files back to an earlier time",
+        "knarr restore notes/todo.txt --at yesterday --overwrite\n"
+        "knarr restore photos --at 2h --dry-run",
+        READS_FILES, 0, 1, .run = run_restore, .options = restore_options,
+        .details =
+            "The running server writes the earlier versions as new changes, and deletes nothing.\n"
+            "For files of a watched folder, use 'knarr get --at' instead." },
+    { "recover", "[PATH] [--location DIR|URL] [--to DIR]",
+        "Rebuild a lost disk or machine from the backups",
+        "knarr recover\n"
+        "knarr recover --location /mnt/usb/knarr --key master.key\n"
+        "knarr recover photos --location /mnt/usb/knarr --key master.key --to ~/rescued",
+        0, 0, 1, WITH_SERVER(run_recover, recover_options),
+        .details =
+            "Use it when the primary, the disk or bucket that the server writes to first, is\n"
+            "lost. It copies the files from the backups while no server runs. On a new machine,\n"
+            "--location also brings the settings back. With --to, it only copies files out." },
+    { .name = NULL },
+};
+
+static const struct command file_commands[] = {
+    { "put", "FILE...|- PATH", "Upload files or directories",
+        "knarr put *.jpg photos/\n"
+        "knarr put -r ~/Documents documents",
+        WRITES_FILES, 2, MANY, .run = run_put, .options = put_options,
+        .details = "With -r, it sends only new and changed files, and deletes nothing." },
+    { "get", "PATH... FILE|-", "Download files or directories, also as they were earlier",
+        "knarr get photos/a.jpg .\n"
+        "knarr get -r documents ~/old-documents --at yesterday",
+        READS_FILES, 2, MANY, .run = run_get, .options = get_options },
+    { "ls", "[PATH...]", "List directories, or with --deleted what they have lost",
+        "knarr ls -lh photos\n"
+        "knarr ls --deleted -r photos",
+        READS_FILES, 0, MANY, .run = run_ls, .options = ls_options },
+    { "cat", "PATH...", "Print files", "knarr cat notes/todo.txt", READS_FILES, 1, MANY,
+        .run = run_read, .options = read_command_options },
+    { "write", "PATH --content TEXT | --from-file FILE | -", "Create or change a file",
+        "knarr write notes/todo.txt --content \"buy milk\" --wait\n"
+        "date | knarr write log.txt --append -",
+        WRITES_FILES, 1, 2, .run = run_write, .options = write_command_options },
+    { "rm", "PATH...", "Remove files or directories", "knarr rm -r photos/blurry", TAKES_PATHS, 1,
+        MANY, .run = run_rm, .options = rm_options, .details = "A missing file is no error." },
+    { "share", "PATH", "Print a link with which anybody can download a file",
+        "knarr share photos/a.jpg --for 12h", TAKES_PATHS, 1, 1, .run = run_share,
+        .options = share_options },
+    { "cp", "PATH... NEW-PATH", "Copy files on the server", "knarr cp -r notes notes-2026",
+        TAKES_PATHS | IS_MINOR, 2, MANY, .run = run_cp, .options = cp_options,
+        .details = "For local files, use 'knarr put' and 'knarr get'." },
+    { "mv", "PATH... NEW-PATH", "Rename or move files or directories",
+        "knarr mv a.jpg b.jpg photos/", WRITES_FILES | IS_MINOR, 2, MANY, .run = run_mv,
+        .options = change_options },
+    { "mkdir", "PATH...", "Create directories, with their parents", "knarr mkdir photos/2026",
+        TAKES_PATHS | IS_MINOR, 1, MANY, .run = run_mkdir, .options = mkdir_options },
+    { "tree", "[PATH]", "Print a directory with its subdirectories", "knarr tree photos -L 2",
+        READS_FILES | IS_MINOR, 0, 1, .run = run_tree, .options = tree_options },
+    { "stat", "PATH...", "Print the attributes of files or directories", "knarr stat photos/a.jpg",
+        READS_FILES | IS_MINOR, 1, MANY, .run = run_stat, .options = json_option },
+    { "du", "[PATH...]", "Add up the sizes of the files below a directory",
+        "knarr du -h -d 1 photos", READS_FILES | IS_MINOR, 0, MANY, .run = run_du,
+        .options = du_options },
+    { "glob", "PATTERN [-u PATH]", "Find files by name", "knarr glob '**/*.md' -u notes",
+        TAKES_PATHS | IS_MINOR, 1, 1, .run = run_glob, .options = glob_options },
+    { "grep", "PATTERN [-u PATH]", "Find lines that match a Perl-compatible regular expression",
+        "knarr grep -i 'milk|bread' -u notes", TAKES_PATHS | IS_MINOR, 1, 1, .run = run_grep,
+        .options = grep_options },
+    { "read", "PATH", "Print a file, or a part of it",
+        "knarr read log.txt --offset 1024 --limit 80", READS_FILES | IS_MINOR, 1, 1,
+        .run = run_read, .options = read_command_options },
+    { "chmod", "MODE PATH...", "Change the permissions of files or directories",
+        "knarr chmod 600 notes/private.txt", TAKES_PATHS | IS_MINOR, 2, MANY, .run = run_chmod,
+        .options = change_options },
+    { "truncate", "PATH SIZE", "Shorten a file, or extend it with zeros",
+        "knarr truncate log.txt 0", WRITES_FILES | IS_MINOR, 1, 2, .run = run_truncate,
+        .options = truncate_options },
+    { .name = NULL },
+};
+
+const struct section sections[] = {
+    { "Set up", setup_commands },
+    { "Check", check_commands },
+    { "Get files back", rescue_commands },
+    { "Work with files", file_commands },
+    { NULL, NULL },
+};
+
+const struct group groups[] = {
+    { "backup", "Add and manage backups on disks, in buckets and on other machines" },
+    { "folder", "Protect a local folder: knarr copies each change as it happens" },
+    { "config", "Read, change and apply settings" },
+    { "key", "Encrypt your files, and manage the root key" },
+    { "access", "Manage the keys of HTTP, S3 and ZeroMQ clients" },
+    { "cluster", "Run several servers that take over from each other" },
+    { "openviking", "Move an OpenViking installation to knarr, or back" },
+    { NULL, NULL },
+};
