@@ -19,11 +19,12 @@ form(mutants_are_current ${CMAKE_SOURCE_DIR}/tests/mutants/run --stale)
 set(is_current ${CMAKE_SOURCE_DIR}/tests/form/is_current.sh)
 form(protocol_is_current ${is_current} docs/reference/protocol.md $<TARGET_FILE:protocol> docs/generators/protocol-intro.md)
 form(problems_is_current ${is_current} docs/reference/problems.md $<TARGET_FILE:problems>)
+form(synopsis_is_current ${is_current} docs/man/knarr.1 $<TARGET_FILE:synopsis> docs/man/knarr.1)
 set(shared $<TARGET_FILE:knarr_conf> $<TARGET_FILE:knarr_transport> $<TARGET_FILE:knarr_base>)
 form(symbols_of_gateway ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
      $<TARGET_FILE:knarr_gateway> $<TARGET_FILE:knarr_client>)
 form(symbols_of_server ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
-     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends>)
+     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends> $<TARGET_FILE:knarr_client> $<TARGET_FILE:knarr_cli>)
 if(CLANG_FORMAT)
   form(clang_format ${CMAKE_SOURCE_DIR}/tests/form/clang_format.sh ${CLANG_FORMAT})
 endif()

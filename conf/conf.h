@@ -9,7 +9,7 @@
  * else ~/.openviking/ov.conf, else /etc/openviking/ov.conf. If a named file does not exist, reading
  * fails without a search in the other paths.
  *
- * After init --openviking, ov.conf belongs to OpenViking, and stands for the knarr.conf beside it.
+ * After openviking attach, ov.conf belongs to OpenViking, and stands for the knarr.conf beside it.
  *
  * All problems are reported together. Each problem has the line, the JSON path, the value and the
  * nearest valid value.

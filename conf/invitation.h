@@ -2,7 +2,7 @@
 #define CONF_INVITATION_H
 
 /*
- * invitation - the line from `knarr worker invite` to `knarr-worker join`.
+ * invitation - the line from `knarr backup invite` to `knarr-worker join`.
  *
  *     knarr1:BACKUP@HOST:PORT/KEYS
  *

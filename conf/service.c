@@ -77,7 +77,7 @@ unit_has(const char *file, const char *text)
     return has_text;
 }
 
-/* Find the unit that `init --openviking` has written for this ov.conf. NULL: there is none. */
+/* Find the unit that `openviking attach` has written for this ov.conf. NULL: there is none. */
 static const char *
 find_openviking_unit(const char *pattern, const char *config, struct shell_word *name)
 {

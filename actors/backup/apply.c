@@ -104,7 +104,8 @@ remove_path(struct job *job, bool is_file, struct report *report)
     if (job->item.row.kind != PUT || job->item.row.excluded)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
-        "%s: the directory %s is in the way of a file. Move the directory away, or see knarr prune "
+        "%s: the directory %s is in the way of a file. Move the directory away, or see knarr "
+        "backup prune "
         "%s",
         name, path_excerpt(job->item.path).text, name);
 }

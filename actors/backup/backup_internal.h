@@ -393,7 +393,7 @@ enum outcome job_defer(struct job *, const char *reason, struct report *);
 void rounds_begin(struct backup *);
 void rounds_want(struct backup *, bool at_once);
 void rounds_note_offer(struct backup *, const struct message_offer *, bool at_once);
-void rounds_hurry(struct backup *);    /* for `sync wait` */
+void rounds_hurry(struct backup *);    /* for `wait` */
 uint64_t rounds_work(struct backup *); /* returns the next due time */
 fiber_job rounds_finish;               /* before a pause or the end */
 /* Wait until the changes so far are durable; with `in_manifest`, also their items. */

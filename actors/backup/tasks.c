@@ -1,4 +1,4 @@
-/* tasks - removes paths without a row, for `knarr prune` and after a fill. */
+/* tasks - removes paths without a row, for `knarr backup prune` and after a fill. */
 #include "actors/backup/backup_internal.h"
 
 #include "backends/place/aside.h"

@@ -185,11 +185,11 @@ explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, str
     else if (self->record.id == 0 && missing[0])
         NOT_LEADER("the new cluster waits for %s", missing);
     else if (self->record.id == 0)
-        NOT_LEADER("several nodes have files. Choose the first leader: knarr cluster promote NODE");
+        NOT_LEADER("several nodes have files. Choose the first leader: knarr cluster switch NODE");
     else
         NOT_LEADER(
             "no complete node runs. Start %s with the same disk as before. If those disks are "
-            "lost: knarr cluster promote %s --accept-loss",
+            "lost: knarr cluster switch %s --accept-loss",
             missing, only_running(self, conf));
 }
 
@@ -198,15 +198,14 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
     struct report *report)
 {
     if (cluster_is_set_back(self))
-        NOT_LEADER(
-            "etcd has lost its data, or was set back. To go on from the newest node: knarr cluster "
-            "promote");
+        NOT_LEADER("etcd has lost its data, or was set back. To go on from the newest node: knarr "
+                   "cluster switch");
     else if (node != NO_NODE && cluster_is_foreign(self, node))
         NOT_LEADER("'%s' has files that are not from this cluster. Check the mount, or give the "
                    "node an empty workspace",
             conf->nodes[node].name);
     else if (node != NO_NODE && self->nodes[node].is_ahead && self->leader != NO_NODE)
-        NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr sync status",
+        NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr status",
             conf->nodes[self->leader].name, conf->nodes[node].name);
     else if (node != NO_NODE && cluster_has_other_key(self, node))
         NOT_LEADER("'%s' has another cluster key than the leader '%s'. Copy the leader's "

@@ -33,7 +33,7 @@ uint64_t mac_of_point(struct keys *, uint64_t seq, uint64_t wall_ns, uint64_t di
 bool mac_fits_row(struct keys *, const struct message_item *);
 
 /*
- * Versions from before `knarr encrypt` have no MAC, so a new catalog must learn when that command
+ * Versions from before `knarr key encrypt` have no MAC, so a new catalog must learn when that command
  * ended. The markers of the backups carry the time. It has a MAC, because a backup that could name
  * a time of its choice could forge every version before that time.
  */

@@ -241,7 +241,7 @@ kits_check_keys(struct restore_run *self)
         check_key_copy(self);
     else if (!kit_keys(conf))
         advice = memory_print("without a root key, no backup has the settings. To make a key: "
-                              "knarr key init, then knarr reload");
+                              "knarr key init, then knarr config reload");
     else if (kit_lacks_key_copy(conf))
         advice = memory_print("keep a copy of %s on another machine, and test the copy: knarr "
                               "drill --key COPY",

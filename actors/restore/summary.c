@@ -44,7 +44,7 @@ static const struct {
     [NOTE_UNLISTED] = { "unlisted",
         "in no manifest, and left out. To take them: knarr restore --unlisted" },
     [NOTE_SET_ASIDE] = { "aside",
-        "the primary had other files here, which were set aside. To list them: knarr prune "
+        "the primary had other files here, which were set aside. To list them: knarr backup prune "
         "primary" },
     [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
     [NOTE_PENDING] = { "pending", "on their way to a backup" },

@@ -27,8 +27,9 @@ check_secret_file(const char *directory, struct report *report)
 
     if (fd < 0 && errno == ENOENT)
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "no key for encrypted connections at %.200s; to make one: knarr keygen %s/server", path,
-            shell_word(directory).text);
+            "no key for encrypted connections at %.200s; to make one: knarr access keygen "
+            "%s/server",
+            path, shell_word(directory).text);
     else if (fd < 0 || disk->stat(fd, &found) != 0)
         outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
     else if (found.st_mode & 077)
@@ -52,7 +53,7 @@ curve_load(const char *directory, struct report *report)
         if (!own || streq(zcert_secret_txt(own), no_secret)) {
             zcert_destroy(&own);
             report_set(report, REFUSED, CAUSE_CONFIG,
-                "%.200s_secret holds no secret key; make one with 'knarr keygen'", path);
+                "%.200s_secret holds no secret key; make one with 'knarr access keygen'", path);
         }
     }
     free(path);

@@ -4,7 +4,7 @@
 /*
  * curve - encrypted connections (ZeroMQ's CURVE) for peers with known keys.
  *
- * A directory holds certificates in the format of `knarr keygen` and czmq:
+ * A directory holds certificates in the format of `knarr access keygen` and czmq:
  *
  *     server, server_secret    the server's key pair
  *     laptop, ...              a client's public key: the holder of the secret key may connect

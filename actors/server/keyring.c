@@ -110,10 +110,10 @@ keyring_rotate(const struct conf *conf, struct report *report)
         printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
                "To give %s the new key, %s.\n",
             name, conf->encrypts ? "all files" : "the recovery kits",
-            !conf->encrypts          ? "run knarr reload, or start the server"
+            !conf->encrypts          ? "run knarr config reload, or start the server"
                 : conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
-                                       "cluster switch NODE`, and then `knarr plan --apply --wait`"
-                                     : "run knarr encrypt");
+                                       "cluster switch NODE`, and then `knarr config apply --wait`"
+                                     : "run knarr key encrypt");
     if (outcome == DONE)
         puts(OLD_KIT_WARNING);
     free(name);

@@ -18,9 +18,9 @@ enum outcome keyring_fetch(struct conf *, struct report *);
 enum outcome keyring_open(struct conf *, struct report *);
 /* Refuse if the root key is missing, and keyring_open() must not make a new key. */
 enum outcome keyring_check(const struct conf *, struct report *);
-/* `knarrd key init`.  ALREADY_EXISTS: there is a key.  Also looks at the places of workers. */
+/* `knarr key init`.  ALREADY_EXISTS: there is a key.  Also looks at the places of workers. */
 enum outcome keyring_init(const struct conf *, struct report *);
-/* `knarrd key rotate`: create a key.  The old key still decrypts the old files. */
+/* `knarr key rotate`: create a key.  The old key still decrypts the old files. */
 enum outcome keyring_rotate(const struct conf *, struct report *);
 
 #endif

@@ -48,7 +48,8 @@ check_disk(const struct conf *conf, unsigned node, struct report *report)
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "there is nothing at %.200s, where the node '%s' had files. Is the disk mounted? If the "
-        "disk is new, run knarr accept primary; the node then gets all files from the leader",
+        "disk is new, run knarr backup accept primary; the node then gets all files from the "
+        "leader",
         conf->primary.place, conf->cluster.nodes[node].name);
 }
 

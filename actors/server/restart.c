@@ -40,7 +40,7 @@ check_changes(const struct conf *old, const struct conf *next, struct report *re
             outcome = report_set(report, REFUSED, CAUSE_CONFIG,
                 "ov.conf has another change, which the server does not use yet: %.200s. First %s",
                 changes.at[i].path,
-                changes.at[i].needs_restart ? "restart the server" : "run knarr reload");
+                changes.at[i].needs_restart ? "restart the server" : "run knarr config reload");
     conf_changes_free(&changes);
     return outcome;
 }
@@ -90,7 +90,7 @@ enum outcome
 restart_check(const struct server *s, struct conf *next, struct report *report)
 {
     if (s->options.is_private)
-        return report_set(report, REFUSED, CAUSE_BUSY, "another knarr encrypt is running");
+        return report_set(report, REFUSED, CAUSE_BUSY, "another knarr key encrypt is running");
     if (s->conf->cluster.name)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "a node of a cluster cannot restart itself");

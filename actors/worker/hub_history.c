@@ -1,5 +1,5 @@
 /*
- * hub_history - the last session of each worker, for `knarr worker list`.
+ * hub_history - the last session of each worker, for `knarr backup list --workers`.
  *
  * The list is only in memory: a write to a hanging disk would stop the heartbeats of all workers.
  */

@@ -95,7 +95,7 @@ explain(const struct roster_key *key, const struct roster_key *first, char reaso
 {
     snprintf(reason, REASON_BYTES,
         "%.180s holds the same key as %.180s, so only '%.60s' has it; make another key with 'knarr "
-        "keygen'",
+        "access keygen'",
         key->file, first->file, first->backup);
 }
 

@@ -19,7 +19,7 @@ struct worker_args {
     const char *backup; /* name in the server's configuration */
     const struct backend_kind *kind;
     struct backend_args backend;
-    /* Key files of the worker and of the server, from `knarr keygen`; or NULL. */
+    /* Key files of the worker and of the server, from `knarr access keygen`; or NULL. */
     const char *key, *server_key;
     /*
      * Only for a standby: the journal takes the rows, and the backup actor only answers reads. The

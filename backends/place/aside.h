@@ -9,7 +9,7 @@
  *     any other wrong copy           /.knarr-aside/ID/PATH    no client and no restore sees it
  *
  * TIME and ID follow from the file, so a repetition makes no further name. Both kinds of name stay
- * until `knarr prune` (actors/journal/scans/extra_files.c).
+ * until `knarr backup prune` (actors/journal/scans/extra_files.c).
  */
 #include "backends/place/verification.h"
 #include "base/names/path.h"

@@ -65,7 +65,7 @@ struct marker {
     char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
     uint64_t promoted_s;                /* a server with a lower number is replaced */
-    uint64_t plain_until_ns, plain_mac; /* the end of `knarr encrypt`; or 0 */
+    uint64_t plain_until_ns, plain_mac; /* the end of `knarr key encrypt`; or 0 */
     uint64_t used_s;                    /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES];    /* HOST:PATH of the workspace */
     size_t run_count;

@@ -92,12 +92,12 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
 
     if (self->backup->id[0] || self->backup->may_be_marked)
         return UNUSABLE("backup '%s' is not found at %.200s. Is the disk mounted? For a new disk: "
-                        "knarr accept %s",
+                        "knarr backup accept %s",
             name, self->where, name);
     if (has_others)
         return UNUSABLE(
             "there are files at %.200s that are not knarr's, such as photos. Choose an empty "
-            "directory, or run knarr accept %s. They then stay, and %s is kept beside them",
+            "directory, or run knarr backup accept %s. They then stay, and %s is kept beside them",
             self->where, name, name);
     return PLACE_NEW;
 }
@@ -130,7 +130,7 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
             return if_same;
         UNUSABLE("'%s' may have the files that the last restore reported as missing. To get them, "
                  "stop the server, run knarr restore, and start the server. To give them up: knarr "
-                 "accept %s",
+                 "backup accept %s",
             name, name);
         return PLACE_AHEAD;
     case BACKUP_IS_AHEAD:
@@ -138,13 +138,13 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
         UNUSABLE("'%s' has changes up to %" PRIu64
                  " (%s), this primary %s: it was set back. To get them, stop the server, run knarr "
-                 "restore %s, and start the server. To give them up: knarr accept %s",
+                 "restore %s, and start the server. To give them up: knarr backup accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return PLACE_AHEAD;
     case FORKED: break;
     }
     return UNUSABLE(
-        "another server wrote to '%s' since %s. Stop it, then run knarr accept %s. If this "
+        "another server wrote to '%s' since %s. Stop it, then run knarr backup accept %s. If this "
         "primary was set back instead, stop the server, run knarr restore %s, and start the server",
         name, print_time(found->used_s, time), name, name);
 }
@@ -155,7 +155,7 @@ ownership_refuse_replaced(const char *backup, struct report *report)
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
         "server. To return to this machine, stop both servers, and run: knarr restore %.100s. To "
-        "give up the new server's changes: knarr accept %.100s",
+        "give up the new server's changes: knarr backup accept %.100s",
         backup, backup, backup);
 }
 
@@ -184,7 +184,7 @@ classify_marked(const struct candidate *self, struct report *report)
     if (backup->id[0] && owner != backup)
         return UNUSABLE(
             "%.200s is a backup disk of this server, but not the expected disk. To use it "
-            "as '%s': knarr accept %s",
+            "as '%s': knarr backup accept %s",
             self->where, backup->name, backup->name);
     return classify_history(self, PLACE_NEW, report);
 }
@@ -214,9 +214,8 @@ ownership_of_backup(const struct known_places *known, unsigned backup, const cha
     if (!place->marker.id[0])
         return classify_unmarked(&candidate, has_others, report);
     if (is_of_another_workspace(&candidate))
-        return UNUSABLE(
-            "%.200s belongs to the workspace at %s (last used %s). To take it over: knarr "
-            "accept %s",
+        return UNUSABLE("%.200s belongs to the workspace at %s (last used %s). To take it over: "
+                        "knarr backup accept %s",
             where, place->marker.used_by[0] ? place->marker.used_by : "another server",
             print_time(place->marker.used_s, time), name);
     return classify_marked(&candidate, report);
@@ -283,16 +282,15 @@ ownership_decide_start(const struct known_primary *known, const char *where,
             "are lost: knarr restore",
             where);
     if (is_other_place)
-        return REFUSE_START(
-            "at %.200s are other files than before. Correct the path, or take them: knarr "
-            "accept primary",
+        return REFUSE_START("at %.200s are other files than before. Correct the path, or take "
+                            "them: knarr backup accept primary",
             where);
     by_age = decide_by_age(known, place);
     if (by_age != START_REFUSE)
         return by_age;
     return REFUSE_START(
         "the files at %.200s are older than the journal: was a snapshot restored? Add "
-        "what backups have since: knarr restore. Without a backup: knarr accept primary",
+        "what backups have since: knarr restore. Without a backup: knarr backup accept primary",
         where);
 }
 
@@ -305,7 +303,7 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
     if (is_node)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "this node's catalog is %s. To get the files from the leader again, run: mv %s "
-            "%s.old && knarr accept primary. If no other node has its catalog, rebuild it "
+            "%s.old && knarr backup accept primary. If no other node has its catalog, rebuild it "
             "from the backups: knarr restore",
             state, shell_word(where).text, shell_word(where).text);
     return report_set(report, REFUSED, CAUSE_CONFIG,
@@ -322,7 +320,7 @@ ownership_refuse_empty_start(const char *where, const char *backup, const struct
 
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%.150s is new and empty, but backup '%s' has files of a workspace (last used %s). Is a "
-        "disk not mounted? To get the files back: knarr restore. To begin anew: knarr accept "
-        "primary",
+        "disk not mounted? To get the files back: knarr restore. To begin anew: knarr backup "
+        "accept primary",
         where, backup, print_time(marker->used_s, time));
 }

@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 /* Ends the reason why a place with plain files is refused. The command looks for this text. */
-#define PLAIN_FILES_REMEDY "run knarr encrypt"
+#define PLAIN_FILES_REMEDY "run knarr key encrypt"
 
 /* What `key rotate` and `key audit` say about the recovery kits of earlier root keys. */
 #define OLD_KIT_WARNING                                                                           \

@@ -7,11 +7,11 @@
  * Whoever writes a message knows the cause, but not who will read it. So a message names the plain
  * command, with shell_word() around each path, and the program that prints it adds the rest:
  *
- *     To get them, stop the server, then knarr restore usb. To give them up: knarr accept usb
+ *     To get them, stop the server, then knarr restore usb. To give them up: knarr backup accept usb
  *
  *     To get them, stop the server: sudo systemctl stop knarr
  *       then sudo knarr restore usb
- *       To give them up: sudo knarr accept usb
+ *       To give them up: sudo knarr backup accept usb
  *
  * A command begins the message, or follows a colon, "run", "see" or "then". It ends with the
  * message, at a bracket, or at a full stop, comma or semicolon. In the middle of a clause, put it

@@ -33,7 +33,7 @@ def at_once(pages, *prefixes):
 def costs_of(system, count):
     """CPU ms for each step."""
     knarr, pages, costs = partial(command, system), partial(list_pages, system), {}
-    drain = partial(knarr, 'sync', 'wait', '--timeout', '280')
+    drain = partial(knarr, 'wait', '--timeout', '280')
 
     def cost(title, *steps):
         cpu = system.cpu()
@@ -42,10 +42,10 @@ def costs_of(system, count):
         costs[title] = 1e3 * (system.cpu() - cpu)
         print(f'    {count}: {title}: {number(costs[title])}', flush=True)
 
-    knarr('sync', 'pause', 'copy')
+    knarr('backup', 'pause', 'copy')
     cost('PUT, backup paused', lambda: checked(system.put(prefix='x', count=count, clients=32, seconds=200)))
-    cost('sync status, all pending', lambda: knarr('sync', 'status'))
-    cost('resume and drain', lambda: knarr('sync', 'resume', 'copy'), drain)
+    cost('status, all pending', lambda: knarr('status'))
+    cost('resume and drain', lambda: knarr('backup', 'resume', 'copy'), drain)
     cost('S3 LIST, one key', lambda: pages('x/', 1, **{'max-keys': 1}))
     cost('S3 LIST, a prefix without keys', lambda: pages('x/k0000zz'))
     cost('S3 LIST, all pages', lambda: pages('x/'))

@@ -146,7 +146,7 @@ class KnarrWorker(Knarr):
         self.configure({'name': 'copy', 'backend': 'remote'}, worker_endpoint=endpoint,
                        worker_curve_dir=home + '/workers')
         run('knarr', 'keygen', home + '/key')
-        run('knarr', 'worker', 'allow', 'copy', home + '/key',
+        run('knarr', 'backup', 'allow', 'copy', home + '/key',
             env={**os.environ, 'OPENVIKING_CONFIG_FILE': home + '/ov.conf'})
         write(home + '/worker.conf', json.dumps({'server': endpoint, 'key': home + '/key',
               'server_key': home + '/workers/server', 'backup': {**self.backup(), 'keep_days': 0}}))

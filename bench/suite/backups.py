@@ -31,7 +31,7 @@ def absolute(bench, what, results, name, target, unit, at_most=True):
 def awaited_write(server):
     """The median seconds of a small `write --wait`, as long as the only backup has other work."""
     times = []
-    while len(times) < WAITS and json.loads(server.knarr('sync', 'status', '--json'))['backups'][0]['state'] != 'idle':
+    while len(times) < WAITS and json.loads(server.knarr('status', '--json'))['backups'][0]['state'] != 'idle':
         times.append(seconds_of(server.knarr, 'write', ROOT + f'small-{len(times)}', '--content', 'x', '--wait'))
         time.sleep(0.2)
     return statistics.median(times)
@@ -64,10 +64,10 @@ def b2(bench):
 
 def backlog(image, server, name, count):
     """Microseconds for each path."""
-    server.knarr('sync', 'pause', 'backup-0')
+    server.knarr('backup', 'pause', 'backup-0')
     server.load('fill', name, threads=32, count=count)
     image.quiesce()
-    return (seconds_of(server.knarr, 'sync', 'resume', 'backup-0') + seconds_of(server.drain)) * 1e6 / count
+    return (seconds_of(server.knarr, 'backup', 'resume', 'backup-0') + seconds_of(server.drain)) * 1e6 / count
 
 
 def large_workspace(bench, index, few, some, many):

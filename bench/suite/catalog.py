@@ -27,7 +27,7 @@ def v1(bench):
     server = Server(bench.programs, bench.image.directory(bench.unique('v1')))
     times = []
     with serving(bench, server, create_tree(bench, files)):
-        server.knarr('sync', 'wait')
+        server.knarr('wait')
         server.forget_peak()
         for _ in range(bench.rounds(3)):
             started = time.monotonic()

@@ -47,7 +47,7 @@ class Nodes(Cluster):
         """Returns the leader."""
         self.write()
         while True:
-            nodes = json.loads(self.command('cluster', '--json').stdout or '{"nodes": []}')['nodes']
+            nodes = json.loads(self.command('cluster', 'status', '--json').stdout or '{"nodes": []}')['nodes']
             leaders = [node['name'] for node in nodes if node['role'] == 'leader']
             if leaders and all(node['complete'] for node in nodes):
                 return leaders[0]

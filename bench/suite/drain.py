@@ -38,7 +38,7 @@ def outage(server, target, files):
         target.quiesce()
         target.empty()
         start = time.monotonic()
-        server.knarr('sync', 'retry')
+        server.knarr('backup', 'retry')
         server.drain()
         return {'rate': files / (time.monotonic() - start)}
     return drain

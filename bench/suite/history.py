@@ -26,7 +26,7 @@ def write_batch(server, source, name):
         file = os.open(f'{source}/{n // 100}/{n}', os.O_WRONLY | os.O_CREAT, 0o644)
         os.write(file, os.urandom(1024))
         os.close(file)
-    return BATCH / (seconds_of(server.knarr, 'import', source, ROOT + name) + seconds_of(server.drain))
+    return BATCH / (seconds_of(server.knarr, 'put', '-r', source, ROOT + name) + seconds_of(server.drain))
 
 
 def write_twice(bench, server, source, _):

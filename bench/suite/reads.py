@@ -114,4 +114,4 @@ def taken(result):
 
 
 def hits(server):
-    return json.loads(server.knarr('sync', 'status', '--json'))['read_route_metrics']['cache_hits']
+    return json.loads(server.knarr('status', '--json'))['read_route_metrics']['cache_hits']

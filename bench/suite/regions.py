@@ -47,10 +47,10 @@ class Far:
     def __enter__(self):
         os.makedirs(self.path('keys'))
         for name in ('keys/server', 'key'):
-            self.knarr('keygen', self.path(name))
+            self.knarr('access', 'keygen', self.path(name))
         with self.net.inside('home'):
             self.server.__enter__()
-        self.knarr('worker', 'allow', 'far', self.path('key'))
+        self.knarr('backup', 'allow', 'far', self.path('key'))
         return self
 
     def path(self, name):
@@ -199,10 +199,10 @@ def by_worker(bench, count, size, backup):
         place = bench.image.directory(bench.unique('beside'))
         os.makedirs(os.path.join(place, 'keys'))
         for name in ('keys/server', 'key'):
-            command(bench.programs, place, 'keygen', os.path.join(place, name))
+            command(bench.programs, place, 'access', 'keygen', os.path.join(place, name))
         with Server(bench.programs, place, backups=0, items=[FAR], knarr={
                 'worker_endpoint': f'tcp://127.0.0.1:{PORT}', 'worker_curve_dir': os.path.join(place, 'keys')}) as server:
-            command(bench.programs, place, 'worker', 'allow', 'far', os.path.join(place, 'key'))
+            command(bench.programs, place, 'backup', 'allow', 'far', os.path.join(place, 'key'))
             worker = worker_beside(bench, place, 'worker', backup(place))
             try:
                 return written(bench, place, server, count, size)

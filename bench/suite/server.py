@@ -123,7 +123,7 @@ class Server:
     def drain(self, *backups):
         """Wait until all backups, or the ones named, have everything."""
         for names in [('--on', name) for name in backups] or [()]:
-            self.knarr('sync', 'wait', *names)
+            self.knarr('wait', *names)
 
     def kill(self):
         self.process.kill()

@@ -354,7 +354,7 @@ remove_key(struct access_command *self, json_t *list)
 {
     if (conf_s3_key_find(&self->conf->s3, view_of(self->name)))
         return call_failed(
-            "'%s' is a key of s3_api.keys. Remove the key from %s; then run: knarr reload",
+            "'%s' is a key of s3_api.keys. Remove the key from %s; then run: knarr config reload",
             self->name, self->conf->file);
     if (!json_is_object(json_object_get(list, self->name)))
         return call_failed("'knarr access list' has no key '%s'. For the keys of 'knarr-gateway "

@@ -51,7 +51,7 @@ end_drill(struct call *call, const struct restored *restored, struct knarr_resul
     const enum exit_code code = call_end(result);
 
     if (needs_scan) {
-        call_notice("a scan follows, and repairs damaged manifests. Then see knarr sync status");
+        call_notice("a scan follows, and repairs damaged manifests. Then see knarr status");
         verify_silently(call);
     }
     if (code != EXIT_DONE)

@@ -190,7 +190,7 @@ finish(const struct setup *self)
     puts("\nNext, start the server, write a file, and look at the backups:\n");
     text_advice(stdout, "    knarrd &");
     text_advice(stdout, "    knarr write hello.txt --content hello --wait");
-    text_advice(stdout, "    knarr sync status");
+    text_advice(stdout, "    knarr status");
     return EXIT_DONE;
 }
 

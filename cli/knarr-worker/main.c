@@ -2,7 +2,7 @@
  * knarr-worker - runs one backup of a server, usually on another machine.
  *
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
- *     knarr-worker join LINE           set up this machine, with a line of `knarr worker invite`
+ *     knarr-worker join LINE           set up this machine, with a line of `knarr backup invite`
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -212,7 +212,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
     if (is_done && left > 0 && left >= bytes) {
         fprintf(stderr,
             "knarr-worker: '%s' cannot free these versions now: pending changes may need them. See "
-            "knarr sync status on the server\n",
+            "knarr status on the server\n",
             backup->name);
         return EXIT_FAILED;
     }
@@ -236,7 +236,7 @@ run_join(const char *line, const char *config, const char *directory)
     if (streq(line, "-"))
         line = scanf("%1023s", typed) == 1 ? typed : "";
     if (!invitation_parse(&invitation, line)) {
-        fprintf(stderr, "knarr-worker: this is not a complete line of 'knarr worker invite'\n");
+        fprintf(stderr, "knarr-worker: this is not a complete line of 'knarr backup invite'\n");
         return EXIT_USAGE;
     }
     if (join(&invitation, config, directory, &report) == DONE)

@@ -92,7 +92,7 @@ is_digits(const char *word)
 }
 
 /*
- * Return the word on the heap, with a short path expanded.  "sync wait 12x" is a mistyped number.
+ * Return the word on the heap, with a short path expanded.  "wait 12x" is a mistyped number.
  * A wait for the path "12x" would succeed at once.
  */
 static char *

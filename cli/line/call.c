@@ -253,7 +253,7 @@ configured_endpoint(const struct call *call)
     return endpoint;
 }
 
-/* Explain a long wait.  The last URI counts, except for `sync wait` and several sources. */
+/* Explain a long wait.  The last URI counts, except for `wait` and several sources. */
 static void
 watch_delay(struct call *call, const struct knarr_identity *identity)
 {

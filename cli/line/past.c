@@ -70,7 +70,7 @@ note_backup(void *context, const struct earlier_backup *backup)
     struct coverage *self = context;
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no versions from before that time"
-                                              : "is behind that time. See knarr sync status";
+                                              : "is behind that time. See knarr status";
     char *warning = memory_print("'%s' %s", backup->name, lack);
 
     self->backups++;

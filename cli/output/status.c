@@ -50,7 +50,7 @@ print_versions(const struct knarr_backup_status *status)
             "    keep_days is lower than the recorded term. To shorten the term%s%s%s "
             "--versions-before %" PRIu64 "d --yes",
             is_worker ? ", run at the worker: sudo knarr-worker --config /etc/knarr/"
-                      : ": knarr prune ",
+                      : ": knarr backup prune ",
             status->backup, is_worker ? ".conf" : "", status->set_keep_days);
 }
 

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-/* ---- init --openviking ----------------------------------------------------------------------- */
+/* ---- openviking attach ----------------------------------------------------------------------- */
 
 /* Return true for an entry that only describes its place, and so is copied in neither direction. */
 bool safeguard_move_skips(const char *path);
@@ -48,7 +48,7 @@ enum export_action { EXPORT_KEEP, EXPORT_REWRITE, EXPORT_REFUSE };
 
 enum export_action safeguard_export(struct export_facts);
 
-/* ---- cluster promote ------------------------------------------------------------------------- */
+/* ---- cluster switch -------------------------------------------------------------------------- */
 
 struct promotion_facts {
     bool is_running, has_files, was_member, has_every_change; /* the chosen node */

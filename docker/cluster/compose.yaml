@@ -2,7 +2,7 @@
 #
 #     export KNARR_ROOT_KEY=$(openssl rand -hex 16)
 #     docker compose up -d                      or docker-compose
-#     docker compose exec b knarr cluster
+#     docker compose exec b knarr cluster status
 #     docker compose kill a                     the first leader
 #     docker compose start a
 #

@@ -153,7 +153,7 @@ In another terminal:
     export AWS_ACCESS_KEY_ID=knarr AWS_SECRET_ACCESS_KEY=$(cat {self.path("client.key")})
     knarr write hello.txt --content hello
     aws --endpoint-url http://127.0.0.1:{self.balancer_port("s3")} s3 ls
-    knarr cluster
+    knarr cluster status
 
 The page is at http://127.0.0.1:{self.balancer_port("http")}/; `knarr-gateway key ann --admin` prints a key.
 Now kill the leader, and repeat the commands. A killed node starts again after {RESTART_SECONDS} s.""", flush=True)

@@ -61,7 +61,7 @@ class Cluster:
 def cluster(world, pace):
     with Cluster("compose.yaml") as nodes:
         nodes.up()
-        assert b"a     leader" in nodes.knarr("cluster")
+        assert b"a     leader" in nodes.knarr("cluster", "status")
         key = nodes.compose("exec", "-T", "b", "knarr-gateway", "key", "ann").strip()
         nodes.knarr("write", URI, "--content", "one")
         nodes.knarr("put", "-", "large", given=LARGE)
@@ -81,7 +81,7 @@ def cluster(world, pace):
 def cluster_with_store(world, pace):
     with Cluster("compose.yaml", "store.yaml") as nodes:
         nodes.up()
-        assert b"a     leader" in nodes.knarr("cluster")
+        assert b"a     leader" in nodes.knarr("cluster", "status")
         nodes.knarr("put", "-", "large", "--wait", given=LARGE)
         until(lambda: not nodes.large_files(), "no node keeps the content")
         nodes.compose("kill", "a")

@@ -111,13 +111,13 @@ class World:
 
     def knarr(self, *words):
         return self.inside("client", "knarr", "--endpoint", "tcp://127.0.0.1:1934", "--server-key",
-                           "/etc/knarr/clients/server", "--key", "/etc/knarr/client", *words)
+                           "/etc/knarr/clients/server", "--client-key", "/etc/knarr/client", *words)
 
     def ready(self):
         until(lambda: run("docker", "exec", PROJECT + "-server", "knarr", "health").returncode == 0, "the server is ready")
 
     def status(self, region):
-        return next(backup for backup in json.loads(self.knarr("sync", "status", "--json"))["backups"]
+        return next(backup for backup in json.loads(self.knarr("status", "--json"))["backups"]
                     if backup["name"] == region)
 
     def verify(self, *options):
@@ -126,7 +126,7 @@ class World:
         self.inside("client", "load", "stop")
         self.clients.communicate()
         self.clients = None
-        self.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
+        self.knarr("wait", "--timeout", str(TIMEOUT_SECONDS))
         checked = run("docker", "exec", PROJECT + "-checker", "check-regions", str(self.runs), *options)
         assert checked.returncode == 0, checked.stdout
         return checked.stdout.strip().splitlines()[-1]

@@ -152,6 +152,6 @@ void
 unsupported(struct request *request)
 {
     answer_error(request, CAUSE_UNSUPPORTED, NULL,
-        "%s. To run OpenViking itself on knarr, use `knarr init --openviking OV.CONF`",
+        "%s. To run OpenViking itself on knarr, use `knarr openviking attach OV.CONF`",
         request->text);
 }

@@ -42,7 +42,7 @@ static const struct {
         "Paths in quarantine after too many failures." },
     { "knarr_backup_dead_paths", "gauge", OF(dead), 1, "backup", "Paths that the backup refuses." },
     { "knarr_backup_held_files", "gauge", OF(held), 1, "backup",
-        "Files that the primary never had: knarr prune lists them." },
+        "Files that the primary never had: knarr backup prune lists them." },
     { "knarr_backup_missing_files", "gauge", OF(missing), 1, "backup",
         "Files that are gone from the primary, though no client removed them." },
     { "knarr_backup_applied_total", "counter", OF(applied), 1, "backup",

@@ -79,7 +79,7 @@ export async function share({ uri }) {
 
 export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
-    commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add disk NAME DIRECTORY"))]);
+    commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add NAME DIRECTORY"))]);
 
 export async function versions({ uri, isDeleted, isWatched }) {
     if (versionedBackups().length === 0)

@@ -156,7 +156,7 @@ function filesOf({ code, subject }, { failures, found }) {
     const findings = (found.get(subject) ?? []).filter((finding) => finding.code === code);
 
     if (code === "copies_failing")
-        return listed(failed.map(({ uri, reason }) => `${uri}: ${reason}`), knarr("sync status viking://"));
+        return listed(failed.map(({ uri, reason }) => `${uri}: ${reason}`), knarr("status viking://"));
     return listed(findings.map(({ kind, uri }) => `${kind}: ${uri}`), knarr("verify"));
 }
 

@@ -70,7 +70,7 @@ class Site:
             has(self.shell(name, command), "The service runs")
 
     def nodes(self, at):
-        found = re.search(r"^\{.*", self.machines[at].run("knarr", "cluster", "--json").stdout, re.M)
+        found = re.search(r"^\{.*", self.machines[at].run("knarr", "cluster", "status", "--json").stdout, re.M)
         return json.loads(found[0])["nodes"] if found else []
 
     def await_leader(self, at, complete):
@@ -93,7 +93,7 @@ def refuses(site):
 
 
 def sets_up_nodes(site):
-    site.shell("a", "knarr write old --content 'from the single server'; sudo knarr encrypt")
+    site.shell("a", "knarr write old --content 'from the single server'; sudo knarr key encrypt")
     site.join(site.run(INIT), "bc")
     same(site.await_leader("a", "abc"), "a")
     same(site.shell("b", "sudo knarr cat old"), "from the single server")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""openviking_story - `knarr init --openviking` under a real systemd, with a stand-in for OpenViking.
+"""openviking_story - `knarr openviking attach` under a real systemd, with a stand-in for OpenViking.
 
     openviking_story.py BUILD
 
@@ -70,7 +70,7 @@ class Installation:
             self.home, self.home, script), code=code, user=user or self.user)
 
     def init(self, more="", code=0, user=None):
-        return self.run("knarr init --openviking ov.conf " + more, code, user)
+        return self.run("knarr openviking attach ov.conf " + more, code, user)
 
     def systemctl(self, words, code=0):
         return self.run("systemctl %s %s" % (self.scope, words), code, "root" if self.scope == "--system" else None)
@@ -108,7 +108,7 @@ def system_service(ann, _):
 
 
 def dead_disk(ann, _):
-    ann.run("knarr sync wait")
+    ann.run("knarr wait")
     ann.systemctl("stop openviking " + KNARR)
     ann.run("rm -r data")
     has(ann.init(code=1, user="root"), "knarr restore")
@@ -123,9 +123,9 @@ def dead_disk(ann, _):
 
 def way_back(ann, _):
     ann.systemctl("stop openviking")
-    has(ann.init("--undo", code=1), "with sudo")
+    has(ann.run("knarr openviking detach ov.conf", 1), "with sudo")
     ann.systemctl("start openviking")
-    has(ann.init("--undo", user="root"), "removed /etc/systemd/system/" + KNARR)
+    has(ann.run("knarr openviking detach ov.conf", 0, "root"), "removed /etc/systemd/system/" + KNARR)
     ann.runs_on("local")
     same(ann.run("find /etc/systemd -name 'knarr-for-*'"), "")
     ann.systemctl("is-active " + KNARR, code=3)

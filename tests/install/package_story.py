@@ -48,26 +48,26 @@ burn() { # leaves a new installation, the disks, and the workers
 
 # Every command of `knarr --help`, in an order that works.  A command with "sudo" must ask for sudo.
 COMMANDS = """
-write a --content abc --wait; read a; cat a; truncate a 2; put photos/1.jpg b; get b fetched; import photos more; ls; tree
-stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; sync wait; versions a; explain a
-status; sync status; sync retry; sync pause disk; sync resume disk; sync limit disk off
-system backend sync-status a; system backend sync-retry a; health; ping; reload; doctor; verify; adopt; prune disk
-restore; drill; accept disk; plan --apply; sudo plan /etc/openviking/ov.conf; keygen laptop
+write a --content abc --wait; read a; cat a; truncate a 2; put photos/1.jpg b; get b fetched; put -r photos more; ls; tree
+stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; wait; versions a; config explain a
+status; backup retry; backup pause disk; backup resume disk; backup limit disk off
+system backend sync-status a; system backend sync-retry a; health; config reload; doctor; verify; verify --adopt; backup prune disk
+verify --repair; restore a --at 0s; drill; backup accept disk; config apply; sudo config plan /etc/openviking/ov.conf; access keygen laptop
 mkdir s3://pictures; cp a s3://pictures/a
 sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; share s3://pictures/a
-sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; notify test; sudo config unset knarr.notify_url
-sudo backup add disk second /mnt/second; sudo backup remove second
-sudo backup add s3 cloud my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
-sudo backup remove cloud; sudo backup add region eu; sudo worker invite eu; sudo worker allow eu laptop; sudo worker list
-sudo worker revoke eu; sudo backup remove eu; backup list; sudo folder add photos watched; folder list; sync wait
-accept watched; sudo folder remove photos; sync wait
+sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; doctor --notify; sudo config unset knarr.notify_url
+sudo backup add second /mnt/second; sudo backup remove second
+sudo backup add cloud s3://my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
+sudo backup remove cloud; sudo backup add eu --worker; sudo backup invite eu; sudo backup allow eu laptop; sudo backup list --workers
+sudo backup revoke eu; sudo backup remove eu; backup list; sudo folder add photos watched; folder list; wait
+folder accept watched; sudo folder remove photos; wait
 """
 WITHOUT_SERVER = """
-sudo export; sudo doctor; sudo drill; sudo restore; sudo promote disk; sudo accept disk; sudo backup accept disk
+sudo openviking export; sudo doctor; sudo drill; sudo recover; sudo backup accept disk
 sudo config set backup.disk.name usb; sudo backup rename disk usb
 """
-WITH_KEY = "sudo encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
-REFUSED = {"init --dir own": "the service has the configuration", "cluster": "cluster", "key init": "with sudo",
+WITH_KEY = "sudo key encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
+REFUSED = {"init --dir own": "the service has the configuration", "cluster status": "cluster", "key init": "with sudo",
            "folder watch photos": "is no watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
            "cluster invite b": "is for a single server"}
 MISUSED = {"cluster join LINE": "the line is damaged"}
@@ -137,8 +137,8 @@ def journal_has_priorities(machine, shell):
     logs("knarr", "warning", "backup_down")
     run_ok(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
     logs("knarr", "warning", "knarr: viking://resources/w")
-    run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add region eu --host localhost)" --dir /srv/eu')
-    run_ok(shell, "knarr sync wait --on eu; sudo systemctl kill -s STOP knarr")
+    run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add eu --worker --host localhost)" --dir /srv/eu')
+    run_ok(shell, "knarr wait --on eu; sudo systemctl kill -s STOP knarr")
     logs("knarr-worker@eu", "warning", "server_lost")
     run_ok(shell, "sudo systemctl stop knarr; sudo rm -r /var/lib/knarr/viking; ! sudo systemctl start knarr")
     logs("knarr", "err", "knarrd: ")
@@ -147,7 +147,7 @@ def journal_has_priorities(machine, shell):
 def private_folder(machine, shell):
     """The home has mode 0700, and the folder's name needs escapes in the name of a unit."""
     def on_backup():
-        return run_ok(shell, "knarr sync wait && sudo ls /mnt/usb/knarr/default/resources/mine").split()
+        return run_ok(shell, "knarr wait && sudo ls /mnt/usb/knarr/default/resources/mine").split()
 
     shell.compare(beginning)
     run_ok(shell, "mkdir -m 700 'My holiday-2' && cd My* && (umask 077; echo a >a; echo b >b)")
@@ -167,8 +167,8 @@ def private_folder(machine, shell):
 
 def disk_is_ejected(_, shell):
     shell.compare(beginning)
-    run_ok(shell, "knarr sync pause disk && sudo umount /mnt/usb && plug usb && knarr sync resume disk")
-    run_ok(shell, "knarr write a --content a && knarr sync wait")
+    run_ok(shell, "knarr backup pause disk && sudo umount /mnt/usb && plug usb && knarr backup resume disk")
+    run_ok(shell, "knarr write a --content a && knarr wait")
 
 
 def transcript_story(name, text, before=""):

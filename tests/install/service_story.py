@@ -45,7 +45,7 @@ def process(machine, unit):
 
 
 def reason(machine, name):
-    found = json.loads(machine.output_of("knarr", "sync", "status", "--json", user=MEMBER))
+    found = json.loads(machine.output_of("knarr", "status", "--json", user=MEMBER))
     return next(backup for backup in found["backups"] if backup["name"] == name)["reason"]
 
 
@@ -106,7 +106,7 @@ def watches_a_folder(machine):
     machine.shell("install -d -m 700 -o ann /home/ann/docs; echo one >/home/ann/docs/a")
     configure(machine, folders=[{"path": "/home/ann/docs", "uri": "viking://resources/docs"}])
     machine.output_of("systemctl", "reload", "knarr")
-    until(lambda: "Permission denied" in machine.output_of("knarr", "sync", "status"), "a finding")
+    until(lambda: "Permission denied" in machine.output_of("knarr", "status"), "a finding")
     extra = "/etc/systemd/system/knarr.service.d"
     machine.shell(f"mkdir -p {extra}; printf '%s\\n' '[Service]' CapabilityBoundingSet=CAP_DAC_READ_SEARCH "
                   f"AmbientCapabilities=CAP_DAC_READ_SEARCH >{extra}/read.conf; systemctl daemon-reload; systemctl restart knarr")
@@ -120,7 +120,7 @@ def changes_excludes(machine):
     """The watcher is a unit, which ends if the server drops an exclude, and then reads ov.conf again."""
     def copy_with(*excludes):
         machine.output_of("knarr", "folder", "add", "/home/ann/mail", *excludes)
-        machine.output_of("knarr", "sync", "wait", "--timeout", "60")
+        machine.output_of("knarr", "wait", "--timeout", "60")
         return [name for name in ("a", "b") if machine.run("knarr", "stat", "mail/" + name).returncode == 0]
 
     configure(machine, local("near", "/var/lib/knarr/near"))
@@ -154,12 +154,12 @@ def invites_a_worker(machine):
     machine.output_of("systemctl", "restart", "knarr")
     configure(machine, {"name": "eu-west", "backend": "remote"}, worker_endpoint="tcp://*:1935",
               worker_curve_dir="/etc/knarr/workers")
-    line = machine.shell("knarr worker invite eu-west --host 127.0.0.1 2>/dev/null").strip()
+    line = machine.shell("knarr backup invite eu-west --host 127.0.0.1 2>/dev/null").strip()
     machine.output_of("knarr", "reload")
     has(machine.output_of("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
     write(machine, "invited", *WAIT)
     same(machine.output_of("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")
-    until(lambda: "connected" in machine.output_of("knarr", "worker", "list"), "the list shows the worker")
+    until(lambda: "connected" in machine.output_of("knarr", "backup", "list", "--workers"), "the list shows the worker")
     machine.output_of("systemctl", "disable", "--now", "knarr-worker@eu-west")
 
 

@@ -32,7 +32,7 @@ def copy_over_tls(site):
     store.knarr("mkdir", "s3://bucket")
 
     site.configure()
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     bucket = {"bucket": "bucket", "region": "us-east-1", "endpoint": "https://localhost:%d" % s3_port, "ca_file": site.path("crt"),
               "access_key": ALL["access_key"], "secret_key": ALL["secret_key"]}
     serve(site, items=[{"name": "far", "backend": "s3", "s3": bucket}],

@@ -4,7 +4,7 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
-      - series: 'knarr_problem{instance="a", code="pause_unsafe", subject="usb", remedy="knarr sync resume usb"}'
+      - series: 'knarr_problem{instance="a", code="pause_unsafe", subject="usb", remedy="knarr backup resume usb"}'
         values: "_ 1x9 stale"
       - series: 'knarr_place_free_bytes{instance="a", place="primary"}'
         values: "5x22"
@@ -21,10 +21,10 @@ tests:
       - eval_time: 4m
         alertname: KnarrProblem
         exp_alerts:
-          - exp_labels: { severity: critical, instance: a, code: pause_unsafe, subject: usb, remedy: knarr sync resume usb }
+          - exp_labels: { severity: critical, instance: a, code: pause_unsafe, subject: usb, remedy: knarr backup resume usb }
             exp_annotations:
               summary: "knarr on a: pause_unsafe usb"
-              description: "Remedy: knarr sync resume usb. `knarr status` has the details."
+              description: "Remedy: knarr backup resume usb. `knarr status` has the details."
       - { eval_time: 12m, alertname: KnarrProblem, exp_alerts: [] }
       - { eval_time: 3m, alertname: KnarrQuorumMissed, exp_alerts: [] }
       - eval_time: 6m
@@ -33,7 +33,7 @@ tests:
           - exp_labels: { severity: critical, instance: a }
             exp_annotations:
               summary: "Writes fail on a: too few backups acknowledge them"
-              description: "The primary has the changes. `knarr sync status` names the backups that lack them."
+              description: "The primary has the changes. `knarr status` names the backups that lack them."
       - eval_time: 15m
         alertname: KnarrJournalSlow
         exp_alerts:

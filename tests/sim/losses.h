@@ -29,7 +29,7 @@ void losses_plug_in(void);                   /* all disks */
 
 /* Note a client's change. A whole point that includes it shows that an absent backup is behind. */
 void losses_note_change(uint64_t began_ns, uint64_t seq);
-/* Return true if the backup may have files that a restore has missed, so it needs `knarr accept`. */
+/* Return true if the backup may have files that a restore has missed, so it needs `knarr backup accept`. */
 bool losses_excuse(unsigned backup);
 /*
  * Add a write to the script for each file that a restore has named as missing, because its row may

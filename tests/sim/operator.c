@@ -175,7 +175,8 @@ accept_backup(const struct message_lag *lag)
 {
     static uint64_t next_ns; /* one reload at a time */
     const unsigned backup = (unsigned) (lag->backup.at[1] - '0');
-    const bool is_ahead = memmem(lag->reason.at, lag->reason.length, "knarr accept", 12);
+    const bool is_ahead =
+        memmem(lag->reason.at, lag->reason.length, "backup accept", strlen("backup accept"));
 
     if (!losses_excuse(backup) || (!is_ahead && lag->missing == 0))
         return false;

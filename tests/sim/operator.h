@@ -6,7 +6,7 @@
  *
  *     faults end ──▶ check the backups ──backups are complete──▶ readback ──▶ stop
  *                          ▲   │ but policies or backups have changed
- *                          └── plan --apply
+ *                          └── config apply
  */
 
 struct envelope;

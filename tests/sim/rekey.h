@@ -4,7 +4,7 @@
 /*
  * rekey - operators replace the root key, as docs/users/encryption.md describes.
  *
- *     key rotate ──▶ a start ──▶ plan --apply ──▶ key audit ──▶ delete the old key ──▶ a start
+ *     key rotate ──▶ a start ──▶ config apply ──▶ key audit ──▶ delete the old key ──▶ a start
  */
 
 #include <stdbool.h>

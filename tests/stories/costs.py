@@ -112,7 +112,7 @@ class Knarr:
         """Import the files before the server has the bucket."""
         self.site.configure([])
         self.site.start()
-        self.site.knarr("import", directory, "tree")
+        self.site.knarr("put", "-r", directory, "tree")
         self.stop()
 
     def write(self):

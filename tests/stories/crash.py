@@ -428,7 +428,7 @@ class Lane:
 
     def sync_wait(self, seconds):
         return subprocess.run(
-            [self.program("knarr"), "--endpoint", self.endpoint, "sync", "wait", "--timeout", str(seconds)],
+            [self.program("knarr"), "--endpoint", self.endpoint, "wait", "--timeout", str(seconds)],
             stdin=subprocess.DEVNULL, capture_output=True, text=True,
         )
 
@@ -452,7 +452,7 @@ class Lane:
     def note_counters(self):
         """What became of all that each backup was promised, for the checker to add up."""
         done = subprocess.run(
-            [self.program("knarr"), "--endpoint", self.endpoint, "sync", "status", "--json"],
+            [self.program("knarr"), "--endpoint", self.endpoint, "status", "--json"],
             stdin=subprocess.DEVNULL, capture_output=True, text=True,
         )
         if done.returncode != 0:

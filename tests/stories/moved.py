@@ -1,4 +1,4 @@
-"""moved - an installation of OpenViking for `knarr init --openviking`, and the servers that the command starts.
+"""moved - an installation of OpenViking for `knarr openviking attach`, and the servers that the command starts.
 
     with Installation(site, AGFS) as it:      the configuration is in home/, the workspace in home/data/
         it.start(PROGRAM)
@@ -58,7 +58,10 @@ class Installation(contextlib.AbstractContextManager):
         return done.stdout
 
     def init(self, *more, code=0):
-        return self.run("init", "--openviking", "ov.conf", *more, code=code)
+        return self.run("openviking", "attach", "ov.conf", *more, code=code)
+
+    def detach(self, code=0):
+        return self.run("openviking", "detach", "ov.conf", code=code)
 
     def knarr(self, *words, code=0):
         return self.run(*words, "--config", self.own, code=code)
@@ -84,7 +87,7 @@ class Installation(contextlib.AbstractContextManager):
 
     def await_snapshot(self):
         until(self.is_saved, "the state is saved")
-        self.knarr("sync", "wait")
+        self.knarr("wait")
 
     def lose_disk(self):
         self.kill()

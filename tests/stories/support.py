@@ -305,16 +305,16 @@ class Site:
         return self.knarr("write", uri, "--content", content, *more)
 
     def status(self, name="b1", uri=None):
-        found = json.loads(self.knarr("sync", "status", *([uri] if uri else []), "--json"))
+        found = json.loads(self.knarr("status", *([uri] if uri else []), "--json"))
         return next(backup for backup in found["backups"] if backup["name"] == name)
 
     def entries(self, uri):
-        return json.loads(self.knarr("sync", "status", uri, "--json"))["entries"]
+        return json.loads(self.knarr("status", uri, "--json"))["entries"]
 
     def in_sync(self, seconds=TIMEOUT_SECONDS):
-        done = self.run("sync", "wait", "--timeout", str(seconds), timeout=seconds + 10)
+        done = self.run("wait", "--timeout", str(seconds), timeout=seconds + 10)
         assert done.returncode == 0, "%s%s" % (
-            done.stderr.decode(), self.run("sync", "status").stdout.decode())
+            done.stderr.decode(), self.run("status").stdout.decode())
 
     # ---- a history ---------------------------------------------------------------------------
 

@@ -175,7 +175,7 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
     if (is_complete || prune->bytes > 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_BUSY,
-        "'%s' cannot free these versions now: pending changes may need them. See knarr sync status",
+        "'%s' cannot free these versions now: pending changes may need them. See knarr status",
         self->args.backend.name);
 }
 
@@ -229,7 +229,7 @@ prune_ask(struct backup *self, const struct message_access *m)
     }
     report_set(&report, REFUSED, CAUSE_BUSY, "'%s' %s", self->args.backend.name,
         self->prune.running ? "is busy with another prune"
-                            : "is paused or down, so nothing was removed. See knarr sync status");
+                            : "is paused or down, so nothing was removed. See knarr status");
     answer(self, &(struct prune){ .ticket = m->ticket }, REFUSED, &report);
 }
 
@@ -277,7 +277,7 @@ prune_watch(struct backup *self)
 }
 
 /*
- * A session frees nothing before its first whole point, and the prune that `knarr encrypt` prints
+ * A session frees nothing before its first whole point, and the prune that `knarr key encrypt` prints
  * comes right after a restart. A backup that is full or far behind may not reach that point soon.
  */
 static bool
@@ -330,7 +330,7 @@ prune_advise(const struct backup *self, struct report *report)
     command = self->args.relay
         ? memory_print(" at the worker: knarr-worker --config %s",
               shell_word(self->args.config ? self->args.config : "FILE").text)
-        : memory_print(": knarr prune %s", self->args.backend.name);
+        : memory_print(": knarr backup prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
         "%.240s. To see how much its versions take, run%s --versions-before 1s. To free the "
         "oldest, "

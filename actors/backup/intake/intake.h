@@ -8,7 +8,7 @@
  * To make one small file durable at its path, a journaling file system writes twice, to several
  * blocks. A record in a preallocated log needs one write to one block. So such a change is
  * logged, applied, and acknowledged without a flush. The flush follows after some seconds, for
- * `sync wait`, or when the log is full. Then a "flushed" record says that all earlier changes are
+ * `wait`, or when the log is full. Then a "flushed" record says that all earlier changes are
  * durable at their paths.
  *
  *     intake_add* ──▶ intake_commit ──▶ applied, acknowledged ─ ─ ▶ flush ──▶ intake_flushed

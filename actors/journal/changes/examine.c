@@ -178,7 +178,7 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
     finding_note(self, 0, op->path, FINDING_CHANGED, step->entry.size);
     return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
         "Another program has changed the file on the primary. Write the whole file, or run `knarr "
-        "adopt`: %.400s",
+        "verify --adopt`: %.400s",
         op->path);
 }
 

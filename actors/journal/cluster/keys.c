@@ -232,7 +232,7 @@ confirm(struct journal *self,
 
     if (!worker_keys_directory(self->conf))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "the running leader has no worker_curve_dir; run knarr reload");
+            "the running leader has no worker_curve_dir; run knarr config reload");
     if (node->keys.failure.text[0]) {
         *report = node->keys.failure;
         return REFUSED;
@@ -248,7 +248,7 @@ confirm(struct journal *self,
         if (!has_step(self, b, known))
             outcome = report_set(report, RETRY, CAUSE_QUORUM,
                 "the node '%s' has not confirmed the change, so a failover may undo the change. "
-                "See knarr cluster",
+                "See knarr cluster status",
                 name);
     }
     return outcome;

@@ -368,7 +368,7 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
     mirror_free(self, mirror);
 }
 
-/* Remove a file without a row, for `knarr prune`. */
+/* Remove a file without a row, for `knarr backup prune`. */
 static void
 take_task(struct journal *self, const struct message_task *m)
 {
@@ -442,7 +442,8 @@ take_feed(struct journal *journal, const struct message_feed *m)
 {
     if (m->is_ahead && !journal->node->is_ahead)
         LOG(WARN, "node_ahead", "reason=%s",
-            log_quote("the leader lacks acknowledged changes of this node; see knarr cluster"));
+            log_quote(
+                "the leader lacks acknowledged changes of this node; see knarr cluster status"));
     journal->standby->feed = *m;
     journal->node->is_ahead = m->is_ahead;
     journal->node->beat_ms = 0;

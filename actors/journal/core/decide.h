@@ -154,7 +154,7 @@ struct remedy_facts {
     enum finding_kind kind;
     bool is_copy;      /* on a backup, and not redirected content */
     bool is_requested; /* by a client */
-    bool adopts;       /* `knarr adopt` */
+    bool adopts;       /* `knarr verify --adopt` */
 };
 
 enum remedy_action { REMEDY_NONE, REMEDY_ADOPT, REMEDY_REPAIR_PRIMARY, REMEDY_CHECK_COPY };

@@ -348,7 +348,7 @@ leader_refuse_alone(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_QUORUM,
         "a change needs two complete nodes, and only the leader is complete now. Nothing was "
-        "changed. See knarr cluster");
+        "changed. See knarr cluster status");
 }
 
 bool
@@ -368,7 +368,7 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
     if (!is_writable(self))
         return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
             "no second node has confirmed the change, so a failover may undo the change. See knarr "
-            "cluster");
+            "cluster status");
     if (with_all_earlier && self->leader->stable < position)
         return RETRY;
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {

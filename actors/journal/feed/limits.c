@@ -296,20 +296,20 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
     report->text[0] = '\0';
     if (limits_is_paused_for_cluster(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "this server has left its cluster. If no other node will serve again: knarr sync "
+            "this server has left its cluster. If no other node will serve again: knarr backup "
             "resume %s",
             self->backups[backup].name);
     else if (limits_awaits_end_of_alarm(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
             "the disk is back, but stays paused until the folder's alarm ends; to continue now: "
-            "knarr sync resume %s",
+            "knarr backup resume %s",
             self->backups[backup].name);
     else if (ends_with_return(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "paused until the disk has left and returned; to continue now: knarr sync resume %s",
+            "paused until the disk has left and returned; to continue now: knarr backup resume %s",
             self->backups[backup].name);
     else if (limits_is_paused(self, backup))
-        report_set(report, RETRY, CAUSE_NONE, "to continue: knarr sync resume %s",
+        report_set(report, RETRY, CAUSE_NONE, "to continue: knarr backup resume %s",
             self->backups[backup].name);
     else if (rate > 0)
         report_set(report, DONE, CAUSE_NONE, "the rate is %s", rate_text(rate, text));

@@ -7,7 +7,7 @@
  *     --------------------------------------------    ----------------------------------------
  *     a restart, a pause, a snapshot, another disk    goes on from its own cursor
  *     a new catalog, an import, a restore             begins a new series: all rows again, as
- *     `knarr accept`; a damaged manifest                comparisons, and then a search for
+ *     `knarr backup accept`; a damaged manifest                comparisons, and then a search for
  *     the catalog has dropped a missed tombstone        files without a row
  *     its excludes change, so it may lack files
  *

@@ -264,7 +264,7 @@ feed_end_report(struct journal *self, unsigned b, const struct message_progress 
     kits_watch(self);
 }
 
-/* ---- `knarr sync retry` ---------------------------------------------------------------------- */
+/* ---- `knarr backup retry` ---------------------------------------------------------------------- */
 
 static bool
 add_path(void *paths, const struct catalog_failed *failed)

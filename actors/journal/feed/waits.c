@@ -195,7 +195,7 @@ is_permanent(enum cause cause)
 
 /*
  * Return true if the backup must still save a whole point, and ask the backup to do so now. After
- * `sync wait`, a restore must find the whole point that the backup has reached, and no file may
+ * `wait`, a restore must find the whole point that the backup has reached, and no file may
  * depend on the intake log.
  */
 static bool
@@ -288,7 +288,7 @@ acknowledging(const struct wait *wait)
 
 /*
  * Follow the disks that leave or return during an AWAIT. An absent disk does not count, even if it
- * has the files. Only a plain `sync wait` does without a disk within its away_days, if other backups
+ * has the files. Only a plain `wait` does without a disk within its away_days, if other backups
  * get all its files.
  */
 static void
@@ -461,7 +461,7 @@ confirm(struct journal *self, struct wait *wait)
     return true;
 }
 
-/* A pause or a trip may last for days, so no client waits for a paused backup, nor `sync wait` for a trip. */
+/* A pause or a trip may last for days, so no client waits for a paused backup, nor `wait` for a trip. */
 static bool
 is_undecided(const struct wait *wait, uint64_t paused)
 {
@@ -602,7 +602,7 @@ waits_release(struct journal *self, const char *directory)
         }
 }
 
-/* ---- `knarr sync wait` --------------------------------------------------------------------- */
+/* ---- `knarr wait` --------------------------------------------------------------------- */
 
 /* Wait for a single file, and offer its row out of turn. */
 static void

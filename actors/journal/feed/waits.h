@@ -15,7 +15,7 @@
  * rename, a later row of the old name does not stand for the content. The wait then becomes wide.
  * The same holds for a later row of a removed directory: older tombstones below may be pending.
  *
- * A cache in memory never acknowledges. `--wait` and `sync wait` also wait for caches, but their
+ * A cache in memory never acknowledges. `--wait` and `wait` also wait for caches, but their
  * answers count no copy in a cache.
  */
 

@@ -5,7 +5,7 @@
  * This happens
  *
  *     with a new catalog
- *     if OpenViking may have run: at the first start with existing files, after `knarr export`, and
+ *     if OpenViking may have run: at the first start with existing files, after `knarr openviking export`, and
  *       if the primary has OpenViking's state files (backends/openviking/state.h)
  *     until every directory is listed, and every file that OpenViking has redirected is found
  *

@@ -309,7 +309,7 @@ rows_expect(struct journal *self, const struct op *op)
         rows_mark_uncertain(self, row.path);
 }
 
-/* ---- for `knarr plan` -------------------------------------------------------------------- */
+/* ---- for `knarr config plan` -------------------------------------------------------------------- */
 
 struct listed_rows {
     struct bytes entries;

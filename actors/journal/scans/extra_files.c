@@ -174,7 +174,7 @@ refuse_closed(struct journal *self, unsigned backup, struct report *report)
 
     return report_set(report, RETRY, CAUSE_NETWORK,
         "'%s' is not open now, so nothing was removed: %s", self->backups[backup].name,
-        reason ? reason : "see knarr sync status");
+        reason ? reason : "see knarr status");
 }
 
 /*

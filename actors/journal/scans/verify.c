@@ -121,7 +121,7 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
     backlog = feed_backlog(self, place - 1);
     if (backlog->faults > 0 ||
         feed_of(self, place - 1)->record.cursor < self->scans->verifying.position)
-        report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr sync status",
+        report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr status",
             backlog->rows);
 }
 
@@ -150,7 +150,7 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
         return;
     command = has_worker
         ? memory_print("knarr-worker --config %s", *file == '/' ? shell_word(file).text : "FILE")
-        : memory_print("knarr prune %s", place_name(self, place));
+        : memory_print("knarr backup prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
         "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
         "encryption, run%s: %s --versions-before %s --yes",

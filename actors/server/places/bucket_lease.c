@@ -162,7 +162,7 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
         return DONE;
     return report_other_server(self, marker.used_by, REFUSED,
         conf && conf_keeps_manifests(conf) ? TAKE_OVER "knarr restore"
-                                           : TAKE_OVER "knarr accept primary",
+                                           : TAKE_OVER "knarr backup accept primary",
         report);
 }
 

@@ -259,7 +259,7 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
                 "removing '%s' would lose %" PRIu64
                 " redirected file%s, such as %s%s. Keep the backup, "
                 "remove it only from the rules, "
-                "and run: knarr plan --apply --wait. If the backup is lost for good: knarr backup "
+                "and run: knarr config apply --wait. If the backup is lost for good: knarr backup "
                 "remove %s --lost",
                 name, sole.count, sole.count == 1 ? "" : "s", log_quote(sole.path),
                 continuing & absent ? " (backups that are down or paused do not count)" : "", name);
@@ -437,7 +437,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     if (self->is_own_place && places->has_left_cluster && !self->is_forced)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "this server has left a cluster, and the other nodes may need '%s'. If no other node "
-            "will serve again: knarr accept %s --force",
+            "will serve again: knarr backup accept %s --force",
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     if (self->is_own_place)

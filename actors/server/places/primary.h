@@ -32,7 +32,7 @@
 /*
  * Check the primary, and record a new run. `primary` gets the marker that includes this run.
  * Change numbers continue above `since`. RETRY: the place does not answer. REFUSED: the server must
- * not start. `is_promoted`: by `knarr cluster promote`.
+ * not start. `is_promoted`: by `knarr cluster switch`.
  */
 enum outcome primary_begin(const struct conf *, struct workspace *, bool is_promoted,
     struct marker *primary, uint64_t *since, struct report *);

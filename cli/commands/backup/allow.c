@@ -1,5 +1,5 @@
 /*
- * allow - `knarr worker allow` and `revoke` add and remove the key files of workers.
+ * allow - `knarr backup allow` and `revoke` add and remove the key files of workers.
  */
 #include "cli/commands/backup/workers.h"
 

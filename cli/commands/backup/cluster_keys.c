@@ -73,7 +73,8 @@ workers_conf(void)
             conf->worker_curve_dir);
         conf_free(&conf);
     } else if (conf && workers_check_own_keys(conf, &report) != DONE) {
-        call_failed("nothing was changed: %s. Run this command on the leader; see knarr cluster",
+        call_failed(
+            "nothing was changed: %s. Run this command on the leader; see knarr cluster status",
             report.text);
         conf_free(&conf);
     }

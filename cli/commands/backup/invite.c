@@ -1,5 +1,5 @@
 /*
- * invite - `knarr worker invite` creates an invitation (conf/invitation.h).  Standard output has
+ * invite - `knarr backup invite` creates an invitation (conf/invitation.h).  Standard output has
  * only the line, for scripts.  The explanation goes to standard error.
  */
 #include "cli/commands/backup/workers.h"
@@ -65,7 +65,7 @@ is_prepared(const struct conf *conf, const char *name)
     if (kind && listens)
         return true;
     if (!kind)
-        call_failed("there is no backup '%s'; run: knarr backup add region %s", name, name);
+        call_failed("there is no backup '%s'; run: knarr backup add %s --worker", name, name);
     else
         call_failed("workers need a port and keys; run: knarr config set knarr.worker_endpoint "
                     "'tcp://*:1935' knarr.worker_curve_dir %s",

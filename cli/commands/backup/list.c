@@ -32,7 +32,7 @@ print_backup(const struct conf *conf, const struct conf_backend *backup)
     text_line(stdout, "%-12s %-8s %9s  %-10s %s", backup->name, backup->kind,
         backup_has_worker(backup) ? "-" : text_count(backup->keep_days, days),
         conf->encrypts && backup->is_encrypted ? "yes" : "no",
-        backup_has_worker(backup) ? "at a worker; see knarr worker list" : backup->place);
+        backup_has_worker(backup) ? "at a worker; see knarr backup list --workers" : backup->place);
 }
 
 enum exit_code
@@ -51,8 +51,7 @@ run_backup_list(struct call *call)
     if (options.json)
         json_open(&json, NULL, '[');
     else if (conf->backup_count == 0)
-        text_advice(stdout,
-            "There is no backup. To add a backup: knarr backup add disk NAME DIRECTORY");
+        text_advice(stdout, "There is no backup. To add a backup: knarr backup add NAME DIRECTORY");
     else
         puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  PLACE");
     for (size_t b = 0; b < conf->backup_count; b++)

@@ -79,20 +79,21 @@ print_sum(const struct extras *self, const char *name)
     if (self->set_aside > 0)
         text_advice(stdout,
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
-            "removed by a client, or left out. To remove them: knarr prune %s --yes",
+            "removed by a client, or left out. To remove them: knarr backup prune %s --yes",
             self->set_aside, name);
     if (self->held > 0)
         text_advice(stdout,
-            "%" PRIu64 " held: the primary never had them.  To remove them: knarr prune %s --yes",
+            "%" PRIu64
+            " held: the primary never had them.  To remove them: knarr backup prune %s --yes",
             self->held, name);
     if (self->lost > 0)
         text_advice(stdout,
-            "%" PRIu64
-            " missing on the primary, and no removal is recorded.  See knarr sync status",
+            "%" PRIu64 " missing on the primary, and no removal is recorded.  See knarr status",
             self->lost);
     if (self->versions > 0)
         text_advice(stdout,
-            "%" PRIu64 " damaged among the kept versions.  To give them up: knarr prune %s --yes",
+            "%" PRIu64
+            " damaged among the kept versions.  To give them up: knarr backup prune %s --yes",
             self->versions, name);
     if (self->versions + self->held + self->lost + self->set_aside == 0)
         printf("'%s' has no file to prune.\n", name);

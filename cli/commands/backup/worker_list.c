@@ -1,5 +1,5 @@
 /*
- * worker_list - `knarr worker list` prints a row for each key and each invitation.  Without keys, a
+ * worker_list - `knarr backup list --workers` prints a row for each key and each invitation.  Without keys, a
  * row for each remote backup.  The hub of the running server knows the last contact with each
  * worker.
  */
@@ -180,7 +180,7 @@ workers_list(const char *backup)
             json_close(&self.json, ']');
             json_end(&self.json);
         } else if (self.count == 0) {
-            call_notice("no workers; to add a worker: knarr worker invite NAME");
+            call_notice("no workers; to add a worker: knarr backup invite NAME");
         }
     }
     zsock_destroy(&self.hub);

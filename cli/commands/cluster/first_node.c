@@ -378,7 +378,7 @@ await_lead(struct first_node *self)
     if (cluster_is_set_back(&self->cluster))
         report_set(self->report, RETRY, CAUSE_NOT_LEADER,
             "this server was a node of another cluster, and serves nothing now. To go on with its "
-            "files: knarr cluster promote %s --accept-loss",
+            "files: knarr cluster switch %s --accept-loss",
             self->conf->cluster.nodes[self->own].name);
     return leads ? DONE : RETRY;
 }

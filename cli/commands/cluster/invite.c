@@ -105,7 +105,8 @@ invite_command(const struct conf *conf, const char *name, struct report *report)
         nodes_check_etcd(&conf->cluster, false, &cluster, report) != DONE)
         return REFUSED;
     if (cluster.leader == NO_NODE)
-        return REFUSE("only a leader can invite, and the cluster has no leader. See knarr cluster");
+        return REFUSE(
+            "only a leader can invite, and the cluster has no leader. See knarr cluster status");
     if (cluster.leader != own)
         return REFUSE("run this command on the leader, '%s'",
             conf->cluster.nodes[cluster.leader].name);

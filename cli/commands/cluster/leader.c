@@ -181,7 +181,7 @@ name_successor(struct run *self, struct report *report)
     const char *fault = self->cluster.nodes[self->node].fault;
 
     if (!cluster_is_complete(&self->cluster, self->node) || *fault)
-        return REFUSE("'%s' cannot lead now: %s. See knarr cluster",
+        return REFUSE("'%s' cannot lead now: %s. See knarr cluster status",
             self->conf->nodes[self->node].name,
             *fault ? fault : "the node is missing or incomplete");
     self->cluster.record.successor = self->node;
@@ -293,7 +293,7 @@ promote(struct run *self, struct report *report)
         return self->node != NO_NODE && cluster_is_complete(cluster, self->node)
             ? overrule(self, report)
             : REFUSE("name the leader or the node that is ahead. To keep the changes of that node: "
-                     "knarr cluster promote %s --accept-loss",
+                     "knarr cluster switch %s --accept-loss",
                   self->conf->nodes[find_ahead(cluster)].name);
     for (unsigned node = 0; node < cluster->count && !self->is_named; node++)
         if (cluster_is_set_back(cluster) && loses_nothing(cluster, node) &&
@@ -301,14 +301,14 @@ promote(struct run *self, struct report *report)
             self->node = node;
     if (self->node == NO_NODE)
         return REFUSE("no node is known to have every change. Start all nodes, or name a node: "
-                      "knarr cluster promote NODE");
+                      "knarr cluster switch NODE");
     if (check_promotion(self, report) != DONE)
         return REFUSED;
     if (!loses_nothing(cluster, self->node))
         text_advice(stderr,
             "Changes since this node was last complete may be lost. Other nodes and backups set "
             "such files aside. A worker that was revoked since then has access again: see knarr "
-            "worker list");
+            "backup list --workers");
     cluster->record.version = newest_version(cluster);
     cluster_keep_only(cluster, self->node);
     cluster->record.successor = self->node;

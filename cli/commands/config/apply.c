@@ -18,7 +18,7 @@ print_arranged(const struct knarr_result *result)
     if (!options.json) {
         if (result->is_busy) /* the first answer comes before the server has checked any file */
             text_advice(stdout,
-                "files and copies are moved in the background; to wait: knarr plan --apply --wait");
+                "files and copies are moved in the background; to wait: knarr config apply --wait");
         else
             printf("%" PRIu64
                    " files and copies were not where the rules put them, and are moved\n",

@@ -235,7 +235,7 @@ print_backup(const struct backup_preview *backup)
 {
     printf("%-8s  backup '%s'", change_names[backup->change], conf_of(backup)->name);
     if (backup->change == RENAMED)
-        printf(", until now '%s': run `knarrd backup rename %s %s`", backup->was->name,
+        printf(", until now '%s': run `knarr backup rename %s %s`", backup->was->name,
             backup->was->name, backup->is->name);
     if (backup->change == REMOVED)
         printf("  its files stay there");

@@ -42,7 +42,7 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 
 static const char http_remedy[] =
     "stop the program that has the port ('ss -ltnp' names it), or set "
-    "server.port; then run: knarr reload";
+    "server.port; then run: knarr config reload";
 
 static size_t
 on_header(char *bytes, size_t size, size_t count, void *is_knarr)
@@ -166,7 +166,7 @@ try_secrets(struct doctor *doctor)
 static void
 report_expiry(struct doctor *doctor, const char *label, const char *file, int64_t expires_s)
 {
-    const char *remedy = "renew the certificate, and run knarr reload";
+    const char *remedy = "renew the certificate, and run knarr config reload";
     const int64_t left_s = expires_s - (int64_t) (clock_wall_ns() / 1000000000);
 
     if (left_s <= 0)
@@ -212,7 +212,7 @@ try_s3_port(struct doctor *doctor)
     if (fd >= 0)
         close(fd);
     if (is_free && doctor->is_running && s3->port > 0)
-        checks_warn(doctor->checks, "S3 API", "run knarr reload, and see the server's log",
+        checks_warn(doctor->checks, "S3 API", "run knarr config reload, and see the server's log",
             "nobody serves %s", s3->listen);
     else if (fd >= 0)
         checks_pass(doctor->checks, "S3 API", "%s %s", s3->listen,

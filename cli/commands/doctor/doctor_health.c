@@ -66,7 +66,7 @@ report_backups(const struct conf *conf, struct checks *checks, const struct heal
         label_place(conf, 1 + b, label);
         if (json_unpack(ask_backup(status, name), "{s:s, s:I}", "state", &state, "pending",
                 &pending) != 0)
-            checks_warn(checks, label, "knarr reload",
+            checks_warn(checks, label, "knarr config reload",
                 "the running server does not have this backup");
         else if (health_is_well(health, name))
             checks_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,

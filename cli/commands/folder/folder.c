@@ -267,7 +267,7 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
         fflush(stdout);
         return call_failed(
             "nothing was accepted. To save the server's files first: knarr get -r %s "
-            "NEW_DIRECTORY. To give these files up: knarr accept %s --yes",
+            "NEW_DIRECTORY. To give these files up: knarr folder accept %s --yes",
             folder->uri, folder->uri);
     }
     if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&

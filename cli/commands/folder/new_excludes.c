@@ -126,7 +126,7 @@ watch_apply(struct revision *revision, const struct conf *old, const char *named
         if (needs_confirmation && has_server && confirm(leader.knarr, folder) != EXIT_DONE)
             revision->code = EXIT_FAILED;
         if (needs_confirmation && !has_server && before)
-            call_notice("excluded files in the copy will be held until: knarr accept %s",
+            call_notice("excluded files in the copy will be held until: knarr folder accept %s",
                 folder->uri);
         if (before)
             report_dropped(revision->conf, before, folder);

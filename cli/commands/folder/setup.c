@@ -353,8 +353,7 @@ print_added(const struct conf *conf, const struct new_folder *folder)
 
     text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
     text_advice(stdout,
-        "The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr sync "
-        "wait",
+        "The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr wait",
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
     puts("Note that knarr does not keep owners, extended attributes or hard links.");
@@ -394,7 +393,7 @@ change_excludes(struct revision *revision, const struct conf *old, const struct 
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
     revision_set(revision, key, excludes_as_json());
     if (watch_apply(revision, old, before->path))
-        text_advice(stdout, "Set the excludes of %s. To wait for the copy: knarr sync wait",
+        text_advice(stdout, "Set the excludes of %s. To wait for the copy: knarr wait",
             before->path);
 }
 
@@ -537,7 +536,7 @@ check_loss(struct knarr *knarr, const struct conf_folder *folder)
     knarr_result_clear(&result);
     folders_fini(&found);
     return has_loss ? call_failed("%s has lost many files, whose versions would expire. To list "
-                                  "them first: knarr accept %s",
+                                  "them first: knarr folder accept %s",
                           folder->path, shell_word(folder->uri).text)
                     : EXIT_DONE;
 }

@@ -121,9 +121,11 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
     audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
     if (strstr(unseen, "is paused") && !self->is_rotation)
         audit_add_line(text, name,
-            "its files may be plain. To encrypt them: knarr sync resume %s && knarr encrypt", name);
+            "its files may be plain. To encrypt them: knarr backup resume %s && knarr key encrypt",
+            name);
     else if (*unseen && !self->is_rotation)
-        audit_add_line(text, name, "its files may be plain. When it is back, run: knarr encrypt");
+        audit_add_line(text, name,
+            "its files may be plain. When it is back, run: knarr key encrypt");
     if (m->advice.length > 0)
         audit_add_line(text, backup ? name : "elsewhere", "%.*s", VIEW(m->advice));
     if (m->skipped.length > 0 && (self->is_rotation || !place->bucket))
@@ -147,7 +149,7 @@ audit_place(const struct conversion *self, const char *name, const struct messag
     else if (backup && !backup->is_encrypted)
         audit_add_line(text, name,
             "stays plain, as ov.conf says. To encrypt it, too: knarr config set "
-            "backup.%s.encryption.enabled true && knarr encrypt",
+            "backup.%s.encryption.enabled true && knarr key encrypt",
             name);
     else
         audit_encrypted(self, name, m, audit, text);

@@ -19,7 +19,8 @@ static int is_forced;
 
 const struct poptOption key_encrypt_options[] = {
     { "force", 0, POPT_ARG_NONE, &is_forced, 0,
-        "finish without a backup that is away; the server refuses it until the next knarr encrypt",
+        "finish without a backup that is away; the server refuses it until the next knarr key "
+        "encrypt",
         NULL },
     POPT_TABLEEND,
 };
@@ -113,7 +114,8 @@ print_key(const struct conf *conf, const char *which)
 static void
 print_places(const struct conversion *self, const struct audit *audit)
 {
-    const bool has_commands = strstr(audit->text, "knarr prune") || strstr(audit->text, "knarr rm");
+    const bool has_commands =
+        strstr(audit->text, "knarr backup prune") || strstr(audit->text, "knarr rm");
     char *rest = audit->text;
 
     for (const char *line; (line = strsep(&rest, "\n")) && *line;)
@@ -132,15 +134,15 @@ print_end(const struct conversion *self, bool is_complete)
     if (self->conf->allows_plain)
         return call_failed("not finished: new files are encrypted, but the server still accepts "
                            "plain files. Resume or attach each backup, or follow its advice above, "
-                           "and run again: knarr encrypt%s",
+                           "and run again: knarr key encrypt%s",
             is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
         call_notice("some places still have the old key, so keep that key. When these places are "
-                    "back, run knarr encrypt");
+                    "back, run knarr key encrypt");
         return EXIT_DONE;
     }
     call_notice("the server accepts only encrypted files, but some places are not finished. When "
-                "these places are back, run again: knarr encrypt");
+                "these places are back, run again: knarr key encrypt");
     return is_forced ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -153,11 +155,11 @@ convert_and_finish(struct conversion *self)
     bool is_complete, may_finish;
 
     text_advice(stdout,
-        "Converting the existing files. To go on after an interruption: knarr encrypt");
+        "Converting the existing files. To go on after an interruption: knarr key encrypt");
     fflush(stdout);
     converted = conversion_convert(self);
     if (converted == CONVERT_FAILED)
-        return call_failed("not finished; remove the cause, and run again: knarr encrypt");
+        return call_failed("not finished; remove the cause, and run again: knarr key encrypt");
     if (conversion_audit(self, &audit))
         print_places(self, &audit);
     free(audit.text);
@@ -165,7 +167,7 @@ convert_and_finish(struct conversion *self)
     /* The server would close a backup with plain files, and then no prune could remove them. */
     may_finish = is_complete || (is_forced && !audit.has_open_plain);
     if (self->conf->allows_plain && may_finish && !change_settings(self, false))
-        return call_failed("not finished; remove the cause, and run again: knarr encrypt");
+        return call_failed("not finished; remove the cause, and run again: knarr key encrypt");
     return print_end(self, is_complete);
 }
 
@@ -232,7 +234,7 @@ rotate(struct conversion *self)
     print_key(self->conf, "new root key");
     puts(OLD_KIT_WARNING);
     if (conversion_restart(self, false) != RESTART_DONE)
-        return call_failed("the files still have the old key; to go on, run knarr encrypt");
+        return call_failed("the files still have the old key; to go on, run knarr key encrypt");
     return convert_and_finish(self);
 }
 

@@ -2,7 +2,7 @@
 #define CLI_COMMANDS_KEY_ENCRYPT_H
 
 /*
- * encrypt - `knarr encrypt`, and `knarr key rotate`.
+ * encrypt - `knarr key encrypt`, and `knarr key rotate`.
  *
  *     plain ──restart──▶ both forms allowed ──convert, audit──▶ ──restart──▶ only encrypted files
  *

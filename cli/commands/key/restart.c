@@ -114,7 +114,7 @@ request_restart(struct conversion *self, bool is_trial)
             asked_ms = clock_ms();
         if (clock_ms() > asked_ms + EXEC_MS && !call_workspace_is_locked(self->conf)) {
             call_failed("the server has ended; see the server's log. Start the server, and run "
-                        "knarr encrypt");
+                        "knarr key encrypt");
             return RESTART_FAILED;
         }
     }

@@ -38,8 +38,8 @@ refuse_unfinished(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "the workspace is not as a clean stop of knarr leaves it. Start knarr while all backups "
-        "are reachable, run `knarr sync wait`, let a `knarr plan --apply` end, stop knarr, and run "
-        "`knarr export` again");
+        "are reachable, run `knarr wait`, let a `knarr config apply` end, stop knarr, and run "
+        "`knarr openviking export` again");
 }
 
 /*
@@ -75,7 +75,7 @@ check_stop(struct exporting *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the last start has not found the content of every redirected file; the log names the "
             "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
-            "export` again. To give the files up, remove " LOST_MAP_NAME
+            "openviking export` again. To give the files up, remove " LOST_MAP_NAME
             " from their directories before the start");
     return has_run || !journal_has_stopped_cleanly(self->catalog) ? refuse_unfinished(report)
                                                                   : DONE;
@@ -104,7 +104,8 @@ check_redirects(struct exporting *self, struct report *report)
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "%" PRIu64 " redirected files are only on backups, and OpenViking 0.5.1 or later can "
         "delete them. Remove storage.agfs.redirects from the configuration, start knarr, run "
-        "`knarr plan --apply --wait` and `knarr sync wait`, stop knarr, and run `knarr export` "
+        "`knarr config apply --wait` and `knarr wait`, stop knarr, and run `knarr openviking "
+        "export` "
         "again",
         self->redirected);
 }
@@ -136,7 +137,7 @@ check_findings(struct catalog *catalog, uint32_t place, const char *name, struct
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "%" PRIu64 " files are missing or damaged on '%s'. Start knarr, run `knarr verify "
-        "--repair`, stop knarr, and run `knarr export` again",
+        "--repair`, stop knarr, and run `knarr openviking export` again",
         count, name);
 }
 
@@ -155,7 +156,8 @@ check_idle(struct catalog *catalog, const struct conf_backend *backup, struct re
         return check_findings(catalog, row.id, backup->name, report);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "'%s' has %" PRIu64 " pending paths, and OpenViking would not know of them. Start knarr, "
-        "run `knarr sync wait`, stop knarr, and run `knarr export` again. Or remove the backup "
+        "run `knarr wait`, stop knarr, and run `knarr openviking export` again. Or remove the "
+        "backup "
         "from the configuration",
         backup->name, pending);
 }
@@ -213,7 +215,7 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
     if (extras > 0)
         text_advice(stderr,
             "warning: '%s' has %" PRIu64 " file%s that the primary does not have. OpenViking 0.5.1 "
-            "or later can delete such files. `knarr prune %s` lists them.",
+            "or later can delete such files. `knarr backup prune %s` lists them.",
             backup->name, extras, extras == 1 ? "" : "s", backup->name);
     if (!backup->receives)
         fprintf(stderr,

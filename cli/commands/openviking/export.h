@@ -11,7 +11,7 @@
  *     no file is redirected, and no finding calls a file missing or damaged
  *     OpenViking can read every file (export_files.c)
  *
- * The server moves and converts files (`knarr plan --apply`).  The export never opens a backup.
+ * The server moves and converts files (`knarr config apply`).  The export never opens a backup.
  * After an export, the next start imports the files again (actors/journal/recovery/import.c).
  */
 

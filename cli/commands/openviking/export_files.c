@@ -22,7 +22,7 @@
 #include <string.h>
 
 #define SYSTEM "/_system"
-#define APPLY "start knarr, and run `knarr plan --apply --wait` and `knarr sync wait`"
+#define APPLY "start knarr, and run `knarr config apply --wait` and `knarr wait`"
 
 enum { SYSTEM_FILE_BYTES_MAX = 64 << 20 };
 
@@ -190,6 +190,6 @@ export_check_files(const struct conf *conf, const struct metafile_home *primary,
             text_advice(stderr, "For a file that %s: %s.", flaws[flaw].text, flaws[flaw].remedy);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "OpenViking cannot read %" PRIu64 " files. Follow the steps above, stop knarr, and run "
-        "`knarr export` again",
+        "`knarr openviking export` again",
         self.total);
 }

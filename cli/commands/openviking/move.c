@@ -67,7 +67,8 @@ is_movable(struct move *self)
             conf->primary.place);
     if (access(move_text(self, "%s/.knarr/catalog.db", conf->workspace), F_OK) == 0)
         return MOVE_FAIL(self,
-            "knarr has served %s in OpenViking's place. Run `knarr export`, and then rename the "
+            "knarr has served %s in OpenViking's place. Run `knarr openviking export`, and then "
+            "rename the "
             "directory .knarr",
             conf->workspace);
     if (conf->encrypts && !conf->keys)
@@ -122,7 +123,7 @@ wait_for_backups(struct move *self)
         knarr_status(self->knarr, NULL, NULL, count_failing, NULL, &failing, &result);
         stalls = result_is_done(&result, &ignored) && failing == 0 ? 0 : stalls + 1;
     }
-    return MOVE_FAIL(self, "a backup does not take the files; see knarr sync status --config %s",
+    return MOVE_FAIL(self, "a backup does not take the files; see knarr status --config %s",
         shell_word(self->knarr_file).text);
 }
 

@@ -2,7 +2,7 @@
 #define CLI_COMMANDS_OPENVIKING_MOVE_H
 
 /*
- * move - init --openviking: puts an installation of OpenViking on knarr's S3 API, and back.
+ * move - openviking attach: puts an installation of OpenViking on knarr's S3 API, and back.
  *
  *     start knarr ─▶ stop OpenViking ─▶ copy, verify ─▶ replace ov.conf ─▶ start OpenViking
  *

@@ -220,7 +220,7 @@ make_unit(struct move *self, struct bytes *text)
 
     bytes_add_text(text,
         move_text(self,
-            "# knarr init --openviking writes this file.\n"
+            "# knarr openviking attach writes this file.\n"
             "[Unit]\nDescription=knarr, the storage of %s\nBefore=%s\nStartLimitIntervalSec=0\n\n"
             "[Install]\nWantedBy=%s %s\n\n"
             "[Service]\nType=notify\nExecStart=%s%s"

@@ -545,7 +545,7 @@ keep_saving(const struct conf *conf)
         memory_exhausted();
     for (uint64_t busy_ns = 0;;) {
         struct report report = { CAUSE_CONFIG,
-            "the workspace is new, or has left knarr; see knarr init --openviking" };
+            "the workspace is new, or has left knarr; see knarr openviking attach" };
         const uint64_t began_ns = clock_thread_ns();
         struct knarr_result result;
         struct knarr *knarr;

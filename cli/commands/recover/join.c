@@ -258,7 +258,7 @@ accept_workspace(struct recovery *self)
     free(program);
     return status == 0 ? DONE
                        : recovery_refuse(self,
-                             "the settings are in place. Remove the cause, run knarr accept "
+                             "the settings are in place. Remove the cause, run knarr backup accept "
                              "primary, and start the server");
 }
 
@@ -272,7 +272,7 @@ start(struct recovery *self, const char *name)
     if (!service_is_packaged(self->file))
         nodes_advise_start(self->conf);
     else if (install_control_service(self->file, "restart"))
-        text_advice(stdout, "The service runs, and fetches the files. See knarr cluster");
+        text_advice(stdout, "The service runs, and fetches the files. See knarr cluster status");
     else
         return recovery_refuse(self,
             "the join is complete, but the service does not start; see journalctl -u knarr");

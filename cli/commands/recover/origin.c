@@ -344,7 +344,8 @@ origin_check_kit(struct recovery *self, const struct conf *conf)
         return DONE;
     if (self->kit.allows_plain)
         return recovery_refuse(self,
-            "the backup's settings allow plain files, so no file can be verified. If knarr encrypt "
+            "the backup's settings allow plain files, so no file can be verified. If knarr key "
+            "encrypt "
             "had finished, this backup is outdated or forged: name another backup. Else add "
             "--unverified");
     if (self->kit.settings ? self->kit.encrypts : self->draft.encrypts)

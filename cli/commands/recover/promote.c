@@ -161,7 +161,7 @@ promote_prepare(struct conf **conf, const char *name, const char *worker_file,
 
     if ((*conf)->cluster.name)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s has the section cluster. For a node, run: knarr cluster promote. If all nodes "
+            "%.200s has the section cluster. For a node, run: knarr cluster switch. If all nodes "
             "are lost, remove that section first",
             (*conf)->file);
     if (!backup || !backup->receives)

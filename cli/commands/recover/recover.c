@@ -94,7 +94,7 @@ advise_start(const struct recovery *self)
 
     if (openviking_config)
         recovery_say(self,
-            "Bring back the search index, then start OpenViking: knarr init --openviking %s",
+            "Bring back the search index, then start OpenViking: knarr openviking attach %s",
             shell_word(openviking_config).text);
     else
         recovery_say(self, "Start the server");
@@ -114,7 +114,7 @@ advise_backups(const struct recovery *self)
             recovery_say(self,
                 "When the old server is gone for good, resume or remove its other backups:");
         is_first = false;
-        recovery_say(self, "    knarr sync resume %s", conf->backups[b].name);
+        recovery_say(self, "    knarr backup resume %s", conf->backups[b].name);
     }
 }
 

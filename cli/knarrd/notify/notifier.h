@@ -4,7 +4,7 @@
  * notifier - sends the verdict to `notify_url`, for each new problem, after a recovery, and at
  * intervals.
  *
- *     the server ──starts──▶ notifier ──runs──▶ knarr sync status --check
+ *     the server ──starts──▶ notifier ──runs──▶ knarr status --check
  *                                └──POST──▶ notify_url
  *
  * The notifier is a process of its own. So a URL that hangs costs the server nothing, and a server

@@ -187,7 +187,7 @@ record_result(struct watcher *self, const char *path, const char *error)
     }
 }
 
-/* Return true if a busy file can wait for its turn, because no `sync wait` needs it now. */
+/* Return true if a busy file can wait for its turn, because no `wait` needs it now. */
 static bool
 can_wait(struct watcher *self, const char *path)
 {

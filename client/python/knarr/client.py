@@ -66,7 +66,7 @@ class Client:
 
     endpoint          "ipc:///..." or "tcp://..."; a list for the nodes of a cluster; None: as the knarr command finds the server
     account, user     "": the server's defaults
-    server_key, key   files from `knarr keygen`, for an encrypted connection
+    server_key, key   files from `knarr access keygen`, for an encrypted connection
     timeout           seconds of silence until the server counts as lost
 
     A name is a URI, or a path below viking://resources.  Methods that change files return a Receipt, and accept:

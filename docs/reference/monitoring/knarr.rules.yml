@@ -26,7 +26,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Writes fail on {{ $labels.instance }}: too few backups acknowledge them"
-          description: "The primary has the changes. `knarr sync status` names the backups that lack them."
+          description: "The primary has the changes. `knarr status` names the backups that lack them."
 
       - alert: KnarrJournalSlow
         expr: rate(knarr_journal_fsync_seconds_sum[5m]) / rate(knarr_journal_fsync_seconds_count[5m]) > 0.1

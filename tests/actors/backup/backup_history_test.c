@@ -368,7 +368,7 @@ a_lone_row_costs_one_sync(void)
     check(fault_count("datasync") == 3 && fault_count("sync") == 0 && fault_count("syncfs") == 0);
     check(in_place("grep -qx new c") && !manifest_says("/c", 3, ITEM_APPLIED));
 
-    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of("")); /* as for `sync wait` */
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of("")); /* as for `wait` */
     while (reported.has_newer)
         receive_report();
     check(manifest_says("/c", 3, ITEM_APPLIED));

@@ -488,7 +488,7 @@ script_print_action(const struct action *action, FILE *out)
     static const char *const names[ACTION_KINDS] = { "", "read", "power cut", "kill", "stop",
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
-        "plan --apply", "rot", "network", "worker", "another root key", "failing name", "loss",
+        "config apply", "rot", "network", "worker", "another root key", "failing name", "loss",
         "unplugged disk" };
     const struct step *step = &action->step;
 

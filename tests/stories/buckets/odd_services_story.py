@@ -99,7 +99,7 @@ def refused_names(site, service):
             until(lambda: site.status("store")["dead"] == 4, "only the bad names are refused", 30)
             until(lambda: "old" not in objects(service), "the removal is applied", 30)
             same(content(service, "moved"), b"x", "the only copy of the renamed file stays")
-            has(site.run("sync", "status").stdout.decode(), "x" * 40)
+            has(site.run("status").stdout.decode(), "x" * 40)
             until(lambda: "a whole point" in site.run("drill").stdout.decode(), "the whole points go on", 30)
             site.knarr("mv", long + ".a", ROOT + "short")
             site.knarr("rm", "-r", ROOT + code)
@@ -143,7 +143,7 @@ def not_the_name(site, service):
         site.in_sync()
         habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > MIB and error(403, "AccessDenied"))
         site.knarr("put", "-", ROOT + "new", stdin=b"x" * 2 * MIB)
-        until(lambda: "s3:PutObject" in site.run("sync", "status").stdout.decode(), "the status names the right")
+        until(lambda: "s3:PutObject" in site.run("status").stdout.decode(), "the status names the right")
         same(site.status("store")["dead"], 0)
         site.knarr("rm", ROOT + "new")
         site.in_sync()
@@ -190,7 +190,7 @@ def limited_bodies(site, service):
         site.start()
         site.knarr("put", "-", ROOT + "large", stdin=b"x" * 7 * MIB)
         site.write(ROOT + "small", "x", "--wait")
-        until(lambda: "answers 413" in site.run("sync", "status").stdout.decode(), "the status has the reason")
+        until(lambda: "answers 413" in site.run("status").stdout.decode(), "the status has the reason")
         same(site.status("store")["dead"], 1)
 
 
@@ -270,7 +270,7 @@ def in_the_host_name(site):
               error(403, "SecondLevelDomainForbidden"))
         configure(site, backup("a", site.path("a")), encrypts=True)
         site.start()
-        site.knarr("backup", "add", "s3", "cloud", proxy.bucket + "/one", "--s3-endpoint", proxy.url, "--access-key", proxy.key,
+        site.knarr("backup", "add", "cloud", "s3://" + proxy.bucket + "/one", "--s3-endpoint", proxy.url, "--access-key", proxy.key,
                    stdin=proxy.secret.encode() + b"\n")
         site.write(ROOT + "x", "precious")
         site.in_sync()
@@ -285,7 +285,7 @@ def in_the_host_name(site):
         recover(site, service, "--from", own_host + "/one", *words[2:])
         site.start()
         same(site.knarr("cat", "x"), "precious")
-        site.knarr("sync", "resume", "a")
+        site.knarr("backup", "resume", "a")
         site.write(ROOT + "y", "y", "--wait")
 
 

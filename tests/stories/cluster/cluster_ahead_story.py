@@ -32,7 +32,7 @@ def await_ahead(rig, name):
         with contextlib.suppress(AssertionError):
             return expect(rig, "node_ahead", name, "the node '%s' is ahead" % name)
 
-    until(lambda: "ahead: has acknowledged" in rig.run("cluster").stdout.decode(), "the table names the node")
+    until(lambda: "ahead: has acknowledged" in rig.run("cluster", "status").stdout.decode(), "the table names the node")
     has(until(remedy, "all commands name the node as ahead"), "promote %s --accept-loss" % name)
 
 
@@ -50,7 +50,7 @@ def out_and_back(rig):
         rig.start_node(name)
     same(rig.write("first", b"2"), "c")
     rig.await_complete()
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     same((problems(rig), content_of(rig.path("far/default/resources/alone"))), ([], b"1"))
     rig.stop("c")
     rig.await_complete()
@@ -65,7 +65,7 @@ def diverge(rig):
     rig.stop("c")
     serve_alone(rig, "c", doc="of c", only_c="1")
     rig.write("doc", b"of the cluster")
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     before = rig.files("c")
     for _ in range(2):
         rig.start_node("c")
@@ -81,9 +81,9 @@ def diverge(rig):
 @in_cluster(with_worker)
 def cluster_stays(rig):
     leader = diverge(rig)
-    has(rig.knarr("cluster", "promote", code=1), "name the leader or the node that is ahead")
-    has(rig.knarr("cluster", "promote", leader, code=1), "'c' has acknowledged changes", "--accept-loss")
-    has(rig.knarr("cluster", "promote", leader, "--accept-loss"), "'c' sets its own changes aside")
+    has(rig.knarr("cluster", "switch", code=1), "name the leader or the node that is ahead")
+    has(rig.knarr("cluster", "switch", leader, code=1), "'c' has acknowledged changes", "--accept-loss")
+    has(rig.knarr("cluster", "switch", leader, "--accept-loss"), "'c' sets its own changes aside")
     same(rig.await_complete(), leader)
     same(rig.files("c"), rig.files(leader))
     same(set_aside(rig, "c", "doc") + set_aside(rig, "c", "only_c"), [b"of c", b"1"])
@@ -97,12 +97,12 @@ def cluster_stays(rig):
 @in_cluster(with_worker)
 def node_stays(rig):
     leader = diverge(rig)
-    has(rig.knarr("cluster", "promote", "c", code=1), "may lack acknowledged changes")
-    rig.knarr("cluster", "promote", "c", "--accept-loss")
+    has(rig.knarr("cluster", "switch", "c", code=1), "may lack acknowledged changes")
+    rig.knarr("cluster", "switch", "c", "--accept-loss")
     same(rig.await_complete(), "c")
     same(rig.knarr("cat", "doc", "only_c"), "of c1")
     same(set_aside(rig, leader, "doc") + set_aside(rig, leader, "meanwhile"), [b"of the cluster", b"2"])
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     same(content_of(rig.path("far/default/resources/only_c")), b"1")
     rig.stop("c")
     rig.await_complete()
@@ -192,7 +192,7 @@ def first_node(rig):
     rig.await_complete()
     assert "no_standby_yet" not in problems(rig)
     rig.stop("b")
-    has(rig.knarr("write", "refused", "--content", "x", code=1), "See knarr cluster")
+    has(rig.knarr("write", "refused", "--content", "x", code=1), "See knarr cluster status")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ READS = "GET", "HEAD"
 
 
 def await_bucket(rig, seconds=240):
-    until(lambda: rig.run("sync", "wait", "--timeout", "20").returncode == 0, "the bucket has all changes", seconds)
+    until(lambda: rig.run("wait", "--timeout", "20").returncode == 0, "the bucket has all changes", seconds)
     return rig.await_complete()
 
 
@@ -99,7 +99,7 @@ def late_requests(rig, service, proxies):
 def promote_after_loss_of_etcd(rig):
     restart_etcd(rig, shutil.rmtree)
     until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
-    rig.knarr("cluster", "promote")
+    rig.knarr("cluster", "switch")
 
 
 def raises_no_alarm(rig):
@@ -147,7 +147,7 @@ def failover(rig, service, proxies):
         os.makedirs(os.path.dirname(rig.path("source", name)), exist_ok=True)
         replace(rig.path("source", name), name)
     rig.await_complete()
-    until(lambda: rig.run("import", "source", "many").returncode == 0, "the files are imported")
+    until(lambda: rig.run("put", "-r", "source", "many").returncode == 0, "the files are imported")
     old = await_bucket(rig, 1800)
     proxies[old].choose_fault = lambda *_: "cut"
     rig.write("pending", b"x")  # so each removal needs a prior
@@ -176,7 +176,7 @@ def added_on_each_node(rig, service, proxies):
     for name in NAMES:
         rig.site.conf = rig.path(name, "ov.conf")
         with rig.net.inside(name):
-            rig.site.knarr("backup", "add", "s3", "second", service.bucket + "/second", "--s3-endpoint", proxies[name].url,
+            rig.site.knarr("backup", "add", "second", "s3://" + service.bucket + "/second", "--s3-endpoint", proxies[name].url,
                            "--access-key", service.key, stdin=service.secret.encode())
         await_bucket(rig)
     ends_ok(rig)
@@ -187,7 +187,7 @@ def added_on_each_node(rig, service, proxies):
 def wrong_secret(rig, service, proxies):
     same(await_bucket(rig), "a")
     rig.knarr("config", "set", "backup.store.s3.secret_key", "from before the rotation", at="b")
-    has(expect(rig, "node_lacks_bucket", "b", "the backup 'store'"), "knarr reload")
+    has(expect(rig, "node_lacks_bucket", "b", "the backup 'store'"), "knarr config reload")
     has(rig.knarr("doctor", at="b", code=1), "the node 'b' cannot use the bucket")
     rig.knarr("config", "set", "backup.store.s3.secret_key", service.secret, at="b")
     ends_ok(rig)
@@ -208,7 +208,7 @@ def down_for_all(rig, service, proxies):
         poll(rig, lambda: same(problems(rig), []) or proxies[name].failed.total() > known + 8, "more failures at " + name)
 
     same(await_bucket(rig), "a")
-    rig.knarr("sync", "pause", "store")
+    rig.knarr("backup", "pause", "store")
     for name in NAMES:
         proxies[name].choose_fault = lambda *_: "refuse"
     fails_again("a")

@@ -137,7 +137,7 @@ def large_move(rig):
     """The leader dies when its own disk shows the move; and then when a standby's disk does."""
     make_tree(rig.path("files"), 10000)
     rig.await_complete()
-    shell(rig, "knarr import files top/start")
+    shell(rig, "knarr put -r files top/start")
     source = "start"
     for target in "leader", "standby":
         old = rig.await_complete()
@@ -181,7 +181,7 @@ def etcd_with_tls(rig):
     conf = content_of(rig.path(old, "ov.conf")).decode()
     for file, reason in ("/ca.", "certificate"), ("/node.", url):
         replace(rig.path(old, "ov.conf"), conf.replace(file, "/untrusted."))
-        has(rig.knarr("cluster", at=old, code=1), reason)
+        has(rig.knarr("cluster", "status", at=old, code=1), reason)
 
 
 def newcomer(site):

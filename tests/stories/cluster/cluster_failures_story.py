@@ -70,7 +70,7 @@ def survives(faults, of_leader):
                 load.await_changes()
                 assert rig.leader() != victim
                 if not of_leader:
-                    has(rig.knarr("sync", "status", "--check", code=1), "the node '%s'" % victim)
+                    has(rig.knarr("status", "--check", code=1), "the node '%s'" % victim)
             rig.revive()
             load.check()
     return story
@@ -82,7 +82,7 @@ def old_leader(rig):
     old = rig.await_complete()
     rig.write("kept", b"acknowledged")
     rig.write("tree/file", b"stays")
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     with partition(rig, old):
         changes = [threading.Thread(target=lambda act=act: refusals.append(refusal(act))) for act in (
             lambda: put(rig, old, "kept", b"no answer"), lambda: put(rig, old, "new", b"no answer"),
@@ -98,7 +98,7 @@ def old_leader(rig):
     rig.await_complete()
     aside = rig.path(old, "data/viking/.knarr-aside/*/default/resources/[kn]*")
     same([content_of(path) for path in glob.glob(aside)], [b"no answer"] * 2)
-    rig.knarr("prune", old, "--yes")
+    rig.knarr("backup", "prune", old, "--yes")
     until(lambda: not glob.glob(aside), "prune removes these files")
     rig.knarr("cluster", "switch", old)
     same(rig.knarr("cat", "kept", "tree/file"), "acknowledgedstays")
@@ -152,7 +152,7 @@ def repeated_removal(rig):
     for _ in range(2):
         has(refusal(lambda: rig.client(leader, 20).rm("probe")), "no second node")
         assert not os.path.exists(rig.file(leader, "probe"))
-    rig.knarr("sync", "wait", "--on", "primary", code=1)
+    rig.knarr("wait", "--on", "primary", code=1)
     rig.start_node(name)
     until(lambda: not refusal(lambda: rig.client(leader).rm("probe")), "the removal holds")
     assert not os.path.exists(rig.file(name, "probe"))
@@ -272,22 +272,22 @@ def only_incomplete(rig):
     rig.write("early", b"1")
     rig.stop("c")
     rig.write("late", b"2")
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     rig.stop("a")
     rig.stop("b")
     rig.replace_disk("b")
     for name in "bc":
         rig.start_node(name)
     until(lambda: "Start 'a', 'b'" in refusal(lambda: rig.read("c", "early")), "the reason names the members")
-    has(rig.knarr("cluster", code=1), "missing; has every change", "incomplete")
-    has(rig.knarr("cluster", "promote", "b", "--accept-loss", code=1), "is empty")
-    has(rig.knarr("cluster", "promote", "c", code=1), "may lack acknowledged changes")
-    has(rig.knarr("cluster", "promote", "c", "--accept-loss"), "may be lost")
+    has(rig.knarr("cluster", "status", code=1), "missing; has every change", "incomplete")
+    has(rig.knarr("cluster", "switch", "b", "--accept-loss", code=1), "is empty")
+    has(rig.knarr("cluster", "switch", "c", code=1), "may lack acknowledged changes")
+    has(rig.knarr("cluster", "switch", "c", "--accept-loss"), "may be lost")
     rig.start_node("a")
     same(rig.await_complete(), "c")
     same(rig.files("a"), rig.files("c"))
     same([content_of(path) for path in glob.glob(rig.path("a/data/viking/.knarr-aside/*/*/*/late"))], [b"2"])
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     same(content_of(rig.path("far/default/resources/late")), b"2")
 
 
@@ -318,8 +318,8 @@ def etcd_forgets(is_set_back):
         for name in NAMES:
             until(lambda: "etcd has lost its data" in refusal(lambda: rig.client(name).stat("late")), "no node serves")
         until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
-        has(rig.knarr("cluster", "promote", "a", code=1), "may lack")
-        rig.knarr("cluster", "promote")
+        has(rig.knarr("cluster", "switch", "a", code=1), "may lack")
+        rig.knarr("cluster", "switch")
         rig.await_complete()
         same(content_of(rig.file("a", "late")), b"x")
     return story

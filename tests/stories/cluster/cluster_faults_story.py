@@ -89,8 +89,8 @@ def faults(rig):
     count = changes = 0
     rig.start_worker()
     leader = rig.await_complete()
-    rig.knarr("sync", "wait")
-    rig.knarr("sync", "resume", "far")  # waits for a checkpoint
+    rig.knarr("wait")
+    rig.knarr("backup", "resume", "far")  # waits for a checkpoint
     for name in rig.others(leader):  # and the standbys save the backup's state
         rig.stop(name, how=signal.SIGTERM)
         rig.start_node(name)
@@ -136,7 +136,7 @@ def faults_with_redirects(rig, service, proxies):
     count = changes = 0
     late = collections.Counter()
     leader = rig.await_complete()
-    rig.knarr("sync", "wait")
+    rig.knarr("wait")
     while count < FAULTS:
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))
         load, held = Load(rig, chance.random(), pause=0.03, more_sizes=[1100000, 2500000]), []

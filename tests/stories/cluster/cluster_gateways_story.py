@@ -130,7 +130,7 @@ def unfinished_work(rig):
     first = send_part(1)
     for number in range(300):
         os.makedirs(rig.path("tree/%d" % number))
-    rig.knarr("import", "tree", "tree")
+    rig.knarr("put", "-r", "tree", "tree")
     with contextlib.closing(api.send("COPY", DAV + "tree", Destination=DAV + "copy")):
         until(lambda: len(glob.glob(rig.file(leader, ".partial-*/*"))) > 1, "the copy has begun")
         rig.stop(leader)

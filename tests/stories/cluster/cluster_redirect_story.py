@@ -66,7 +66,7 @@ def changes(rig, service, proxies):
     for name in "bc":
         rig.stop(rig.leader())
         rig.await_complete()
-        rig.knarr("sync", "wait")
+        rig.knarr("wait")
         rig.start_node(next(name for name in NAMES if name not in rig.running()))
         rig.await_complete()
     same(content_requests(proxies), [])
@@ -91,13 +91,13 @@ def leaving_the_rule(rig, service, proxies):
     rig.amendments.append(lambda rig, name, conf: conf["storage"]["agfs"].pop("redirects"))
     rig.configure()
     for name in NAMES:
-        rig.knarr("reload", at=name)
+        rig.knarr("config", "reload", at=name)
     rig.knarr("cluster", "switch", "b")
     rig.await_complete()
     rig.knarr("mv", "file", "renamed")
     same([content_of(rig.file(name, "renamed")) == content("file") for name in NAMES], [True] * 3)
     same([len(rig.large_files(name)) for name in NAMES], [1] * 3, "a failover recalls no file")
-    rig.knarr("plan", "--apply")
+    rig.knarr("config", "apply")
     until(lambda: not stored(service), "the bucket frees the redirected content")
     same([content_of(rig.file(name, "d/below")) == content("d/below") for name in NAMES], [True] * 3)
 
@@ -147,12 +147,12 @@ def serving_alone(rig, service, proxies):
     site = rig.start_alone("c")
     same(site.run("cat", "old").stdout == content("old"), True)
     site.knarr("rm", "old")
-    has(expect(site, "left_cluster", "store", "has left its cluster"), "knarr sync resume store")
-    has(site.refused("accept", "store"), "the other nodes may need 'store'")
+    has(expect(site, "left_cluster", "store", "has left its cluster"), "knarr backup resume store")
+    has(site.refused("backup", "accept", "store"), "the other nodes may need 'store'")
     same(site.stop(), 0)
     rig.start_node("c")
     until(lambda: "node_ahead" in problems(rig), "the node is ahead")
-    rig.knarr("cluster", "promote", rig.leader(), "--accept-loss")
+    rig.knarr("cluster", "switch", rig.leader(), "--accept-loss")
     rig.await_complete()
     rig.knarr("cluster", "switch", "c")
     rig.await_complete()
@@ -167,11 +167,11 @@ def leaving_for_good(rig, service, proxies):
     rig.await_rest()
     rig.close()
     site = rig.start_alone("b")
-    site.knarr("sync", "resume", "store")
+    site.knarr("backup", "resume", "store")
     site.knarr("put", "-", "new", "--wait", stdin=content("new"))
     until(lambda: not rig.large_files("b"), "the single server releases the file")
     same([site.run("cat", name).stdout == content(name) for name in ("old", "new")], [True] * 2)
-    site.knarr("sync", "status", "--check")
+    site.knarr("status", "--check")
 
 
 def accepting(rig, service, proxies):
@@ -181,11 +181,11 @@ def accepting(rig, service, proxies):
     rig.await_rest()
     rig.stop("c")
     site = rig.start_alone("c")
-    site.knarr("sync", "resume", "store")
-    site.knarr("sync", "wait")
+    site.knarr("backup", "resume", "store")
+    site.knarr("wait")
     site.stop()
-    rig.knarr("accept", "store")
-    rig.knarr("sync", "wait")
+    rig.knarr("backup", "accept", "store")
+    rig.knarr("wait")
     same(rig.read(rig.leader(), "file") == content("file"), True)
 
 
@@ -197,7 +197,7 @@ def recalled(rig, service, proxies):
     append = rig.client(old).open("file", "ab")
     append.write(bytes(2 * MIB))
     until(lambda: rig.large_files(old), "the leader recalls the file")
-    rig.knarr("sync", "resume", "store")  # waits for a checkpoint
+    rig.knarr("backup", "resume", "store")  # waits for a checkpoint
     rig.stop(old)
     with contextlib.suppress(OSError):
         append.close()

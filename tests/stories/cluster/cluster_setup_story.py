@@ -87,7 +87,7 @@ def new_cluster(rig):
 def running_server(rig):
     ann = Operator(rig)
     ann.knarr("a", "init", "--dir", "data")
-    ann.knarr("a", "backup", "add", "region", "far")
+    ann.knarr("a", "backup", "add", "far", "--worker")
     ann.knarr("a", "config", "set", "server.root_api_key", "secret" * 6, "server.host", rig.host("a"))
     replace(rig.path("a/ov.conf"), "// a comment\n" + content_of(rig.path("a/ov.conf")).decode())
     ann.give("a", "ov.conf")
@@ -143,7 +143,7 @@ def former_node(rig):
     ann.start("a")
     until(lambda: rig.run("cat", "file").stdout == b"kept", "the single server")
     has(ann.init(code=1), "choose another --name")
-    remedy = re.search("knarr (cluster promote .*)", ann.init("--name", "second", code=1))
+    remedy = re.search("knarr (cluster switch .*)", ann.init("--name", "second", code=1))
     ann.knarr("a", *remedy[1].split())
     same(ann.knarr("a", "cat", "file"), "kept")
 

@@ -96,7 +96,7 @@ class Rig(Cluster):
     def replace_disk(self, name):
         """Give a stopped node an empty workspace."""
         shutil.rmtree(self.path(name, "data"))
-        self.knarr("accept", "primary", at=name)
+        self.knarr("backup", "accept", "primary", at=name)
 
     def fail_disk(self, name):
         """Every call fails from now on, and the disk loses all that is not durable."""
@@ -130,7 +130,7 @@ class Rig(Cluster):
         return text
 
     def state(self):
-        return json.loads(self.run("cluster", "--json").stdout or '{"nodes": []}')
+        return json.loads(self.run("cluster", "status", "--json").stdout or '{"nodes": []}')
 
     def client(self, name, timeout=10):
         return knarr.Client("ipc://" + self.path(name, "data/.knarr/knarr.sock"), timeout=timeout)
@@ -180,10 +180,10 @@ class Rig(Cluster):
 
     def await_rest(self, leader="a"):
         """Wait until the backups have all changes, and no node keeps redirected content."""
-        self.knarr("sync", "wait", "--timeout", "120", at=leader)
+        self.knarr("wait", "--timeout", "120", at=leader)
         if "redirects" in self.conf_of(leader)["storage"]["agfs"]:
             until(lambda: not any(self.large_files(name) for name in self.running()), "no node keeps redirected content")
-            self.knarr("sync", "wait", at=leader)
+            self.knarr("wait", at=leader)
 
     def partials(self, name):
         """Return the sizes of the node's unfinished and staged files, by inode."""

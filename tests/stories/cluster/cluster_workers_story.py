@@ -28,7 +28,7 @@ def line_of(done):
 
 
 def invite(rig, leader):
-    return line_of(rig.run("worker", "invite", "far", at=leader))
+    return line_of(rig.run("backup", "invite", "far", at=leader))
 
 
 def join(rig, line, code=0):
@@ -66,11 +66,11 @@ def first_region(rig):
     rig.as_user = {"user": 65534, "group": 65534, "extra_groups": []}
     rig.start()
     same(rig.await_complete(), "a")
-    output = rig.knarr("backup", "add", "region", "far", at="b")
+    output = rig.knarr("backup", "add", "far", "--worker", at="b")
     has(output, "Only the leader invites", "'a' is the leader", "once on each of the nodes a, b, c")
     assert "warning" not in output, output
-    join(rig, line_of(rig.run("backup", "add", "region", "far")))
-    rig.knarr("backup", "add", "region", "far", at="c")
+    join(rig, line_of(rig.run("backup", "add", "far", "--worker")))
+    rig.knarr("backup", "add", "far", "--worker", at="c")
     start_worker(rig)
     ends_ok(rig)
     for number in signal.SIGKILL, signal.SIGSTOP:
@@ -84,22 +84,22 @@ def region_on_one_node(rig):
     """The next leader names the backup that has ended. The same command there brings the worker back."""
     same(rig.await_complete(), "a")
     with rig.net.inside("a"), socket.create_server(("", 1935)):
-        has(rig.knarr("backup", "add", "region", "far", code=1), "cannot listen for workers")
-    join(rig, line_of(rig.run("backup", "add", "region", "far")))
+        has(rig.knarr("backup", "add", "far", "--worker", code=1), "cannot listen for workers")
+    join(rig, line_of(rig.run("backup", "add", "far", "--worker")))
     start_worker(rig)
     reaches_worker(rig, "first")
     expect(rig, "settings_differ", "b", "only 'a' has the backup 'far'")
     rig.stop("a")
     leader = rig.await_complete()
     has(rig.knarr("status", "--check", at=leader, code=1), "only 'a' has the backup 'far'")
-    rig.knarr("backup", "add", "region", "far", at=leader)
+    rig.knarr("backup", "add", "far", "--worker", at=leader)
     reaches_worker(rig, "second")
 
 
 @in_cluster(with_region)
 def open_invitation(rig):
     same(rig.await_complete(), "a")
-    has(rig.knarr("worker", "invite", "far", at="b", code=1), "nothing was changed", "'a' is the leader")
+    has(rig.knarr("backup", "invite", "far", at="b", code=1), "nothing was changed", "'a' is the leader")
     line = invite(rig, "a")
     rig.stop("a")
     leader = rig.await_complete()
@@ -124,12 +124,12 @@ def revocation(rig):
     rig.stop("c")
     shutil.copytree(rig.path("c/workers"), rig.path("old"))
     same(keys_at(rig, "c"), ["far", "server", "server_secret"])
-    has(rig.knarr("worker", "revoke", "far", at="c", code=1), "this node does not run")
+    has(rig.knarr("backup", "revoke", "far", at="c", code=1), "this node does not run")
     rig.await_complete()
     rig.signal("b", signal.SIGSTOP)
-    has(rig.knarr("worker", "revoke", "far", code=1), "repeat the command")
+    has(rig.knarr("backup", "revoke", "far", code=1), "repeat the command")
     rig.signal("b", signal.SIGCONT)
-    done = rig.run("worker", "revoke", "far", at=rig.await_complete())
+    done = rig.run("backup", "revoke", "far", at=rig.await_complete())
     assert done.returncode == 0 or b"no such key" in done.stderr, done.stderr
     rig.start_node("c")
     rig.await_complete()
@@ -154,7 +154,7 @@ def revoke_alone(rig):
     replace(rig.path("a/ov.conf"), json.dumps(conf))
     rig.spawn("a", [rig.programs + "/knarrd", "--config", rig.path("a/ov.conf")])
     until(lambda: rig.run("ls").returncode == 0, "the node serves alone")
-    rig.knarr("worker", "revoke", "far")
+    rig.knarr("backup", "revoke", "far")
     rig.stop("a", how=signal.SIGTERM)
     replace(rig.path("a/ov.conf"), original.decode())
 
@@ -184,7 +184,7 @@ def set_back_leader(rig):
     same(rig.await_complete(), "a")
     join(rig, invite(rig, "a"))
     set_back = take_snapshots(rig, "a")
-    rig.knarr("worker", "revoke", "far")
+    rig.knarr("backup", "revoke", "far")
     for name in NAMES:
         rig.signal(name, signal.SIGSTOP)
     for name in NAMES:
@@ -230,11 +230,11 @@ def recovery_kit(rig):
     join(rig, invite(rig, "a"))
     start_worker(rig)
     reaches_worker(rig, "first")
-    rig.knarr("keygen", rig.path("spare"))
+    rig.knarr("access", "keygen", rig.path("spare"))
     switch(rig, "b")
     reaches_worker(rig, "second")
     before = kit()
-    rig.knarr("worker", "allow", "far", rig.path("spare"), at="b")
+    rig.knarr("backup", "allow", "far", rig.path("spare"), at="b")
     until(lambda: kit() != before, "the kit has changed")
     keys = {name: content_of(rig.path("b/workers", name)) for name in ("far", "far..2", "server", "server_secret")}
     rig.close()

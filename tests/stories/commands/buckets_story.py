@@ -111,11 +111,11 @@ def after_an_outage(site):
 def once_a_file(site):
     store = started(site)
     put(store, "s3://pics/f", wait=True)
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     store.rm("s3://pics/f")
     site.knarr("mkdir", "s3://pics/f")
     store.rmdir("s3://pics/f")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     same(files(site, BACKUP), {})
 
@@ -124,9 +124,9 @@ def with_a_moved_parent(site):
     store = started(site)
     put(store, "s3://pics/d/vanished", wait=True)
     os.remove(site.path(PRIMARY, "pics/d/vanished"))
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     store.mv("s3://pics", "s3://moved")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     same(files(site, BACKUP), {b"moved/d/vanished": b"x"})
 
@@ -162,12 +162,12 @@ def uploads_stay(site):
         put(store, "s3://.uploads/" + name, content, acks=0)
     store.rm("s3://.uploads/u/3")
     store.rm("s3://.uploads/v", recursive=True)
-    has(site.knarr("explain", "s3://.uploads/u/1.zip"), "excluded by built-in rule: unfinished S3 uploads")
+    has(site.knarr("config", "explain", "s3://.uploads/u/1.zip"), "excluded by built-in rule: unfinished S3 uploads")
     same(site.knarr("ls", "-r", "s3://"), "pics/\npics/a\n")
     has(site.knarr("ls", "-a", "s3://"), ".uploads/")
     has(site.refused("mv", "s3://.uploads/u", "s3://other"), "cannot be moved")
-    for words in (("sync", "wait"), ("verify",), ("verify", "--repair"), ("plan", "--apply", "--wait"), ("doctor",),
-                  ("sync", "status", "--check"), ("restore", "b1", "--missing")):
+    for words in (("wait"), ("verify",), ("verify", "--repair"), ("config", "apply", "--wait"), ("doctor",),
+                  ("status", "--check"), ("restore", "b1", "--missing")):
         site.knarr(*words)
     same(site.stop(), 0)
     site.rebuild_catalog()  # the next start compares the backup
@@ -218,18 +218,18 @@ def files(site, *parts):
 def commands(site):
     expected = put_special_names(started(site))
     site.write("note", "text")
-    site.knarr("sync", "wait", "s3://pics/a")
+    site.knarr("wait", "s3://pics/a")
     same((files(site, PRIMARY, "pics"), site.knarr("ls"), site.knarr("ls", "s3://")), (expected, "resources/\n", "pics/\n"))
     same(site.knarr("grep", "a/b") + site.knarr("glob", "**/b"), "")
     has(site.knarr("grep", "a/b", "-u", "s3://") + site.knarr("glob", "**/%", "-u", "s3://"), "s3://pics/a/b", "s3://pics/d/%")
     has(site.knarr("du", "s3://") + site.knarr("tree", "s3://pics"), "8 files", "%=a")
     same(site.entries("s3://pics/a/b")[0]["uri"], "s3://pics/a/b")
-    site.knarr("sync", "retry", "s3://pics")
+    site.knarr("backup", "retry", "s3://pics")
     site.knarr("mkdir", "s3://copy")
     site.knarr("cp", "-r", "s3://pics", "s3://copy")
     site.knarr("get", "-r", "s3://pics", "got")
-    site.knarr("import", "got", "s3://again")
-    has(site.knarr("import", "got", "s3://again"), "0 sent")
+    site.knarr("put", "-r", "got", "s3://again")
+    has(site.knarr("put", "-r", "got", "s3://again"), "0 sent")
     site.in_sync()
     same([files(site, BACKUP, name) for name in ("pics", "copy", "again")], [expected] * 3)
     site.knarr("cp", "s3://pics/%7Bcalendar:day}", "viking://resources/")
@@ -279,7 +279,7 @@ def exported(site):
     site.in_sync()
     same(site.stop(), 0)
     with_s3(site)
-    has(site.knarr("export"), "Remove s3_api")
+    has(site.knarr("openviking", "export"), "Remove s3_api")
     site.start()
     site.in_sync()
     same(site.logged().count("adopted directories"), 2)

@@ -76,18 +76,18 @@ NAMES = [
     (0, "rm", NOWHERE),
 ]
 REPLICATION = [
-    (0, "sync", "status"),
-    (0, "sync", "status", A, "--json"),
-    (0, "sync", "retry", A),
-    (0, "sync", "retry", "--wait", "--json"),
-    (0, "sync", "wait", "--timeout", "240"),
-    (0, "sync", "wait", A, "--on", "b1", "--receipt"),
-    (1, "sync", "wait", A, "--on", "nobody"),
-    (1, "sync", "wait", "999999", "--timeout", "1"),
-    (1, "sync", "wait", "viking://nowhere/a"),
-    (2, "sync", "wait", "0"),
-    (2, "sync", "wait", "1x"),
-    (2, "sync", "wait", "vikin://resources/a"),
+    (0, "status"),
+    (0, "status", A, "--json"),
+    (0, "backup", "retry", A),
+    (0, "backup", "retry", "--wait", "--json"),
+    (0, "wait", "--timeout", "240"),
+    (0, "wait", A, "--on", "b1", "--receipt"),
+    (1, "wait", A, "--on", "nobody"),
+    (1, "wait", "999999", "--timeout", "1"),
+    (1, "wait", "viking://nowhere/a"),
+    (2, "wait", "0"),
+    (2, "wait", "1x"),
+    (2, "wait", "vikin://resources/a"),
     (0, "system", "backend", "sync-status", A),
     (0, "system", "backend", "sync-retry", A),
     (2, "system", "backend", "sync-status"),
@@ -172,7 +172,7 @@ def server_is_killed(site):
         site.write("viking://resources/f%d" % i, "x" * 1000 * i)
     site.stop(signal.SIGKILL)
     site.start()
-    client = site.start_client("sync", "wait", "999999")
+    client = site.start_client("wait", "999999")
     client.stdout.close()
     has(site.knarr("read", "viking://resources/f9"), "xxx")
     same(site.stop(), 0)

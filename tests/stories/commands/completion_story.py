@@ -20,7 +20,7 @@ PROMPTS = {"bash": "PS1=rea'dy>'", "zsh": "PS1=rea'dy>'",
            "fish": "set fish_autosuggestion_enabled 0; function fish_prompt; echo rea'dy>'; end"}
 # The keys after "knarr ", and the resulting words.
 ROWS = [
-    ("syn\tst\t", ["sync", "status"]),
+    ("syn\tst\t", ["status"]),
     ("ls --recu\t", ["ls", "--recursive"]),
     ("prune b\t", ["prune", "b1"]),
     ("cat pho\ta\t", ["cat", "photos/a.jpg"]),

@@ -383,9 +383,9 @@ def by_its_server(site):
     site.start()
     site.write("viking://resources/a", "a", "--wait")
     finds(site, "Backup b1", "PASS", "the server says: idle, pending: 0")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     finds(site, "Backup b1", "WARN", "b1 is paused")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.steer("control", "put fail refused invalid_path path=refused")
     site.write("viking://resources/refused", "r")
     until(lambda: site.status()["state"] == "stalled", "stalled")
@@ -438,7 +438,7 @@ def other_place(site):
     site.configure([backup("b1", site.path("b1"))])
     fill(site)
     os.rename(site.path("b1"), site.path("gone"))
-    finds(site, "Backup b1 identity", "FAIL", "backup 'b1' is not found", "knarr accept b1")
+    finds(site, "Backup b1 identity", "FAIL", "backup 'b1' is not found", "knarr backup accept b1")
     assert not os.path.exists(site.path("b1"))
 
 

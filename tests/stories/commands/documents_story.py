@@ -34,7 +34,7 @@ plug() { mkdir -p /mnt/.$1$2 && mv /mnt/.$1$2 /mnt/$1; }
 unplug() { mv /mnt/$1 /mnt/.$1; }
 systemctl() {
     case $1 in
-    start) knarrd >>knarrd.log 2>&1 & server=$!; until knarr ping; do kill -0 $server || return; done ;;
+    start) knarrd >>knarrd.log 2>&1 & server=$!; until knarr health; do kill -0 $server || return; done ;;
     stop) kill $server; wait $server ;;
     kill) kill -9 $server; wait $server ;;
     esac >/dev/null 2>&1
@@ -63,7 +63,7 @@ def new_machine(site, more=()):
                  "/etc/knarr/root/master.key": site.path("home/ann/.openviking/./master.key"),
                  "knarr init ": "knarr init --port %d " % http,
                  "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
-                 "backup add region ": "backup add region --port %d " % workers,
+                 " --worker ": " --worker --port %d " % workers,
                  "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
     environment = {"HOME": site.path("home/ann"), "PATH": site.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
                    **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
@@ -124,10 +124,10 @@ def unplugged(site):
             "run: mkdir /mnt/usb; knarr init --dir knarr --disk /mnt/usb/knarr",
             """run: sed -i -e 's/"disk"/"usb-disk"/' -e '/^        ]/i ,{"name": "second-disk", "backend": "local", """
             """"local": {"local_dir": "/mnt/second"}}' .openviking/ov.conf; knarrd 2>log &""",
-            "run: knarr write a --content a --wait && knarr sync wait",
+            "run: knarr write a --content a --wait && knarr wait",
             "run: kill %knarrd; wait; mv /mnt/usb /mnt/away; knarrd 2>log &",
             "run: for n in $(seq 21 32); do head -c 96000 /dev/zero | knarr put - photos/$n.jpg; done",
-            "until: knarr sync status | grep -c '^down  *12 \\|reason: .*is not found\\|^idle' | grep -x 3"]))
+            "until: knarr status | grep -c '^down  *12 \\|reason: .*is not found\\|^idle' | grep -x 3"]))
         shell.compare(document("docs/users/status.md").split("\n## ")[0])
 
 
@@ -135,8 +135,7 @@ OWN_STORIES = "first-day", "recipes", "access", "cluster", "openviking", "s3"
 REFERENCE = ["README.md", *(page for page in sorted(glob.glob("docs/**/*.md", root_dir=os.path.join(HERE, "../../.."), recursive=True))
                             if os.path.basename(page).removesuffix(".md") not in OWN_STORIES)]
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)
-SHORT = "plan", "promote"  # knarrd only prints its usage
-STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "NEW.conf": "ov.conf", "FILE": "file",
+STAND_INS = {"NAME": "b", "OLD": "b", "NEW": "c", "URI": "viking://resources/a.txt", "PATH": "a.txt", "NEW.conf": "ov.conf", "FILE": "file",
              "DIR": "photos", "SEQ": "1", "TIME": "1s", "N": "1", "BYTES": "1", "SECONDS": "60", "KEY": "eu-west",
              "PLACE": "./b", "COPY": "file", "tcp://server:1934": "tcp://127.0.0.1:1"}
 
@@ -160,7 +159,7 @@ def mistake_in(site, name, *words):
     output = done.stderr.decode()
     if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", output)):
         return None
-    is_short = re.search(r"missing argument|takes the name|must say what", output) or " ".join(words) in SHORT
+    is_short = re.search(r"missing argument|say where|must say what|COMMAND", output)
     return None if is_short else output
 
 
@@ -178,9 +177,9 @@ def reference(site):
     for command in sorted(commands, key=lambda words: words[1:3] == ("backup", "remove")):  # the others need the backups
         mistakes[" ".join(command)] = mistake_in(site, *command)
         if "pause" in command or "limit" in command:  # a later command may wait for the backup
-            site.knarr("sync", "resume", "b")
+            site.knarr("backup", "resume", "b")
     same({command: output for command, output in mistakes.items() if output}, {})
-    for wrong in "sync stats", "verify --fix", "sync limit b --rate 1M", "restore b --latest", "sync limit b 1M 2M":
+    for wrong in "sync stats", "verify --fix", "backup limit b --rate 1M", "restore b --latest", "backup limit b 1M 2M":
         assert mistake_in(site, "knarr", *wrong.split()), wrong
 
 

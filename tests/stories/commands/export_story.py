@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr export` prepares a workspace for OpenViking of any version, and loses no file."""
+"""`knarr openviking export` prepares a workspace for OpenViking of any version, and loses no file."""
 
 import json
 import os
@@ -32,7 +32,7 @@ def portable(site, name="b1"):
 
 def exported(site):
     """The warnings."""
-    done = site.run("export")
+    done = site.run("openviking", "export")
     same(done.returncode, 0, done.stderr.decode())
     has(done.stdout.decode(), '"reconcile_existing_data": true')
     return done.stderr.decode()
@@ -63,9 +63,9 @@ def redirected_files_come_back_first(site):
     until(lambda: not os.path.exists(in_primary(site, "default/resources/d/a.zip")), "the file is redirected")
     same(site.stop(), 0)
     site.configure()  # the policy does not matter, only the place of the file
-    has(site.refused("export"), ROOT + "d/a.zip is redirected", "1 redirected files", "knarr plan --apply --wait", "export` again")
+    has(site.refused("openviking", "export"), ROOT + "d/a.zip is redirected", "1 redirected files", "knarr config apply --wait", "export` again")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     same(site.stop(), 0)
     exported(site)
@@ -76,16 +76,16 @@ def redirected_files_come_back_first(site):
 
 def only_a_clean_stop_is_exported(site):
     site.configure()
-    has(site.refused("export"), "Start knarr")
+    has(site.refused("openviking", "export"), "Start knarr")
     site.start()
-    has(site.refused("export"), "stop the server first")
+    has(site.refused("openviking", "export"), "stop the server first")
     site.write(ROOT + "a.txt", "a")
     site.stop(signal.SIGKILL)
-    has(site.refused("export"), "Start knarr")
+    has(site.refused("openviking", "export"), "Start knarr")
     site.start()
     same(site.stop(), 0)
     put(in_primary(site, "_system/.multiwrite.global.json"), '{"version":1,"next_seq":99}')
-    has(site.refused("export"), "Start knarr")  # OpenViking may have redirected a file
+    has(site.refused("openviking", "export"), "Start knarr")  # OpenViking may have redirected a file
 
 
 def an_unknown_redirect_stops_the_export(site):
@@ -96,7 +96,7 @@ def an_unknown_redirect_stops_the_export(site):
     site.configure([flaky("b1", site.path("b1"), control)], agfs=ZIP)
     site.start()
     same(site.stop(), 0)
-    has(site.refused("export"), "all backups are reachable")
+    has(site.refused("openviking", "export"), "all backups are reachable")
     has(site.logged(), 'redirect_lost path="/default/resources/a.zip"')
 
 
@@ -105,14 +105,14 @@ def backups_must_be_idle(site):
     site.start()
     site.write(ROOT + "a.txt", "a")
     same(site.stop(), 0)
-    has(site.refused("export"), "'b1' has", "pending paths", "knarr sync wait")
+    has(site.refused("openviking", "export"), "'b1' has", "pending paths", "knarr wait")
     site.steer("control", "")
     site.start()
-    site.knarr("sync", "retry", "--wait")
+    site.knarr("backup", "retry", "--wait")
     same(site.stop(), 0)
     exported(site)
     site.configure([portable(site, "new")])
-    has(site.refused("export"), "Start knarr")
+    has(site.refused("openviking", "export"), "Start knarr")
 
 
 def findings_are_repaired_first(site):
@@ -123,7 +123,7 @@ def findings_are_repaired_first(site):
         os.remove(site.path(directory, "default/resources/a"))
         site.knarr("verify", code=1)
         same(site.stop(), 0)
-        has(site.refused("export"), f"missing or damaged on '{name}'")
+        has(site.refused("openviking", "export"), f"missing or damaged on '{name}'")
         run_knarr(site, ("verify", "--repair"))
     exported(site)
 
@@ -170,7 +170,7 @@ def openviking_reads(site, *names):
             same((stored[:5], can_decrypt(key_of(site), name, stored)), (b"OVE1\1", True), root + name)
 
 
-APPLY = ("plan", "--apply", "--wait")
+APPLY = ("config", "apply", "--wait")
 
 
 def large_encrypted_files_are_converted(site):
@@ -178,13 +178,13 @@ def large_encrypted_files_are_converted(site):
     run_knarr(site, ("put", "-", ROOT + "large.txt"), ("put", "-", ROOT + "large.zip"), ("put", "-", "s3://bucket/large"),
               ("write", ROOT + "small.txt", "--content", "small"), APPLY)
     configure(site, agfs=ZIP, envelope="v1")
-    has(site.refused("export"), "large.zip is redirected")
+    has(site.refused("openviking", "export"), "large.zip is redirected")
     configure(site)
     run_knarr(site, APPLY)
-    output = site.refused("export")
+    output = site.refused("openviking", "export")
     has(output, ROOT + "large.txt is encrypted in segments", "large.zip", "s3://bucket/large", '"envelope": "v1"', "3 files")
     configure(site, envelope="v1")
-    has(site.refused("export"), "3 files")  # the setting alone converts no file
+    has(site.refused("openviking", "export"), "3 files")  # the setting alone converts no file
     run_knarr(site, APPLY)
     exported(site)
     openviking_reads(site, *("/default/resources/" + name for name in ("large.txt", "large.zip", "small.txt")))
@@ -204,7 +204,7 @@ def retired_keys_are_replaced(site):
     run_knarr(site, ("write", ROOT + "a.txt", "--content", "a"))
     put(in_primary(site, "_system/accounts.json"), encrypt_v1(key_of(site), "/_system/accounts.json", ACCOUNTS.encode()))
     site.knarr("key", "rotate")
-    has(site.refused("export"), ROOT + "a.txt is encrypted with a retired key", "knarr plan --apply --wait")
+    has(site.refused("openviking", "export"), ROOT + "a.txt is encrypted with a retired key", "knarr config apply --wait")
     run_knarr(site, APPLY)
     same(exported(site), "")
     openviking_reads(site, "/default/resources/a.txt", "/_system/accounts.json")
@@ -217,9 +217,9 @@ def a_change_of_encryption_is_completed(site):
     for is_on in True, False:
         configure(site, is_on, legacy_plaintext="allow")
         run_knarr(site)
-        has(site.refused("export"), ROOT + "a.txt is not stored as encryption.enabled says")
+        has(site.refused("openviking", "export"), ROOT + "a.txt is not stored as encryption.enabled says")
         run_knarr(site, APPLY)
-        has(site.refused("export"), "Start knarr")  # a start writes backend_meta.json to each place
+        has(site.refused("openviking", "export"), "Start knarr")  # a start writes backend_meta.json to each place
         run_knarr(site)
         same(exported(site), "")
         for name in ("data/viking/backend_meta.json", "b1/backend_meta.json", "data/viking/_system/accounts.json"):
@@ -230,7 +230,7 @@ def names_must_be_text(site):
     put(os.fsencode(in_primary(site, "default/resources")) + b"/caf\xe9.txt", "a")
     site.configure()
     run_knarr(site)
-    has(site.refused("export"), "has a name that is not UTF-8", "knarr mv")
+    has(site.refused("openviking", "export"), "has a name that is not UTF-8", "knarr mv")
     run_knarr(site, ("mv", ROOT.encode() + b"caf\xe9.txt", ROOT + "cafe.txt"))
     exported(site)
 

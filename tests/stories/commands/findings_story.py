@@ -22,11 +22,11 @@ from support import (AT_WORKERS, SAMPLE_STEP, Site, backup, content_of, flaky, h
 
 
 def check(site, code=1):
-    return site.knarr("sync", "status", "--check", code=code)
+    return site.knarr("status", "--check", code=code)
 
 
 def await_check(site, words):
-    until(lambda: words in site.run("sync", "status", "--check").stdout.decode(), words)
+    until(lambda: words in site.run("status", "--check").stdout.decode(), words)
 
 
 def same_words(site):
@@ -36,12 +36,12 @@ def same_words(site):
     sync_and_restart(site)
     os.remove(at(site, "b1", "a"))
     edit(at(site, PRIMARY, "b"), b"mine")
-    words = "b1: 1 file missing", "knarr verify --repair", "primary: 1 file changed by another program", "to keep the changes: knarr adopt"
+    words = "b1: 1 file missing", "knarr verify --repair", "primary: 1 file changed by another program", "to keep the changes: knarr verify --adopt"
     has(site.knarr("verify", code=1), *words)
     site.stop(signal.SIGKILL)
     serve(site)
     has(check(site), *words)
-    has(site.knarr("sync", "status", ROOT + "a"), "stalled", "b1: pending", *words)
+    has(site.knarr("status", ROOT + "a"), "stalled", "b1: pending", *words)
     has(site.knarr("doctor", code=1), *words)
     wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_well{place="primary"}': 0, "knarr_ok": 0}
     metrics_with(site, lambda samples: wanted.items() <= samples.items(), wanted)
@@ -58,7 +58,7 @@ def group_member(site):
     os.remove(at(site, "b1", "a"))
     for path, mode in ("", 0o750), ("data", 0o710), ("data/.knarr", 0o710), ("data/.knarr/knarr.sock", 0o660), ("b1", 0o700):
         os.chmod(site.path(path), mode)
-    for words, code in (["verify"], 1), (["sync", "status", "--check"], 1), (["doctor"], 1), (["verify", "--repair"], 0), (["doctor"], 0):
+    for words, code in (["verify"], 1), (["status", "--check"], 1), (["doctor"], 1), (["verify", "--repair"], 0), (["doctor"], 0):
         done = site.run(*words, user=65534, group=0, extra_groups=[])
         same((done.returncode, b"1 file missing" in done.stdout), (code, bool(code)), done)
     has(site.run("drill", user=65534, group=0, extra_groups=[]).stdout.decode(), "verified 1 file")
@@ -135,10 +135,10 @@ def adopted(site):
     os.mkdir(at(site, PRIMARY, "d/e"))
     for name in "d/e/new", "other":
         replace(at(site, PRIMARY, name), "added")
-    has(site.knarr("adopt", ROOT + "d"), "2 adopted, 0 left", "primary: 1 file added")
+    has(site.knarr("verify", "--adopt", ROOT + "d"), "2 adopted, 0 left", "primary: 1 file added")
     site.refused("stat", ROOT + "other")
-    site.refused("adopt", ROOT + "typo")
-    has(site.knarr("adopt"), "1 adopted, 0 left")
+    site.refused("verify", "--adopt", ROOT + "typo")
+    has(site.knarr("verify", "--adopt"), "1 adopted, 0 left")
     site.stop(signal.SIGKILL)
     site.start()
     site.in_sync()
@@ -152,7 +152,7 @@ def plain_not_adopted(site):
     encryption_story.begin(site)
     put(site, "a", b"x")
     replace(at(site, PRIMARY, "plain"), "not encrypted" * 20)
-    has(site.knarr("adopt", code=1), "0 adopted, 1 left")
+    has(site.knarr("verify", "--adopt", code=1), "0 adopted, 1 left")
     site.in_sync()
 
 
@@ -164,9 +164,9 @@ def scheduled(site):
     rot(at(site, PRIMARY, "b"))
     rot(at(site, "b1", "c"))
     until(lambda: content_of(at(site, PRIMARY, "b")) == content_of(at(site, "b1", "c")) == b"good", "both files are repaired")
-    await_check(site, "knarr adopt")
+    await_check(site, "knarr verify --adopt")
     same((content_of(at(site, PRIMARY, "a")), content_of(at(site, "b1", "a"))), (b"mine", b"good"))
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     await_check(site, "b2: the scan is overdue")
     same(site.status("b2")["is_well"], False)
 
@@ -184,7 +184,7 @@ def continued(site):
         rot(at(site, "b1", name))
     site.steer("control", "read slow 300 path=/resources/b/")
     site.configure([slow], knarr={"scan_interval_s": 1})
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: site.status()["faults"], "the scan has come to the second file")
     same(site.stop(), 0)
     site.steer("control", "read fail retry io path=/a/1")
@@ -197,7 +197,7 @@ def continued(site):
 def paused(site):
     begin(site)
     put(site, "a", b"x")
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     clients = [site.start_client("verify", *options) for options in ([], ["--repair"])]
     for client in clients:
         has(client.communicate()[0].decode(), "b1: 1 file, no findings", "b2: not seen: the backup is paused")
@@ -211,7 +211,7 @@ def versions(site):
     same(site.stop(), 0)
     site.knarr("key", "rotate")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     assert re.search(r"b1 .*\(retired\)", site.knarr("key", "audit"))
     rot(at(site, "b1", "a"), -1)
     same(repair(site), {("a", "b1"): "damaged"})
@@ -234,13 +234,13 @@ def plain_versions(site):
         put(site, "a", content)
     same(site.stop(), 0)
     encryption_story.begin(site, item, knarr={"legacy_plaintext": "allow"})
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     for command in ("key", "audit"), ("verify", "--content"):
         has(site.knarr(*command), *(("b1: 2 kept versions are not encrypted", "knarr-worker --config") if AT_WORKERS else
-                                    ("b1: 1 kept version is not encrypted", "knarr prune b1 --versions-before")))
+                                    ("b1: 1 kept version is not encrypted", "knarr backup prune b1 --versions-before")))
     has(site.knarr("verify", "--content"), "not encrypted", "b1: 1 file, no findings")
     if not AT_WORKERS:
-        site.knarr("prune", "b1", "--versions-before", "0s", "--yes")
+        site.knarr("backup", "prune", "b1", "--versions-before", "0s", "--yes")
         has(site.knarr("key", "audit"), "b1: 1 file, no findings")
 
 
@@ -281,8 +281,8 @@ def longer_with_same_time(site):
     mtime_ns = os.stat(at(site, PRIMARY, "a")).st_mtime_ns
     edit(at(site, PRIMARY, "a"), b"tags, song")
     os.utime(at(site, PRIMARY, "a"), ns=(mtime_ns, mtime_ns))
-    site.knarr("sync", "pause", "b2")
-    site.knarr("adopt")
+    site.knarr("backup", "pause", "b2")
+    site.knarr("verify", "--adopt")
     same(site.knarr("cat", ROOT + "a"), "tags, song")
 
 
@@ -291,8 +291,8 @@ def unknown_file(site):
     put(site, "a", b"x")
     replace(at(site, "b1", "stray"), "x")
     same(verify(site), {("stray", "b1"): "held"})
-    has(check(site), "knarr prune b1")
-    site.knarr("prune", "b1", "--yes")
+    has(check(site), "knarr backup prune b1")
+    site.knarr("backup", "prune", "b1", "--yes")
     same(os.path.exists(at(site, "b1", "stray")), False)
     check(site, 0)
 
@@ -323,8 +323,8 @@ def drilled_manifest(site):
         site.knarr("drill")
     os.remove(site.path("b1/.knarr-place"))
     has(site.refused("drill"), "a scan follows")
-    until(lambda: site.run("sync", "status", "--check").returncode == 1, "the scan misses the marker")
-    has(site.knarr("sync", "status", "--check", code=1), "b1 is down")
+    until(lambda: site.run("status", "--check").returncode == 1, "the scan misses the marker")
+    has(site.knarr("status", "--check", code=1), "b1 is down")
 
 
 def beyond_the_sample(site):
@@ -335,7 +335,7 @@ def beyond_the_sample(site):
     os.remove(at(site, "b1", "a"))
     os.remove(at(site, "b2", "b"))  # the drill does not read this copy
     site.run("drill", "b1")
-    has(site.knarr("sync", "status", "--check", code=1), "b2", "1 file missing")
+    has(site.knarr("status", "--check", code=1), "b2", "1 file missing")
     has(site.refused("restore", "viking://resources/removed"), "add --at")
 
 

@@ -20,7 +20,7 @@ def copied(site):
 
 def edit_by_hand(site, *excludes):
     site.configure([keeping(site)], knarr=folder(site, exclude=list(excludes)))
-    site.knarr("reload")
+    site.knarr("config", "reload")
 
 
 def from_a_file(site):
@@ -29,7 +29,7 @@ def from_a_file(site):
     kept = ["# a", "; b", "d/Cache Storage/x"]
     make(site, {name: b"x" for name in kept + ["a.tmp", "#c", "$RECYCLE.BIN/x", "Cache Storage/x", ".app299/cache/x", "more"]})
     serve(site, keeping(site))
-    has(site.knarr("import", "source", URI, "--exclude-from", "list", "--exclude", "more"), "3 files: 3 sent")
+    has(site.knarr("put", "-r", "source", URI, "--exclude-from", "list", "--exclude", "more"), "3 files: 3 sent")
     has(site.knarr("get", "-r", URI, "back", "--exclude-from", "-", stdin=b"d/\n"), "2 files: 2 fetched")
     has(site.knarr("folder", "add", "source", URI, "--exclude", "more", "--exclude-from", "list"),
         "does not keep owners, extended attributes or hard links")
@@ -37,12 +37,12 @@ def from_a_file(site):
     with stopped(site):
         make(site, {"b.tmp": b"x"})
     same(copied(site), kept)
-    has(site.refused("import", "source", "other", "--exclude-from", "list", code=2), "list cannot be read")
-    has(site.refused("import", "source", "other", "--exclude-from", ".", code=2), "cannot be read")
+    has(site.refused("put", "-r", "source", "other", "--exclude-from", "list", code=2), "list cannot be read")
+    has(site.refused("put", "-r", "source", "other", "--exclude-from", ".", code=2), "cannot be read")
     for line, reason in (b"+ keep", "take an exclude back"), (b"!keep", "take an exclude back"), (b"a\0", "NUL"), \
             (b"\xe4", "not UTF-8"), (b"- ", "is missing"), (b"x" * 5000, "too long"):
         make(site, {"list": b"# \xe4\r\nfine\n" + line}, ".")
-        for command in ("import", "source", "other"), ("folder", "add", "source"):
+        for command in ("put", "-r", "source", "other"), ("folder", "add", "source"):
             has(site.refused(*command, "--exclude-from", "list", code=2), "list, line 3", reason)
 
 
@@ -70,23 +70,23 @@ def by_a_command(site):
 def by_hand(site):
     watching(site, {**MANY, **MINE})
     edit_by_hand(site, "d?/")
-    has(site.refused("sync", "wait"), "4 excluded paths are held")
+    has(site.refused("wait"), "4 excluded paths are held")
     has(site.knarr("folder", "list"), "held")
     edit_by_hand(site)
     same(copied(site), sorted({**MANY, **MINE}))
     with stopped(site):
         site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
     make(site, {"new": b"n"})
-    has(site.refused("sync", "wait"), "4 excluded paths are held")
-    has(check(site), "take the exclude back", "knarr accept " + URI)
-    has(site.run("accept", "source").stdout.decode(), "excludes", "d0", "d3")
+    has(site.refused("wait"), "4 excluded paths are held")
+    has(check(site), "take the exclude back", "knarr backup accept " + URI)
+    has(site.run("backup", "accept", "source").stdout.decode(), "excludes", "d0", "d3")
     assert all(os.path.exists(on(site, "primary", name)) for name in [*MANY, "new"])
-    site.knarr("accept", "source", "--yes")
+    site.knarr("folder", "accept", "source", "--yes")
     same(copied(site), [*MINE, "new"])
     edit_by_hand(site)
     same(copied(site), sorted({**MANY, **MINE, "new": b""}))
     edit_by_hand(site, "d?/")  # the earlier consent is used up
-    has(site.refused("sync", "wait"), "4 excluded paths are held")
+    has(site.refused("wait"), "4 excluded paths are held")
     site.knarr("folder", "add", "source", "--exclude", "d?/", "--yes")
     same(copied(site), [*MINE, "new"])
 
@@ -104,7 +104,7 @@ def renames(site):
     rename(site, "src", "build")
     same(copied(site), ["build/b.c", "x/c.log", "y/d.log"])
     edit_by_hand(site, "/build/*.o", "/?/*.log")
-    has(site.refused("sync", "wait"), "2 excluded paths are held")
+    has(site.refused("wait"), "2 excluded paths are held")
     rename(site, "x", "logs")
     remove(site, "y")
     same(copied(site), ["build/b.c", "logs/c.log"])

@@ -30,12 +30,12 @@ MANY = {"d%d/f%d" % (number % 4, number): b"%d" % number for number in range(40)
 
 
 def check(site):
-    return site.run("sync", "status", "--check").stdout.decode()
+    return site.run("status", "--check").stdout.decode()
 
 
 def await_finding(site, *parts):
     until(lambda: all(part in check(site) for part in parts), "a finding with %s" % (parts,))
-    site.knarr("sync", "status", "--check", code=1)
+    site.knarr("status", "--check", code=1)
 
 
 def await_ok(site):
@@ -181,10 +181,10 @@ def wait_covers_the_folder(site):
         has(site.knarr("drill", "--all"), "303 files")
         same(content_of(on(site, "primary", "log")), b"is never closed, and grows")
     make(site, {".knarr-x": b"a reserved name"})
-    has(site.refused("sync", "wait"), "is not complete on the primary", ".knarr-x")
+    has(site.refused("wait"), "is not complete on the primary", ".knarr-x")
     for directory in "source", "./source/", site.path("source/holiday"):
-        has(site.refused("sync", "wait", directory), "is not complete on the primary")
-    site.knarr("sync", "wait", "viking://resources/elsewhere")
+        has(site.refused("wait", directory), "is not complete on the primary")
+    site.knarr("wait", "viking://resources/elsewhere")
 
 
 def wait_finds_silent_changes(site):
@@ -204,9 +204,9 @@ def wait_holds_no_seen_removal(site):
     watcher = int(children(site)[0])
     os.kill(watcher, signal.SIGSTOP)
     remove(site, *names, *("d%d" % number for number in range(10, 400)))
-    site.refused("sync", "wait", "--timeout", "1")  # so the request is there before the watcher reads an event
+    site.refused("wait", "--timeout", "1")  # so the request is there before the watcher reads an event
     os.kill(watcher, signal.SIGCONT)
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     assert "folder_differs" not in site.logged()
     same(tree(on(site, "b1")), tree(site.path("source")))
 
@@ -219,7 +219,7 @@ def wait_ends_in_a_busy_folder(site):
         try:
             until(lambda: len(os.listdir(site.path("source/busy"))) > 100, "the program is busy")
             make(site, {"notes": b"n"})
-            site.knarr("sync", "wait", "--timeout", str(TIMEOUT_SECONDS))
+            site.knarr("wait", "--timeout", str(TIMEOUT_SECONDS))
         finally:
             program.kill()
     same(content_of(on(site, "b1", "notes")), b"n")
@@ -258,7 +258,7 @@ def large_file(site):
 def paused_backup(site):
     make(site, {"a": b"a"})
     serve(site, keeping(site), keeping(site, "b2"), sync_type="sync")
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     site.knarr("folder", "add", "source", URI)
     mirrored(site)
     until(lambda: "folder" not in check(site), "the folder is well")
@@ -284,7 +284,7 @@ def own_places(site):
     await_ok(site)
     before = children(site)
     site.configure([keeping(site), backup("b2", site.path("later"))], knarr=settings)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     for content in (b"b", b"c"):
         make(site, {"a": content})
         arrives(site, "source/a", content)
@@ -298,9 +298,9 @@ def configured(site):
     make(site, {"a": b"a", "b": b"b"})
     serve(site, keeping(site))
     site.configure([keeping(site)], knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
-    has(site.refused("reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
+    has(site.refused("config", "reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
     site.configure([keeping(site)], knarr=folder(site))
-    has(site.knarr("reload"), "storage.agfs.knarr.folders")
+    has(site.knarr("config", "reload"), "storage.agfs.knarr.folders")
     site.in_sync()
     await_ok(site)
     same(site.stop(), 0)
@@ -309,7 +309,7 @@ def configured(site):
     site.start()
     mirrored(site)
     site.configure([keeping(site)])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: not children(site), "the watcher ends")
     await_ok(site)
 
@@ -333,7 +333,7 @@ def external(site):
     watcher.terminate()
     same(watcher.wait(), 0)
     await_finding(site, "the watcher has ended", "knarr folder watch " + site.path("source"))
-    has(site.refused("sync", "wait"), "its watcher does not run")
+    has(site.refused("wait"), "its watcher does not run")
     watcher = start_watcher(site)
     await_ok(site)
     site.knarr("folder", "remove", URI)
@@ -384,7 +384,7 @@ def emptied(site):
     site.start()
     arrives(site, "lock", b"the folder is not empty any more")
     await_finding(site, "4 paths that the folder lacks")
-    has(site.refused("sync", "wait"), "is not complete")
+    has(site.refused("wait"), "is not complete")
     site.knarr("get", "-r", URI, "source", "--ignore-existing")
     await_ok(site)
     same({name: content_of(on(site, "b1", name)) for name in MANY}, MANY)
@@ -395,21 +395,21 @@ def first_comparison(site):
     stored = {**MANY, "data": b"ten years", "large": os.urandom(2 * MIB), "kind/x": b"x", "only": b"o", "touched": b"t"}
     make(site, stored, "old")
     serve(site, keeping(site))
-    site.knarr("import", "old", URI)
+    site.knarr("put", "-r", "old", URI)
     make(site, {**MANY, "data": b"empty", "large": os.urandom(2 * MIB), "kind": b"k", "touched": b"t", "new": b"n"})
     site.knarr("folder", "add", "source", URI)
     await_finding(site, "4 paths that the folder lacks or has with other content")
     make(site, {"data": b"still empty", "d0/f0": b"a new edit"})
     rename(site, "new", "only")
     arrives(site, "d0/f0", b"a new edit")
-    site.run("sync", "wait")
+    site.run("wait")
     assert all(content_of(on(site, "primary", name)) == stored[name] for name in ("data", "large", "kind/x", "only"))
-    listed = site.knarr("accept", "source", code=1)
+    listed = site.knarr("backup", "accept", "source", code=1)
     same(sorted(line.strip() for line in listed.splitlines()[1:]), ["data", "kind", "large", "only"])
-    has(site.knarr("accept", URI, "--yes"), listed, "Accepted")
+    has(site.knarr("folder", "accept", URI, "--yes"), listed, "Accepted")
     mirrored(site)
     await_ok(site)
-    has(site.knarr("accept", URI), "no loss to accept")
+    has(site.knarr("backup", "accept", URI), "no loss to accept")
 
 
 def guarded(site, stored, local, *options):
@@ -417,14 +417,14 @@ def guarded(site, stored, local, *options):
     make(site, stored, "old")
     make(site, local)
     serve(site, keeping(site))
-    site.knarr("import", "old", URI)
+    site.knarr("put", "-r", "old", URI)
     site.knarr("folder", "add", "source", URI, *options)
 
 
 def stays(site, name):
     """The server's file outlives a complete wait, and a new comparison."""
     for _ in range(2):
-        has(site.refused("sync", "wait"), "that the folder lacks")
+        has(site.refused("wait"), "that the folder lacks")
         same(content_of(on(site, "primary", name)), b"the only copy")
         same(site.stop(), 0)
         site.start()
@@ -434,12 +434,12 @@ def held_paths_move(site):
     guarded(site, {"a": b"a", "pipe": b"the only copy", "d/e/f": b"the only copy"}, {"a": b"a", "d/e/f": b"other"})
     await_finding(site, "2 paths that the folder lacks")
     os.mkfifo(site.path("source/pipe"))
-    site.run("sync", "wait")
+    site.run("wait")
     os.remove(site.path("source/pipe"))
     rename(site, "d", "moved")
     make(site, {"moved/e/f": b"an edit"})
-    site.run("sync", "wait")
-    has(site.knarr("accept", URI, code=1), "pipe", "moved/e/f")
+    site.run("wait")
+    has(site.knarr("backup", "accept", URI, code=1), "pipe", "moved/e/f")
     shutil.rmtree(site.path("source/moved"))
     stays(site, "moved/e/f")
     site.knarr("get", "-r", URI, "source", "--ignore-existing")
@@ -479,11 +479,11 @@ def missed_removals(site):
         make(site, {"d1/f1": b"an edit", "new": b"n"})
         rename(site, "d2", "moved")
     await_finding(site, "while nobody watched", "1 path", "such as d0")
-    has(site.refused("sync", "wait"), "is not complete")
+    has(site.refused("wait"), "is not complete")
     same((content_of(on(site, "primary", "d1/f1")), os.path.exists(on(site, "primary", "d2"))), (b"an edit", False))
     make(site, {name: MANY[name] for name in MANY if name.startswith("d0/") and name != "d0/f0"})
     remove(site, "d3/f3")
-    has(site.refused("sync", "wait"), "such as d0/f0")  # the last file of a slow restore is not given up
+    has(site.refused("wait"), "such as d0/f0")  # the last file of a slow restore is not given up
     assert not os.path.exists(on(site, "primary", "d3/f3"))
     make(site, {"elsewhere": MANY["d0/f0"]})
     is_exact(site)
@@ -528,7 +528,7 @@ def small_folder_is_lost(site):
     is_exact(site)
     remove(site, "4.mp4")
     await_finding(site, "5 files were removed")
-    site.knarr("accept", "source", "--yes")
+    site.knarr("folder", "accept", "source", "--yes")
     is_exact(site)
 
 
@@ -574,7 +574,7 @@ def census_of_many(site):
 def versions_for_each_rule(site):
     def verdict(*items, exclude=(), **agfs):
         site.configure(list(items), knarr=folder(site, exclude=list(exclude)), agfs=agfs)
-        site.knarr("reload")
+        site.knarr("config", "reload")
         return "".join(item["text"] + item["remedy"] for item in json.loads(site.run("status", "--check", "--json").stdout)["items"]
                        if item["code"] == "folder_without_versions")
 
@@ -605,9 +605,9 @@ def versions_after_a_rule(site):
     until(lambda: not os.path.exists(on(site, "primary", "a.pdf")), "the release")
     for redirects in [rule(extensions("pdf"), "b1")], []:
         site.configure(list(items), knarr=folder(site), agfs={"redirects": redirects})
-        site.knarr("reload")
+        site.knarr("config", "reload")
         has(site.knarr("status", "--check", code=1), "such as a.pdf", "backup.b2.keep_days")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     await_ok(site)
 
 
@@ -620,7 +620,7 @@ def lost_content(site):
     with stopped(site):
         shutil.rmtree(site.path("b2"))
         os.mkdir(site.path("b2"))
-    site.knarr("accept", "b2", "--force")
+    site.knarr("backup", "accept", "b2", "--force")
     await_ok(site)
     site.in_sync()
     for place in "primary", "b1":
@@ -646,12 +646,12 @@ def secrets_stay(site):
     has(added.stderr.decode(), site.path("ov.conf") + " is left out")
     arrives(site, "tls.pem", b"a key of the future")
     site.knarr("key", "rotate")
-    site.knarr("keygen", site.path("notes/client"))
+    site.knarr("access", "keygen", site.path("notes/client"))
     conf = json.loads(content_of(site.conf))
     conf["s3_api"] = {"keys": [{"access_key": "AK", "secret_key_file": site.path("tls.pem"), "buckets": ["*"]}]}
     site.write_conf(json.dumps(conf))
     site.in_sync()
-    has(site.run("import", "link/", "imported", *excludes).stderr.decode(), "master.key is left out")
+    has(site.run("put", "-r", "link/", "imported", *excludes).stderr.decode(), "master.key is left out")
     for copy in on(site, "b1"), site.path("data/viking/default/resources/imported"):
         same(sorted(name for name, content in tree(copy).items() if content is not None),
              [b"notes/client", b"notes/my_secret", b"notes/ov.conf"])
@@ -661,11 +661,11 @@ def server_steers(site):
     """An edit of ov.conf stands for an intruder in the server."""
     def watch_until(ending, **settings):
         site.configure([keeping(site)], knarr=folder(site, external=True, exclude=[".ssh"]))
-        site.knarr("reload")
+        site.knarr("config", "reload")
         watcher = start_watcher(site)
         until(lambda: "watching" in site.knarr("folder", "list"), "the watcher runs")
         site.configure([keeping(site)], knarr=folder(site, external=True, **settings))
-        site.knarr("reload")
+        site.knarr("config", "reload")
         has(watcher.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), ending)
         same((watcher.returncode, tree(on(site, "primary"))), (1, {b"a": b"a"}))
 
@@ -714,11 +714,11 @@ def accept_names_unreadable(site):
     os.chmod(site.path("source/d"), 0o700)
     site.run_as_nobody()
     serve(site, keeping(site))
-    site.knarr("import", "old", URI)
+    site.knarr("put", "-r", "old", URI)
     site.configure([keeping(site)], knarr=folder(site))
-    site.knarr("reload")
+    site.knarr("config", "reload")
     await_finding(site, "2 paths that the folder lacks")
-    same(sorted(site.knarr("accept", URI, code=1).splitlines()[1:]), ["    d", "    junk"])
+    same(sorted(site.knarr("backup", "accept", URI, code=1).splitlines()[1:]), ["    d", "    junk"])
 
 
 def remedy_keeps_edits(site):
@@ -757,7 +757,7 @@ def after_a_restore(site):
         site.start()
         await_finding(site, "such as " + name)
         same(content_of(on(site, "primary", name)), MANY[name])
-        site.knarr("accept", "source", "--yes")
+        site.knarr("folder", "accept", "source", "--yes")
         mirrored(site)
 
 
@@ -784,11 +784,11 @@ def large_loss(site):
         rename(site, "photos/%d" % number, "photos/%d.locked" % number)
     await_finding(site, "photos", "build")
     mirrored(site)
-    has(site.knarr("accept", URI, code=1), "build", "photos")
+    has(site.knarr("backup", "accept", URI, code=1), "build", "photos")
     site.knarr("get", "-r", URI + "/photos", "source/photos", "--at", before)
     same(content_of(site.path("source/photos/7")), files["photos/7"])
     site.in_sync()
-    site.knarr("accept", URI, "--yes")
+    site.knarr("folder", "accept", URI, "--yes")
     site.in_sync()
     await_ok(site)
 
@@ -799,7 +799,7 @@ def loss_without_a_watcher(site):
     make(site, dict.fromkeys((*MANY, *("d%d/.sync_log.json" % number for number in range(4))), b"scrambled"))
     site.start()
     await_finding(site, "40 files were removed or replaced")  # although each batch has a refused name
-    has(site.refused("folder", "remove", "source"), "knarr accept " + URI)
+    has(site.refused("folder", "remove", "source"), "knarr backup accept " + URI)
     for number in range(4):
         os.remove(site.path("source/d%d/.sync_log.json" % number))
     mirrored(site)
@@ -823,7 +823,7 @@ def loss_outlives_the_term(site):
     for day in 1, 2, 3, 4:
         start_on_day(day)
     same(site.run("cat", URI + "/d0/f0", "--at", before).stdout, b"0")
-    site.knarr("accept", URI, "--yes")
+    site.knarr("folder", "accept", URI, "--yes")
     start_on_day(5)
     until(lambda: site.run("cat", URI + "/d0/f0", "--at", before).stdout != b"0", "the version expires")
 
@@ -842,7 +842,7 @@ def other_user(site):
     await_finding(site, "20 files were removed")
     for name in "data", "data/.knarr", "data/.knarr/knarr.sock":
         os.chmod(site.path(name), 0o777)
-    done = site.run("accept", URI, "--yes", user=4711)
+    done = site.run("folder", "accept", URI, "--yes", user=4711)
     same(done.returncode, 1)
     has(done.stderr.decode(), "only root and the server's user")
 
@@ -941,7 +941,7 @@ def small_disk(site):
         site.knarr("folder", "add", "source", URI)
         site.in_sync()
         os.rename(site.path("big"), site.path("source/big"))
-        has(site.refused("sync", "wait"), "no space beyond the last 5 %")
+        has(site.refused("wait"), "no space beyond the last 5 %")
         space = os.statvfs(site.path("data"))
         assert 0.04 < space.f_bavail / space.f_blocks < 0.3, space
         site.write("viking://resources/other", "clients still have space")
@@ -1070,7 +1070,7 @@ def excluded_mount_hangs(site):
         try:
             site.knarr("folder", "add", "source", URI, "--exclude", "sshfs/")
             site.in_sync()
-            site.knarr("import", "source", "imported", "--exclude", "sshfs/")
+            site.knarr("put", "-r", "source", "imported", "--exclude", "sshfs/")
             site.knarr("get", "-r", URI, "source")
         finally:
             disk.answer()
@@ -1162,12 +1162,12 @@ def swapped_top(site):
     os.symlink("home/docs", site.path("source"))
     serve(site, keeping(site))
     site.knarr("folder", "add", "source", URI)
-    site.knarr("sync", "wait", "source")
+    site.knarr("wait", "source")
     for name, target in ("home/docs", "private/docs"), ("home", "private"):
         os.symlink(site.path(target), site.path("link"))
         os.rename(site.path(name), site.path("real"))
         os.rename(site.path("link"), site.path(name))
-        has(site.refused("sync", "wait"), "leads through a symbolic link")
+        has(site.refused("wait"), "leads through a symbolic link")
         os.remove(site.path(name))
         os.rename(site.path("real"), site.path(name))
         await_ok(site)
@@ -1181,9 +1181,9 @@ def swapped_top(site):
 stories = [
     ("new, changed, renamed and removed files arrive", changes),
     ("a folder is added, listed and removed with one command each", commands),
-    ("sync wait and drill cover the folder, and name unsent files", wait_covers_the_folder),
-    ("sync wait finds the changes that cause no event", wait_finds_silent_changes),
-    ("sync wait holds no removal that the watcher has seen", wait_holds_no_seen_removal),
+    ("wait and drill cover the folder, and name unsent files", wait_covers_the_folder),
+    ("wait finds the changes that cause no event", wait_finds_silent_changes),
+    ("wait holds no removal that the watcher has seen", wait_holds_no_seen_removal),
     ("only the watcher changes the copy, and a restore names the get", only_the_watcher),
     ("a large file delays no other file, and no rename", large_file),
     ("in sync mode, a paused backup does not stop the watcher", paused_backup),
@@ -1217,7 +1217,7 @@ slow_stories = [
     ("the owner can neither inspect the watcher nor lead its cache elsewhere", owner_stays_outside),
     ("a mount that hides no file holds no edit", harmless_mounts),
     ("nothing waits for an excluded mount that hangs", excluded_mount_hangs),
-    ("sync wait ends in a folder that never rests", wait_ends_in_a_busy_folder),
+    ("wait ends in a folder that never rests", wait_ends_in_a_busy_folder),
     ("a folder that was emptied unseen removes nothing", formatted_disk),
     ("accept also names an unreadable directory", accept_names_unreadable),
     ("the remedy for a difference overwrites no edit", remedy_keeps_edits),

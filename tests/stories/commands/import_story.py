@@ -58,7 +58,7 @@ def times_and_modes(site):
     for number, name in enumerate([b".", *tree(site.path("source"))]):
         os.utime(site.path("source", os.fsdecode(name)), ns=(0, LONG_AGO_NS + number))
     serve(site)
-    same(site.knarr("import", "source", URI, "--wait"), "3 files: 3 sent, 0 were there\n")
+    same(site.knarr("put", "-r", "source", URI, "--wait"), "3 files: 3 sent, 0 were there\n")
     same(attributes(on(site, "primary")), attributes(site.path("source")))
     same(attributes(on(site, "b1"), False), attributes(site.path("source"), False))
     same(site.knarr("get", "-r", URI, "got"), "3 files: 3 fetched, 0 were there\n")
@@ -99,7 +99,7 @@ def owners(site):
     make(site, {"small": b"s", "large": os.urandom(MIB), "new": b"n"})
     os.symlink("small", site.path("source/link"))
     serve(site, backup("b1", site.path("b1"), keep_days=30))
-    site.knarr("import", "source", URI, "--wait")
+    site.knarr("put", "-r", "source", URI, "--wait")
     at = "--at", moment(site)
     for words in ("-r", URI), ("-r", URI, *at), [URI + "/" + name for name in names]:
         shutil.rmtree(site.path("back"), ignore_errors=True)
@@ -121,7 +121,7 @@ def owners_in_a_folder(site):
     os.mkdir(site.path("home"))
     os.chown(site.path("home"), 1234, 5678)
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     site.configure(knarr={"folders": [{"path": site.path("home/folder"), "uri": URI, "external": True}]})
     for top in "home/folder/", "home/elsewhere":
         site.knarr("get", "-r", URI, top)
@@ -136,11 +136,11 @@ def exclude_and_dry_run(site):
     os.symlink("a.c", site.path("source/link.tmp"))
     words = [word for pattern in ("*.tmp", "/build", "cache/", "obj/*.o", "m/**") for word in ("--exclude", pattern)]
     serve(site)
-    output = site.knarr("import", "source", URI, "--dry-run", *words).splitlines()
+    output = site.knarr("put", "-r", "source", URI, "--dry-run", *words).splitlines()
     same((sorted(output[:-1]), output[-1]), (kept, "4 files: 4 to send, 0 were there"))
     same(os.path.exists(on(site, "primary")), False)
     has(site.refused("put", "-n", "source/a.c", URI, code=2), "need a directory")
-    site.knarr("import", "source", URI, *words)
+    site.knarr("put", "-r", "source", URI, *words)
     same(sorted(site.on_primary()), ["copy/" + name for name in kept])
 
     output = site.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
@@ -153,10 +153,10 @@ def exclude_and_dry_run(site):
 def failures(site):
     make(site, {"d/a": b"", "d/e/b": b"", "f": b""})
     serve(site)
-    same(len(site.refused("import", "source", "viking://nowhere/x").splitlines()), 1)
+    same(len(site.refused("put", "-r", "source", "viking://nowhere/x").splitlines()), 1)
     site.write(URI + "/d", "a file")
-    has(site.refused("import", "source", URI + "/d"), "the target must be a directory")
-    done = site.run("import", "source", URI)
+    has(site.refused("put", "-r", "source", URI + "/d"), "the target must be a directory")
+    done = site.run("put", "-r", "source", URI)
     same((done.returncode, done.stdout, len(done.stderr.splitlines())),
          (1, b"3 files: 1 sent, 0 were there, 2 failed\n", 1), done.stderr)
 
@@ -167,17 +167,17 @@ def interrupt(site):
     serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
     site.knarr("mkdir", URI, "--wait")
     site.steer("control", "all down")
-    client = site.start_client("import", "source", URI, "--wait")
+    client = site.start_client("put", "-r", "source", URI, "--wait")
     until(lambda: os.path.exists(on(site, "primary", "a")), "the first file")
     client.send_signal(signal.SIGTERM)  # a test runner in the background ignores SIGINT
     has(client.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), "the same command goes on")
     same(client.returncode, -signal.SIGTERM)
-    same(site.knarr("import", "source", URI), "2 files: 1 sent, 1 was there\n")
+    same(site.knarr("put", "-r", "source", URI), "2 files: 1 sent, 1 was there\n")
 
     for words in (["--wait"], ["--acks", "1"]):  # nothing to send, but the backup lacks the files
-        has(site.refused("import", "source", URI, "--timeout", "0.1", *words), "b1")
+        has(site.refused("put", "-r", "source", URI, "--timeout", "0.1", *words), "b1")
     site.steer("control", "")
-    same(site.knarr("import", "source", URI, "--acks", "1"), "2 files: 0 sent, 2 were there\n")
+    same(site.knarr("put", "-r", "source", URI, "--acks", "1"), "2 files: 0 sent, 2 were there\n")
     same(tree(on(site, "b1")), tree(site.path("source")))
 
 
@@ -185,7 +185,7 @@ def unknown_size(site):
     serve(site)
     site.knarr("put", "/proc/version", URI + "/version")
     same(content_of(on(site, "primary", "version")), content_of("/proc/version"))
-    site.knarr("import", "/proc/sys/kernel/random", URI + "/random")
+    site.knarr("put", "-r", "/proc/sys/kernel/random", URI + "/random")
     same(content_of(on(site, "primary", "random/boot_id")), content_of("/proc/sys/kernel/random/boot_id"))
 
 
@@ -199,7 +199,7 @@ def holes(site):
     if os.stat(site.path("source/image")).st_blocks * 512 > MIB:
         raise LeftOut("this file system has no holes")
     serve(site)
-    site.knarr("import", "source", URI, "--wait")
+    site.knarr("put", "-r", "source", URI, "--wait")
     site.knarr("get", "-r", URI, "got")
     site.write(URI + "/long", "x")
     site.knarr("truncate", URI + "/long", str(16 * MIB), "--wait")
@@ -217,9 +217,9 @@ NAMES = ["What now?.md", "C#.md", "a\\b", "c:d", "{calendar:day}", "a%20b", "%23
 def names(site):
     make(site, {name: name.encode() for name in NAMES})
     serve(site)
-    site.knarr("import", "source", URI, "--wait")
+    site.knarr("put", "-r", "source", URI, "--wait")
     same(tree(on(site, "b1")), tree(site.path("source")))
-    has(site.knarr("import", "source", URI), "0 sent")
+    has(site.knarr("put", "-r", "source", URI), "0 sent")
     site.knarr("get", "-r", URI, "got")
     same(tree(site.path("got")), tree(site.path("source")))
 
@@ -242,7 +242,7 @@ def hidden_edits(site):
     for name in ("one/f", "two/f"):
         os.utime(site.path("source", name), ns=(0, LONG_AGO_NS))
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     site.knarr("get", "-r", URI, "got")
     site.knarr("get", "-r", URI, "got")
     for name in ("source/small", "source/large"):
@@ -250,7 +250,7 @@ def hidden_edits(site):
     for old, new in (("one", "three"), ("two", "one"), ("three", "two")):  # no time of a file changes
         os.rename(site.path("source", old), site.path("source", new))
     site.knarr("chmod", "644", URI + "/small")  # the row is newer than the edit
-    same(site.knarr("import", "source", URI), "5 files: 4 sent, 1 was there\n")
+    same(site.knarr("put", "-r", "source", URI), "5 files: 4 sent, 1 was there\n")
     same(site.knarr("get", "-r", URI, "got"), "5 files: 4 fetched, 1 was there\n")
     same(tree(site.path("got")) == tree(site.path("source")), True)
 
@@ -262,7 +262,7 @@ def bytes_read(client):
 def reads_once(site):
     def reads_the_file():
         time.sleep(0.05)  # longer than a tick of the kernel's clock
-        client = site.start_client("import", "source", URI)
+        client = site.start_client("put", "-r", "source", URI)
         os.waitid(os.P_PID, client.pid, os.WEXITED | os.WNOWAIT)
         return bytes_read(client) // (8 * MIB), client.stdout.read().split()[2]
 
@@ -298,7 +298,7 @@ def files_in_use(site):
     make(site, {"db": bytes(64 * MIB)})
     serve(site)
     site.write(URI + "/db", "good")
-    importing, putting = ("import", "source", URI), ("put", "source/db", URI + "/db")
+    importing, putting = ("put", "-r", "source", URI), ("put", "source/db", URI + "/db")
     with open(site.path("source/db"), "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
         write_through_map()
         time.sleep(0.05)
@@ -320,13 +320,13 @@ def own_places(site):
     site.write("first", "x", "--wait")
     os.symlink(".", site.path("link"))
     for top, more in ((".", ()), ("link", ("--endpoint", site.endpoint()))):
-        done = site.run("import", top, URI, "--exclude", "link", "--wait", *more)
+        done = site.run("put", "-r", top, URI, "--exclude", "link", "--wait", *more)
         same(done.returncode, 0, done.stderr)
         has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
     same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
-        has(site.refused("import", top, URI), "is in a directory of knarr")
-    has(site.knarr("import", on(site, "b1", "data"), "recovered"), "1 sent")
+        has(site.refused("put", "-r", top, URI), "is in a directory of knarr")
+    has(site.knarr("put", "-r", on(site, "b1", "data"), "recovered"), "1 sent")
 
 
 def links_in(top):
@@ -341,8 +341,8 @@ def links(site):
         os.symlink(target, site.path("source", name))
     wanted = links_in(site.path("source"))
     serve(site, backup("b1", site.path("b1"), keep_days=1))
-    has(site.knarr("import", "source", URI, "--wait"), "7 sent")
-    has(site.knarr("import", "source", URI), "0 sent")
+    has(site.knarr("put", "-r", "source", URI, "--wait"), "7 sent")
+    has(site.knarr("put", "-r", "source", URI), "0 sent")
     same((links_in(on(site, "primary")), links_in(site.path("b1"))), ({}, {}))
     has(site.knarr("stat", URI + "/loop"), "symbolic link")
     site.knarr("cp", "-r", URI, "second", "--wait")
@@ -369,7 +369,7 @@ def links_change(site):
     def copy():
         for name in os.listdir(site.path("source")):
             os.utime(site.path("source", name), ns=(0, LONG_AGO_NS), follow_symlinks=False)
-        site.knarr("import", "source", URI)
+        site.knarr("put", "-r", "source", URI)
         site.knarr("get", "-r", URI, "got")
         same(links_in(site.path("got")), links_in(site.path("source")))
 
@@ -386,7 +386,7 @@ def links_change(site):
     same(tree(site.path("outside")), {b"f": b"mine"})
     shutil.rmtree(site.path("source/was-directory"))
     os.symlink("x", site.path("source/was-directory"))
-    has(site.refused("import", "source", URI), "was-directory")
+    has(site.refused("put", "-r", "source", URI), "was-directory")
     same(site.knarr("cat", URI + "/was-directory/f"), "f")
 
 
@@ -396,7 +396,7 @@ def links_on_exfat(site):
     os.symlink("z", site.path("source/link"))
     site.disk("exfat", site.path("stick"))
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     has(site.refused("get", "-r", URI, "stick/got"), "link cannot be made a symbolic link")
     same(tree(site.path("stick/got")), {b"z": b"z"})
 
@@ -406,7 +406,7 @@ def names_on_exfat(site):
     make(site, {"A": b"1", "a": b"2", "D/f": b"3", "d/f": b"4", "L": b"5" * MIB, "l": b"6" * MIB, "\u00c4": b"7", "\u00e4": b"8"})
     site.disk("exfat", site.path("stick"))
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     os.mkdir(site.path("stick/several"))
     several = [URI + "/" + name for name in sorted(os.listdir(site.path("source")))]
     for words in 2 * [(URI, "stick/all"), (*several, "stick/several")]:
@@ -468,9 +468,9 @@ def progress_of_waits(site):
     serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
     site.knarr("mkdir", URI, "--wait")
     site.steer("control", "all down")
-    site.knarr("import", "source", URI)
-    piped = site.start_client("sync", "wait")
-    on_a_terminal(site, ["sync", "wait"], rb"\r0 of \d files", lambda: site.steer("control", ""))
+    site.knarr("put", "-r", "source", URI)
+    piped = site.start_client("wait")
+    on_a_terminal(site, ["wait"], rb"\r0 of \d files", lambda: site.steer("control", ""))
     same(b"\r" in piped.communicate(timeout=TIMEOUT_SECONDS)[1], False, "progress in a pipe")
 
 
@@ -483,18 +483,18 @@ def progress_of_import(site):
 
     def heal_late():
         if os.path.exists(on(site, "primary", "a")) and not healed:
-            healed.append(site.run("sync", "wait", "--timeout", "0.6"))
+            healed.append(site.run("wait", "--timeout", "0.6"))
             site.steer("control", "")
 
     healed = []
-    on_a_terminal(site, ["import", "source", URI, "--wait"], rb"\r1 of 2 files  1.0 of 2.0 MiB  \d+ files/s  \d+:\d\d",
+    on_a_terminal(site, ["put", "-r", "source", URI, "--wait"], rb"\r1 of 2 files  1.0 of 2.0 MiB  \d+ files/s  \d+:\d\d",
                   lambda: None, heal_late)
 
 
 def progress_of_verify(site):
     make(site, {str(i): b"x" * 1024 for i in range(20)})
     serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
-    site.knarr("import", "source", URI, "--wait")
+    site.knarr("put", "-r", "source", URI, "--wait")
     site.steer("control", "read slow 200 path=/copy/")
     on_a_terminal(site, ["verify", "--content"], rb"\r\d+ files", lambda: site.steer("control", ""))
 
@@ -512,7 +512,7 @@ def swapped_names(site):
         os.symlink(top, site.path(top, "d/link"))
     make(site, {"first": b"o" * 64 * MIB, "pipe": b"p", "unchanged": b"u"})
     serve(site)
-    code, errors = during_the_read(site, ("import", "source", URI), swap)
+    code, errors = during_the_read(site, ("put", "-r", "source", URI), swap)
     same(sorted(files_in(on(site, "primary"))), ["first", "unchanged"])
     same(code, 1)
     has(errors, "source/small cannot be read: a symbolic link", "source/large", "source/d/e/small", "source/d/link", "source/pipe")
@@ -534,13 +534,13 @@ def swapped_targets(site):
     make(site, {"e/small": b"private", "e/mode": b"m", "d/e/mode": b"m"}, "private")
     make(site, {"d/e/mode": b"m", "mode": b"m"})
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     site.knarr("get", "-r", URI, "got")
     make(site, {"first": b"o" * 64 * MIB, "last": b"l", "d/e/small": b"s", "d/e/large": b"l" * MIB, "d/e/new/a": b"a"})
     os.symlink("small", site.path("source/d/e/link"))
     for name in "d/e", "d/e/mode", "mode":
         os.chmod(site.path("source", name), 0o777)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     before = tree(site.path("private")), attributes(site.path("private"))
     code, errors = during_the_read(site, ("get", "-r", URI, "got"), swap, has_begun)
     same((tree(site.path("private")), attributes(site.path("private"))), before)
@@ -553,7 +553,7 @@ def planted_links(site):
     needs_root()
     make(site, {"a": b"a"})
     serve(site)
-    site.knarr("import", "source", URI)
+    site.knarr("put", "-r", "source", URI)
     for name, owner in ("private", 0), ("home", 1234), ("hers", 1234):
         os.mkdir(site.path(name))
         os.chown(site.path(name), owner, owner)
@@ -579,7 +579,7 @@ def leased_file(site):
     with open(site.path("source/a")) as file:
         fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
-        client = site.start_client("import", "source", URI)
+        client = site.start_client("put", "-r", "source", URI)
         until(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "import asks for the file")
     same(client.wait(TIMEOUT_SECONDS), 0)
     same(content_of(on(site, "primary", "a")), b"a")
@@ -605,7 +605,7 @@ stories = [
     ("get names the links that exFAT cannot store", links_on_exfat),
     ("get names the files that exFAT cannot tell apart, and overwrites none", names_on_exfat),
     ("cp, mv and mkdir do what was meant, or fail", other_commands),
-    ("sync wait shows its progress, on a terminal only", progress_of_waits),
+    ("wait shows its progress, on a terminal only", progress_of_waits),
     ("import shows files, bytes, rate and remaining time", progress_of_import),
     ("verify shows its progress", progress_of_verify),
     ("import reads nothing through a name that has become a link or a pipe", swapped_names),

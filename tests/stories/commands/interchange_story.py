@@ -81,7 +81,7 @@ def the_comparison_outlives_a_crash(site):
         site.stop(signal.SIGKILL)
     site.steer("control", "")
     site.start()
-    site.knarr("sync", "retry", "--wait")
+    site.knarr("backup", "retry", "--wait")
     same(tree(site.path("b1/default")), tree(in_primary(site, "default")))
 
 
@@ -167,7 +167,7 @@ def an_old_time_does_not_bring_the_former_file_back(site):
     site.start()
     put(site.path("mine/a.zip"), "the client's")
     os.utime(site.path("mine/a.zip"), (1, 1))
-    site.knarr("import", "mine", "viking://resources", "--wait")
+    site.knarr("put", "-r", "mine", "viking://resources", "--wait")
     until(lambda: "a.zip" not in site.on_primary(), "the file is redirected")
     restart(site)
     same(site.knarr("read", ROOT + "a.zip"), "the client's")
@@ -208,7 +208,7 @@ def a_redirect_without_content_is_reported(site):
     same([site.logged().count('redirect_lost path="/default/resources/' + name) for name in ("here", "late", "never")], [0, 2, 2])
     has(site.knarr("doctor", name="knarrd", code=1), "redirected files whose content was not found")
     same(site.stop(), 0)
-    has(site.refused("export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
+    has(site.refused("openviking", "export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
     put(site.path("b1/default/resources/late.zip"), "late")
     site.start()
     same(site.knarr("read", ROOT + "late.zip"), "late")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A worker in two commands: `knarr worker invite` and `knarr-worker join`; and `knarr worker list`."""
+"""A worker in two commands: `knarr backup invite` and `knarr-worker join`; and `knarr backup list --workers`."""
 
 import json
 import os
@@ -27,7 +27,7 @@ def configure(site):
 
 
 def invite(site, name="far", *more):
-    line, = site.knarr("worker", "invite", name, "--host", "127.0.0.1", *more).splitlines()
+    line, = site.knarr("backup", "invite", name, "--host", "127.0.0.1", *more).splitlines()
     return line
 
 
@@ -48,7 +48,7 @@ def start_worker(site, output):
 
 
 def listed(site, name="far"):
-    return json.loads(site.knarr("worker", "list", name, "--json"))
+    return json.loads(site.knarr("backup", "list", "--workers", name, "--json"))
 
 
 def listed_as(site, state):
@@ -72,7 +72,7 @@ def two_commands(site):
     row = listed_as(site, "connected")
     version = site.knarr("--version", name="knarr-worker").split()[1]
     same((row["address"], row["version"]), ("127.0.0.1", version))
-    has(site.knarr("worker", "list"), "LAST SEEN", " ago ", " 127.0.0.1 ", " %s " % version)
+    has(site.knarr("backup", "list", "--workers"), "LAST SEEN", " ago ", " 127.0.0.1 ", " %s " % version)
 
     worker.terminate()
     row = listed_as(site, "absent")
@@ -85,7 +85,7 @@ def two_commands(site):
 def invalid_invitations(site):
     configure(site)
     replaced, used, revoked = invite(site), invite(site), invite(site, "near")
-    site.knarr("worker", "revoke", "near")
+    site.knarr("backup", "revoke", "near")
     same(listed(site, "near"), [])
     expired = invite(site, "third", "--valid", "0.001")
     site.start()
@@ -96,14 +96,14 @@ def invalid_invitations(site):
         for output in pool.map(lambda line: join(site, line, "thief", code=1), (replaced, used, revoked, expired)):
             has(output, REFUSED)
     same(os.listdir(site.path("thief")), ["files"])
-    same(len(json.loads(site.knarr("worker", "list", "--json"))), 1)
+    same(len(json.loads(site.knarr("backup", "list", "--workers", "--json"))), 1)
 
 
 def thief_with_a_program(site):
     """The key in the line gets no session, no second backup, and cannot take the key of a second backup."""
     port = configure(site)
-    site.knarr("keygen", "near-key")
-    site.knarr("worker", "allow", "near", "near-key")
+    site.knarr("access", "keygen", "near-key")
+    site.knarr("backup", "allow", "near", "near-key")
     line = invite(site)
     site.start()
     keys = bytes.fromhex(line.split("/")[1])
@@ -142,16 +142,16 @@ def thief_with_a_program(site):
 def mistakes(site):
     """No mistake uses up the line."""
     site.configure([backup("b1", site.path("b1"))])
-    has(site.refused("worker", "invite", "far"), "knarr backup add region far")
-    has(site.refused("worker", "invite", "b1"), 'only a "remote" backup')
+    has(site.refused("backup", "invite", "far"), "knarr backup add far --worker")
+    has(site.refused("backup", "invite", "b1"), 'only a "remote" backup')
     site.configure(BACKUPS, knarr={"worker_endpoint": "tcp://*:1935", "worker_curve_dir": site.path("keys"),
                                    "endpoint": "tcp://*:1934", "curve_dir": site.path("keys")})
-    has(site.refused("worker", "invite", "far"), "must differ from curve_dir")
+    has(site.refused("backup", "invite", "far"), "must differ from curve_dir")
     port = configure(site)
     for words in (["a b"], ["server"], ["far", "--valid", "25h"], ["far", "--host", "a b"], ["far", "--host", "a:0"]):
-        site.refused("worker", "invite", *words, code=2)
+        site.refused("backup", "invite", *words, code=2)
     for host, address in (("[::1]", "[::1]:%d" % port), ("example.com:99", "example.com:99")):
-        has(site.knarr("worker", "invite", "far", "--host", host), "@%s/" % address)
+        has(site.knarr("backup", "invite", "far", "--host", host), "@%s/" % address)
     line = invite(site)
     site.start()
     for wrong in ("", line[:-1], line + "0", line.replace("far", "../far"), line.replace("far", "-far"), line[1:],
@@ -172,13 +172,13 @@ def first_worker(site):
     port = configure(site)
     line = invite(site)
     with socket.create_server(("127.0.0.1", port)):
-        has(site.refused("reload"), "cannot listen for workers")
-    site.knarr("reload")
+        has(site.refused("config", "reload"), "cannot listen for workers")
+    site.knarr("config", "reload")
     start_worker(site, join(site, line))
     site.write("viking://resources/a", "hello", "--acks", "1")
     same(content_of(site.path("one/files/default/resources/a")), b"hello")
     site.configure(BACKUPS, knarr={"worker_endpoint": "tcp://*:1", "worker_curve_dir": site.path("keys")})
-    has(site.knarr("reload", code=1), "worker_endpoint")
+    has(site.knarr("config", "reload", code=1), "worker_endpoint")
 
 
 def without_keys(site):

@@ -168,7 +168,7 @@ def server_fails(site):
 def with_keys(site):
     port, = free_ports(1)
     for name in ("keys/server", "keys/laptop"):
-        site.knarr("keygen", name)
+        site.knarr("access", "keygen", name)
     site.configure(knarr={"endpoint": "tcp://*:%d" % port, "curve_dir": site.path("keys")})
     site.start()
     store = knarr.Client("tcp://127.0.0.1:%d" % port, server_key=site.path("keys/server"), key=site.path("keys/laptop"),

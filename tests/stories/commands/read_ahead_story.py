@@ -101,7 +101,7 @@ def redirected(site, service, encrypts):
         configure(site, store(proxy), on=encrypts)
         with overlapping(proxy, "recall"):
             site.start()
-            site.knarr("plan", "--apply", "--wait")
+            site.knarr("config", "apply", "--wait")
             until(lambda: os.path.exists(site.path(ON_PRIMARY)), "the file is back on the primary")
         check_film(site)
 

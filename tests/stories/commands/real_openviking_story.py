@@ -95,7 +95,7 @@ class Journey:
         aside = re.findall(r'version_set_aside place=b as="([^"]*)"', self.site.logged())
         same([path for path in aside if "/_system/tasks/" not in path], [])
         if aside:
-            self.site.knarr("prune", "b", "--yes")
+            self.site.knarr("backup", "prune", "b", "--yes")
 
     def knarr_changes_files(self):
         for name, text in {"a.md": "by knarr", "large.md": LARGE, "new.yaml": "by: knarr"}.items():
@@ -110,13 +110,13 @@ class Journey:
         """Rotate the key, and export by the steps that the export's refusal names."""
         same(self.site.stop(), 0)
         self.site.knarr("key", "rotate")
-        has(self.site.refused("export"), "knarr plan --apply --wait")
+        has(self.site.refused("openviking", "export"), "knarr config apply --wait")
         self.configure(item, envelope="v1")
         self.site.start()
-        self.site.knarr("plan", "--apply", "--wait")
+        self.site.knarr("config", "apply", "--wait")
         self.site.in_sync()
         same(self.site.stop(), 0)
-        done = self.site.run("export")
+        done = self.site.run("openviking", "export")
         same((done.returncode, done.stderr), (0, b""))
 
     def every_setting_loads(self):

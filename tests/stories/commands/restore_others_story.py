@@ -32,7 +32,7 @@ def put_old(site, name, text):
     os.makedirs(site.path("resources"), exist_ok=True)
     replace(site.path("resources", name), text)
     os.utime(site.path("resources", name), ns=(YEAR_2020_NS, YEAR_2020_NS))
-    site.knarr("import", site.path("resources"), "viking://resources")
+    site.knarr("put", "-r", site.path("resources"), "viking://resources")
 
 
 def lag(site, change, other="c"):
@@ -41,9 +41,9 @@ def lag(site, change, other="c"):
     site.write(ROOT + "a", "first")
     site.write(ROOT + "gone", "first")
     site.in_sync()
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     change()
-    site.knarr("sync", "wait", "--on", other, "--timeout", "240")
+    site.knarr("wait", "--on", other, "--timeout", "240")
     same(site.stop(), 0)
 
 
@@ -61,13 +61,13 @@ LAST = {"a": "second", "d/new": "new", "gone": "first"}
 
 def ends_well(site, files, *backups):
     site.start()
-    site.knarr("sync", "resume", "b")
+    site.knarr("backup", "resume", "b")
     site.in_sync()
     same(contents(site), files)
     for name in backups:
         found = contents(site, name + "/default/resources")
         same({path: found.get(path) for path in files}, files, name)
-    assert "never had" not in site.knarr("sync", "status")
+    assert "never had" not in site.knarr("status")
     same(site.stop(), 0)
 
 
@@ -132,7 +132,7 @@ def unseen(site, catalog):
         site.start()
         until(lambda: "knarr restore c" in site.status("c")["reason"], "c is ahead")
         site.write(ROOT + "gone", text)
-        site.run("prune", "c", "--yes")
+        site.run("backup", "prune", "c", "--yes")
         same(tree(site.path("c")), whole)
         same(site.stop(), 0)
     site.knarr("restore", "c")
@@ -154,7 +154,7 @@ def missed_restore(site):
     lose_primary(site, catalog=True)
     without(site, "c")
     site.start()
-    site.knarr("sync", "wait", "--on", "b")
+    site.knarr("wait", "--on", "b")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
     has(site.knarr("restore", code=1), "'c' has changes", "left out")
@@ -209,7 +209,7 @@ def excluded(site, **rules):
     site.start()
     site.write(ROOT + "old.zip", "old", "--wait")
     site.configure([backup("b", site.path("b"), **rules), backup("c", site.path("c"))])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     site.write(ROOT + "new", "new")
     site.in_sync()
     same(site.stop(), 0)
@@ -234,10 +234,10 @@ def overtaken(site):
     site.write(ROOT + "stuck", "first", "--wait")
     site.steer("control", "put fail refused no_space path=stuck")
     put_old(site, "stuck", "second")
-    site.knarr("sync", "wait", "--on", "b")
-    site.knarr("sync", "pause", "b")
+    site.knarr("wait", "--on", "b")
+    site.knarr("backup", "pause", "b")
     site.write(ROOT + "later", "later")
-    site.knarr("sync", "wait", ROOT + "later", "--on", "c")
+    site.knarr("wait", ROOT + "later", "--on", "c")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
     site.knarr("restore", "c")
@@ -249,7 +249,7 @@ def pending_rename(site):
     site.configure([backup("b", site.path("b"))])
     site.start()
     site.write(ROOT + "d/a", "a", "--wait")
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.knarr("mv", ROOT + "d", ROOT + "e")
     same(site.stop(), 0)
     lose_primary(site)
@@ -268,7 +268,7 @@ def after_the_checkpoint(site):
     for name in "a", "d/b", "c":
         site.knarr("put", "-", ROOT + name, stdin=large.encode())
     site.in_sync()
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.knarr("mv", ROOT + "c", ROOT + "renamed")
     site.stop(signal.SIGKILL)
     lose_primary(site)
@@ -283,14 +283,14 @@ def written_again(site):
     site.start()
     site.write(ROOT + "d/a", "old", "--wait")
     for name in "bc":
-        site.knarr("sync", "pause", name)
+        site.knarr("backup", "pause", name)
     site.knarr("rm", "-r", ROOT + "d")
     same(site.stop(), 0)
     os.rename(site.path("b"), site.path("b.away"))
     os.rename(site.path("c"), site.path("c.away"))
     site.start()
     for name in "bc":
-        site.knarr("sync", "resume", name)  # makes a checkpoint
+        site.knarr("backup", "resume", name)  # makes a checkpoint
     for name in "bc":
         os.rename(site.path(name + ".away"), site.path(name))
     site.in_sync()
@@ -326,7 +326,7 @@ def half_lost(site):
     site.start()
     has(site.knarr("verify", code=1), "1 file that the primary has lost")
     for name in "bc":
-        site.run("prune", name, "--yes")
+        site.run("backup", "prune", name, "--yes")
     site.knarr("restore", code=1)
     same(site.stop(), 0)
     has(site.run("restore", "--unlisted").stdout.decode(), "the primary has 2 files")
@@ -361,7 +361,7 @@ def in_mid_work(site, is_encrypted=False):
     for _ in range(2):
         has(site.knarr("restore", "--whole"), ", a whole point")
         site.start()
-        until(lambda: site.run("prune", "b", "--yes") and site.run("sync", "retry") and site.status("b")["state"] == "idle",
+        until(lambda: site.run("backup", "prune", "b", "--yes") and site.run("backup", "retry") and site.status("b")["state"] == "idle",
               "the later directory is out of the way")
         site.knarr("verify")
         site.in_sync()
@@ -386,7 +386,7 @@ def damaged_last_copy(site):
     has(site.knarr("restore", code=1), "missing (1)", "older (1)")
     site.start()
     until(lambda: site.status("c")["missing"] > 0, "the copy is a finding")
-    site.knarr("prune", "c", "--yes")
+    site.knarr("backup", "prune", "c", "--yes")
     same(content_of(site.path("c/default/resources/d/new")), b"NEW")
 
 
@@ -404,7 +404,7 @@ def still_filling(site):
     site.in_sync()
     result = json.loads(site.knarr("drill", "--json"))
     same((result["found"]["files"], result["fetched"]["files"]), (1500, 750), "a sample")
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.write(ROOT + "late", "late")
     has(site.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
 
@@ -418,7 +418,7 @@ def lower_positions(site):
         site.in_sync()
         same(site.stop(), 0)
     site.start()
-    site.knarr("sync", "limit", "b", "100K")
+    site.knarr("backup", "limit", "b", "100K")
     site.knarr("put", "-", ROOT + "a", stdin=b"x" * (30 << 20))
     until(lambda: "pending (1)" in site.knarr("drill"), "the row is announced")
     site.stop(signal.SIGKILL)
@@ -456,7 +456,7 @@ def drill(site):
         site.write(ROOT + "a", "x" * size, "--wait")
         os.remove(site.path(PRIMARY, "a"))
         has(site.knarr("drill"), "verified 1 file, %d B" % size)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     site.write(ROOT + "b.zip", "excluded")
     site.write(ROOT + "c", "right")
     site.in_sync()
@@ -478,7 +478,7 @@ def busy_drill(site):
         while not is_over.is_set():
             for number in range(100):
                 replace(site.path("in", str(number)), os.urandom(8).hex())
-            site.knarr("import", site.path("in"), ROOT + "d")
+            site.knarr("put", "-r", site.path("in"), ROOT + "d")
             site.knarr("mv", ROOT + "d/7", ROOT + "moved")
 
     two(site)

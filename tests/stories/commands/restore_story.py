@@ -114,7 +114,7 @@ def catalog_lost(site):
     fill(site)
     site.start()
     for name in "bc":
-        site.knarr("sync", "pause", name)
+        site.knarr("backup", "pause", name)
     site.write(ROOT + "a", "only here")
     same(site.stop(), 0)
     whole = tree(site.path("data/viking"))
@@ -203,9 +203,9 @@ def while_serving(site):
     os.remove(site.path("data/viking/acme/resources/a"))
     os.remove(site.path("data/viking/default/resources/a"))
     os.remove(site.path("data/viking/default/resources/d/e/large"))
-    site.knarr("accept", "b")  # so the next start compares the backup
+    site.knarr("backup", "accept", "b")  # so the next start compares the backup
     site.start()
-    until(lambda: "3 files that the primary has lost" in site.knarr("sync", "status"), "the comparison finds the difference")
+    until(lambda: "3 files that the primary has lost" in site.knarr("status"), "the comparison finds the difference")
     has(site.knarr("restore", "b", "--missing"), "0 left")
     has(site.knarr("restore", "b"), "0 repaired")
     same(tree(site.path("data/viking")), whole)
@@ -242,11 +242,11 @@ def account_vanished(site):
     fill(site)
     whole = tree(site.path("b"))
     shutil.rmtree(site.path("data/viking/default"))
-    site.knarr("accept", "b")  # so the next start compares the backup
+    site.knarr("backup", "accept", "b")  # so the next start compares the backup
     site.start()
     until(lambda: site.status("b")["missing"] == 3, "each file is noticed")
     site.in_sync()
-    listed = json.loads(site.knarr("prune", "b", "--json"))
+    listed = json.loads(site.knarr("backup", "prune", "b", "--json"))
     same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
     has(site.knarr("restore", "b", "--missing"), "0 left")
     del whole[b"default/resources/nothing"]  # an empty directory
@@ -308,7 +308,7 @@ def only_the_backup_has(site, *names):
         os.makedirs(os.path.dirname(path), exist_ok=True)
         with open(path, "w") as file:
             file.write(name)
-    site.knarr("accept", "b")  # so the next start compares the backup
+    site.knarr("backup", "accept", "b")  # so the next start compares the backup
     site.start()
     until(lambda: site.status("b")["held"] == len(names), "the comparison finds the difference")
     site.in_sync()
@@ -320,18 +320,18 @@ def pruned(site):
     fill(site)
     whole = tree(site.path("b"))
     only_the_backup_has(site, "x", "d/new/y")
-    listed = json.loads(site.knarr("prune", "b", "--json"))
+    listed = json.loads(site.knarr("backup", "prune", "b", "--json"))
     same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "held"), (ROOT + "x", "held")])
     same(site.stop(), 0)
-    has(site.refused("prune", "b", "--yes"), "is the server running?")
+    has(site.refused("backup", "prune", "b", "--yes"), "is the server running?")
     site.start()
     site.in_sync()
-    same(json.loads(site.knarr("prune", "b", "--json")), listed)
-    has(site.knarr("prune", "b"), ROOT + "x", "2 held: the primary never had them")
-    has(site.knarr("prune", "b", "--yes"), "2 files are removed from 'b'")
+    same(json.loads(site.knarr("backup", "prune", "b", "--json")), listed)
+    has(site.knarr("backup", "prune", "b"), ROOT + "x", "2 held: the primary never had them")
+    has(site.knarr("backup", "prune", "b", "--yes"), "2 files are removed from 'b'")
     site.in_sync()
     same(tree(site.path("b")), whole)
-    has(site.knarr("prune", "b"), "'b' has no file to prune")
+    has(site.knarr("backup", "prune", "b"), "'b' has no file to prune")
 
 
 def pruned_with_care(site):
@@ -345,12 +345,12 @@ def pruned_with_care(site):
     shutil.copytree(site.path("c"), site.path("b"))
     other = shutil.copy(site.path("away/default/resources/y"), site.path("b/default/resources"))
     site.start()
-    has(site.refused("prune", "b", "--yes"), "'b' is not open now")
+    has(site.refused("backup", "prune", "b", "--yes"), "'b' is not open now")
     same(os.path.exists(other), True)
     os.rename(site.path("b"), site.path("other"))
     os.rename(site.path("away"), site.path("b"))
     site.write(ROOT + "z", "the disk is back", "--wait")
-    has(site.knarr("prune", "b", "--yes"), "1 file is removed from 'b'")
+    has(site.knarr("backup", "prune", "b", "--yes"), "1 file is removed from 'b'")
     site.in_sync()
     same(os.path.exists(site.path("b/default/resources/x")), True)
     same(os.path.exists(site.path("b/default/resources/y")), False)
@@ -361,7 +361,7 @@ def comes_back(site, name):
     lost = site.path("data/viking/default/resources/a")
     content, time_ns = content_of(lost), os.stat(lost).st_mtime_ns
     os.remove(lost)
-    site.knarr("accept", name)  # so the next start compares the backup
+    site.knarr("backup", "accept", name)  # so the next start compares the backup
     site.start()
     until(lambda: site.status(name)["missing"] == 1, "the comparison finds the difference")
     has(site.knarr("restore", name), "0 left")
@@ -582,7 +582,7 @@ def long_away(site):
     has(done.stdout.decode(), "'c' was not seen", "missing (1)", "older (1)")
     os.rename(site.path("away"), site.path("c"))
     site.start()
-    until(lambda: "knarr restore c" in site.knarr("sync", "status"), "c is not taken for an older one")
+    until(lambda: "knarr restore c" in site.knarr("status"), "c is not taken for an older one")
     same(site.stop(), 0)
     same(tree(site.path("c")), whole)
     has(site.knarr("restore", "c"), "restored 2 files")
@@ -658,7 +658,7 @@ def worker_was_not_asked(site):
     same(tree(site.path("far")), whole)
     has(site.knarr("restore", code=1), "knarr restore far")
     has(site.knarr("restore", "far"), "restored 3 files")
-    site.knarr("accept", "far")
+    site.knarr("backup", "accept", "far")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/since": b"new"})
     serves_again(site, "far")
     same(worker.stop(), 0)

@@ -31,7 +31,7 @@ def deleted_files(site):
     site.write("s3://photos/stays", "x", "--wait")
     site.knarr("rm", "d/back", "d/gone", "d/.hidden", "d/sub/gone", "d/old/a", "d/old/deep/b", "--wait")
     site.knarr("rm", "-r", "d/old", "--wait")
-    site.knarr("sync", "pause", "c")
+    site.knarr("backup", "pause", "c")
     site.write("d/back", "again")
     same(site.knarr("ls", "--deleted", "d").split(), ["gone", "old/"])
     same(site.knarr("ls", "--deleted", "-ra", "d").split(), [".hidden", "gone", "old/", "old/a", "old/deep/", "old/deep/b", "sub/gone"])
@@ -44,7 +44,7 @@ def deleted_files(site):
     site.knarr("get", "-r", "d/old", "out", "--at", re.search(TIME, site.knarr("ls", "--deleted", "-l", "d").splitlines()[1])[0])
     same(tree(site.path("out")), {b"a": b"old/a", b"deep": None, b"deep/b": b"old/deep/b"})
 
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.knarr("rm", "d/late")
     found, doubt = said(site, "ls", "--deleted", "d", code=1)
     same(found.split(), ["gone", "late", "old/"])
@@ -84,7 +84,7 @@ def many_changes(site):
     names = ["%02d" % number for number in range(60)]
     for name in names:
         replace(site.path("in", name), "")
-    site.knarr("import", site.path("in"), top, "--wait")
+    site.knarr("put", "-r", site.path("in"), top, "--wait")
     for size in range(40):
         site.write(top + "/30", "a" * size, "--wait")
     same([(path[-2:], change) for path, change in changes(site, ".")],
@@ -137,7 +137,7 @@ def shown_times(site):
     for content, mtime in ("summer", 1761438600.25), ("the same second", 1761438600.5), ("winter", 1761442200.5):
         replace(site.path("in/a"), content)
         os.utime(site.path("in/a"), (mtime, mtime))
-        site.knarr("import", "in", "d", "--wait")
+        site.knarr("put", "-r", "in", "d", "--wait")
         look(content, ("ls", "-l", "d"), ("stat", "d/a"), ("ls", "--json", "d"), ("versions", "d/a"))
     for content in "123":
         site.write("d/a", content, "--wait")

@@ -46,8 +46,8 @@ def short_paths(site):
     for words in ("600", "a.jpg"), ("a.jpg", "640"), (R + "a.jpg", "604"):
         site.knarr("chmod", *words)
         has(site.knarr("stat", "a.jpg"), "0" + min(words))
-    site.knarr("sync", "wait", "2019/b")
-    site.knarr("sync", "wait")
+    site.knarr("wait", "2019/b")
+    site.knarr("wait")
     os.remove(site.path("data/viking/default/resources/photos/a.jpg"))
     site.knarr("restore", "b1", "--config", site.conf, "--missing", "photos")
     same(site.knarr("cat", "photos/a.jpg"), "picture")
@@ -159,13 +159,13 @@ def helps(site):
 
 def suggestions(site):
     prepare(site)
-    for words, meant in [(("snyc",), "sync"), (("sync", "stauts"), "sync status"), (("pause",), "sync pause"),
+    for words, meant in [(("snyc",), "sync"), (("sync", "stauts"), "status"), (("pause",), "backup pause"),
                          (("key", "rotat"), "key rotate"), (("ls", "--recursiv"), "--recursive"),
                          (("--confg=x", "ls"), "--config"), (("verify", "--contnt"), "--content")]:
         has(one_error(site, *words, code=2), "did you mean '%s'?" % meant)
     has(site.run("docter", name="knarrd").stderr.decode(), "did you mean 'doctor'?")
     has(site.run("doctor", "--jsno", name="knarrd").stderr.decode(), "did you mean '--json'?")
-    for words in ("prune", "b2"), ("accept", "b2"), ("sync", "wait", "--on", "b2"):
+    for words in ("prune", "b2"), ("backup", "accept", "b2"), ("wait", "--on", "b2"):
         has(site.refused(*words), "did you mean 'b1'?")
     assert "did you mean" not in site.refused("xylophone", code=2)
 
@@ -175,7 +175,7 @@ def colours(site):
     until(lambda: site.status()["state"] == "idle", "the backup is idle")
     site.write("a", "x", "--wait")
     green = "\033[32m%s\033[0m"
-    status = ["knarr", "sync", "status", "a"]
+    status = ["knarr", "status", "a"]
     has(Terminal(site, status).end()[1], "b1: " + green % "in sync")
     until(lambda: green % "idle" + " " * 14 + "0" in Terminal(site, status).end()[1], "green, and in its column")
     has(Terminal(site, ["knarr", "--config", "nowhere", "doctor"]).end()[1], "\033[31mFAIL\033[0m  1 problem")
@@ -193,11 +193,11 @@ def candidates(site):
     first = offered("knarr ")
     same(sorted(first), sorted({name.split()[0] for name in command_names(site)}))
     for line, expected in [("knarr key ", ["init", "rotate", "audit"]), ("TZ=UTC knarr help sync st", ["status"]),
-                           ("knarr plan --a", ["--apply"]), ("knarr verify --cont", ["--content"]),
-                           ("knarr accept ", ["primary", "b1"]), ("knarr sync wait --on ", ["b1"]),
+                           ("knarr config plan --a", ["--apply"]), ("knarr verify --cont", ["--content"]),
+                           ("knarr backup accept ", ["primary", "b1"]), ("knarr wait --on ", ["b1"]),
                            ("knarr --config nowhere prune ", []), ("knarr --account ", []), ("knarr fly ", []), ("", [])]:
         same(offered(line), expected, line)
-    for line in "knarr put ", "knarr get a ", "knarr ls --config ", "knarr plan ":
+    for line in "knarr put ", "knarr get a ", "knarr ls --config ", "knarr config plan ":
         same(site.knarr("complete", line, code=1), "", line)
     site.start()
     for path in "d/a $b", "d/.hidden", "d/e/f", "d/line\nbreak":
@@ -223,10 +223,10 @@ def signs_in_names(site):
     for directory, expected in ("d#", names), ("e", names), ("f", ["C#.md", "F#", "how?"]):
         same(site.knarr("ls", directory).splitlines(), expected)
     site.knarr("get", "-r", "d#", "local")
-    has(site.knarr("import", "local", "d#"), "0 sent, 3 were there")
+    has(site.knarr("put", "-r", "local", "d#"), "0 sent, 3 were there")
     for name in names:
         os.utime(site.path("local", name), (1e9, 1e9))
-    site.knarr("import", "local", "g#", "--wait")
+    site.knarr("put", "-r", "local", "g#", "--wait")
     before = datetime.datetime.now().isoformat()
     site.knarr("rm", "-r", "g#", "--wait")
     for uri, output in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):

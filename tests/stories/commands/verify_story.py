@@ -122,7 +122,7 @@ def compared(site, service):
         same(verify(site), found | held)
         same(repair(site, left=held), found)
         for name, count in ("store", "2 files"), ("b1", "1 file"):  # other bytes are set aside
-            has(site.knarr("prune", name, "--yes"), count)
+            has(site.knarr("backup", "prune", name, "--yes"), count)
         site.in_sync()
         same(verify(site), {})
 

@@ -92,7 +92,7 @@ def without_copies(site, service):
         oldest = next(request.path for request in meter.requests if "versionId" in request.path)
         same(service.ask("DELETE", *oldest.split("?"))[0], 204)
         has(site.knarr("verify", "--content", code=1), "version")
-        site.knarr("prune", "b", "--yes")
+        site.knarr("backup", "prune", "b", "--yes")
         site.knarr("verify", "--content")
 
 
@@ -135,7 +135,7 @@ def old_form(site, service):
     shutil.copytree(site.path("keys"), site.path("saved"))
     site.run("key", "rotate", check=True)
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     same(site.stop(), 0)
     shutil.rmtree(site.path("keys"))
@@ -210,7 +210,7 @@ def plain_objects(site, service):
     for name in "a", "a", "removed":
         site.write(ROOT + name, SECRET + name, "--wait")
     site.knarr("rm", ROOT + "removed", "--wait")
-    follow_advice(site, site.knarr("encrypt"), AWS_ACCESS_KEY_ID=service.key, AWS_SECRET_ACCESS_KEY=service.secret, AWS_CA_BUNDLE="")
+    follow_advice(site, site.knarr("key", "encrypt"), AWS_ACCESS_KEY_ID=service.key, AWS_SECRET_ACCESS_KEY=service.secret, AWS_CA_BUNDLE="")
     same(plain_versions(), ["neighbour"] * 2)
     site.knarr("verify", "--content")
 

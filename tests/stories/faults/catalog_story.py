@@ -59,7 +59,7 @@ def rows_are_right(site, key=None):
 def set_aside(site, name):
     """The content of the files that `prune` lists as set aside."""
     root = site.path(PRIMARY if name == "primary" else name)
-    return sorted(content_if_there(root + one["path"]) or b"" for one in json.loads(site.knarr("prune", name, "--json"))
+    return sorted(content_if_there(root + one["path"]) or b"" for one in json.loads(site.knarr("backup", "prune", name, "--json"))
                   if one["state"] == "aside")
 
 
@@ -88,7 +88,7 @@ def large_rename(site):
     rows_are_right(site)
     site.in_sync()
     os.remove(at(site, PRIMARY, "new/f7"))
-    has(site.knarr("prune", "b1", "--yes"), "0 files")
+    has(site.knarr("backup", "prune", "b1", "--yes"), "0 files")
     same(read(site, "new/f7"), b"7")
     site.knarr("rm", "-r", ROOT + "new")
     same(recorded(site), {})
@@ -105,11 +105,11 @@ def tombstones(site):
     begin(site)
     put(site, "d/a", b"a")
     put(site, "b", b"b")
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     site.knarr("mv", ROOT + "d", ROOT + "e")
     site.knarr("rm", ROOT + "b")
     same(after_a_stop(), ["b", "d", "d/a"])
-    site.knarr("sync", "resume", "b2")
+    site.knarr("backup", "resume", "b2")
     site.in_sync()
     put(site, "later", b"")
 
@@ -147,7 +147,7 @@ def encrypted_hashes(site):
     same(site.stop(), 0)
     site.knarr("key", "rotate")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     same(site.stop(), 0)
     os.remove(site.path("keys/master.key.retired"))
     rot(at(site, PRIMARY, "d/small"), -1)
@@ -193,7 +193,7 @@ def no_plain_hash_of_a_backup(site):
     same(site.stop(), 0)
     has(" ".join(files_with_hashes(site, contents)), ".knarr-manifest")
     encryption_story.begin(site, item, knarr={"legacy_plaintext": "allow"})
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     same(site.stop(), 0)
     encryption_story.begin(site, item)
     with contextlib.suppress(AssertionError):
@@ -254,7 +254,7 @@ def pending_mode_and_name(site):
     site.start()
     for name in "mode", "name", "d/deep", "log", "lost":
         put(site, name, LARGE + name.encode())
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.knarr("chmod", "600", ROOT + "mode")
     for old, new in ("name", "name2"), ("name2", "name3"), ("d", "e"), ("e/deep", "e/deep2"), ("log", "log.1"), ("lost", "lost2"):
         site.knarr("mv", ROOT + old, ROOT + new)
@@ -274,12 +274,12 @@ def damage_replaces_no_copy(site):
     encryption_story.begin(site, *backups(site, "b1"))
     put(site, "a", b"pay 100")
     put(site, "b", b"pay 900")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.knarr("chmod", "600", ROOT + "a")
     same(site.stop(), 0)
     forge(at(site, PRIMARY, "a"), content_of(at(site, PRIMARY, "b")))
     site.start()
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     until(lambda: site.status()["state"] == "idle", "the backup has the mode")
     same(read(site, "a"), b"pay 100")
     until(lambda: site.run("verify", "--content").returncode == 0, "the primary is repaired")
@@ -304,8 +304,8 @@ def huge_file(site):
     for name, content in ("a", HUGE), ("other", HUGE[::-1]), ("a.pdf", HUGE):
         create(site.path("in", name), content)
         os.utime(site.path("in", name), (5, 5))
-    site.knarr("import", "in", ROOT + "d")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("put", "-r", "in", ROOT + "d")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     shutil.copy2(at(site, PRIMARY, "d/other"), at(site, PRIMARY, "d/a"))
     site.knarr("get", ROOT + "d/a", "a")
@@ -330,12 +330,12 @@ def parts_of_a_damaged_file(site):
 def former_holder(site):
     begin(site, agfs=pdf_to("b1", "b2"))
     put(site, "a.pdf", b"pay 100")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     sync_and_restart(site)
     forge(at(site, "b2", "a.pdf"), b"pay 900")
     site.configure(backups(site, "b1", "b2"), agfs=pdf_to("b2"))
-    site.knarr("reload")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "reload")
+    site.knarr("config", "apply", "--wait")
     await_content(site, "b1", "a.pdf", None)
     same((read(site, "a.pdf"), set_aside(site, "b2")), (b"pay 100", [b"pay 900"]))
 
@@ -348,16 +348,16 @@ def excluded(site):
     for name in "a.tmp", "b":
         rot(at(site, PRIMARY, name), -1)
     site.configure([backup("b1", site.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     site.knarr("mv", ROOT + "b", ROOT + "b.tmp")
-    until(lambda: site.run("plan", "--apply", "--wait") and not os.listdir(at(site, "b1")), "the backup has no excluded file")
+    until(lambda: site.run("config", "apply", "--wait") and not os.listdir(at(site, "b1")), "the backup has no excluded file")
     same([content_of(at(site, PRIMARY, name)) == LARGE for name in ("a.tmp", "b.tmp")], [True, True])
     same(set_aside(site, "b1"), [])
 
 
 def touched(site):
     begin(site)
-    for name, words in ("a", ("verify", "--repair")), ("b", ("plan", "--apply", "--wait")):
+    for name, words in ("a", ("verify", "--repair")), ("b", ("config", "apply", "--wait")):
         put(site, name, b"same")
         edit(at(site, PRIMARY, name), b"same")
         site.knarr(*words)
@@ -389,12 +389,12 @@ def old_copy_at_a_new_target(site):
     site.configure(backups(site, "b1"), agfs=pdf_to("b1"))
     site.start()
     site.in_sync()
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.write(ROOT + "a.pdf", "pay 100")
     shutil.copytree(site.path(PRIMARY, "default"), site.path("b2/default"))
     forge(at(site, "b2", "a.pdf"), b"pay 900")
     site.configure(backups(site, "b1", "b2"), agfs=pdf_to("b2"))
-    site.knarr("reload")
+    site.knarr("config", "reload")
     await_content(site, PRIMARY, "a.pdf", None)
     same((read(site, "a.pdf"), set_aside(site, "b2")), (b"pay 100", [b"pay 900"]))
 
@@ -411,8 +411,8 @@ def release(site):
     forge(at(site, PRIMARY, "tagged.pdf"), b"pay 200")
     edit(at(site, PRIMARY, "edited.pdf"), b"pay 300")
     site.configure(agfs=pdf_to("b1"))
-    site.knarr("reload")
-    has(site.refused("plan", "--apply", "--wait"), "differ from their recorded versions")
+    site.knarr("config", "reload")
+    has(site.refused("config", "apply", "--wait"), "differ from their recorded versions")
     same([name for name in os.listdir(at(site, PRIMARY)) if name.endswith("pdf")], ["edited.pdf"])
     same({read(site, name + ".pdf") for name in ("right", "rotten", "tagged")}, {b"pay 100"})
     same((set_aside(site, "primary"), set_aside(site, "b1")), ([b"pay 200"], [b"pay 900"]))
@@ -427,7 +427,7 @@ def comparison(site):
     same(site.stop(), 0)
     edit(at(site, PRIMARY, "emptied"), b"")
     forge(at(site, "b1", "rotten"), b"pay 900")
-    site.knarr("accept", "b1")
+    site.knarr("backup", "accept", "b1")
     site.start()
     site.in_sync()
     same([content_of(at(site, "b1", name)) for name in ("emptied", "rotten")], [b"pay 100"] * 2)
@@ -439,7 +439,7 @@ def directory_in_the_way(site):
     create(at(site, "b1", "a/photo"), b"mine")
     site.configure()
     site.start()
-    until(lambda: "is in the way" in site.knarr("sync", "status"), "the copy is refused")
+    until(lambda: "is in the way" in site.knarr("status"), "the copy is refused")
     same(content_of(at(site, "b1", "a/photo")), b"mine")
 
 
@@ -472,11 +472,11 @@ def edits_are_set_aside(site):
     site.rebuild_catalog()
     site.start()
     site.in_sync()
-    has(site.knarr("sync", "status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr prune b1")
+    has(site.knarr("status"), "primary: 1 file set aside", "b1: 1 file set aside by a repair", "knarr backup prune b1")
     for name, root, content in ("primary", PRIMARY, b"title: MINE"), ("b1", "b1", b"title: OURS"):
         same(set_aside(site, name), [content])
         same(os.stat(site.path(root, ".knarr-aside")).st_mode & 0o777, 0o700)
-        has(site.knarr("prune", name, "--yes"), "1 file is removed")
+        has(site.knarr("backup", "prune", name, "--yes"), "1 file is removed")
         until(lambda: not set_aside(site, name), "the list is empty")
         same(os.listdir(site.path(root, ".knarr-aside")), [])
     same(read(site, "song"), b"title: none")

@@ -133,7 +133,7 @@ def fill(site):
     for name, size in sizes.items():
         with open(site.path("in", name), "wb") as file:
             file.write(os.urandom(size))
-    site.knarr("import", "in", "a")
+    site.knarr("put", "-r", "in", "a")
     site.in_sync()
 
 
@@ -202,7 +202,7 @@ def outage(site):
         cloud.kill_sshd()
         for command in "write d/a --content new", "rm d/b", "mv d/c e":
             site.knarr(*command.split())
-        site.knarr("sync", "wait", "--timeout", "10", code=1)
+        site.knarr("wait", "--timeout", "10", code=1)
         cloud.start_sshd()
         site.in_sync()
         same(cloud.files(), seen_by_client(site))
@@ -212,7 +212,7 @@ def outage(site):
 def long_listing(site):
     with served(site) as cloud:
         cloud.shell.run("mkdir -p in/0 in/z; for name in 0/x z/x $(seq 1010); do echo $name >in/$name; done")
-        site.knarr("import", "in", "a")
+        site.knarr("put", "-r", "in", "a")
         site.in_sync(240)
         verify(site)
         lose_and_restore(site, cloud)
@@ -236,8 +236,8 @@ def torn(site):
             same(cloud.files()[b"a"], hash(b"old"))
         tear(site, cloud, ".knarr-place")
         site.start()
-        until(lambda: b"backup 'far' is not found" in site.run("sync", "status").stdout, "the marker is missed")
-        site.knarr("accept", "far")
+        until(lambda: b"backup 'far' is not found" in site.run("status").stdout, "the marker is missed")
+        site.knarr("backup", "accept", "far")
         change(site, "write a --content new")
         tear(site, cloud, ".knarr-place")
         shutil.rmtree(site.path("data"))

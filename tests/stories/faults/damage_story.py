@@ -225,7 +225,7 @@ def not_copied(site):
         has(site.refused(*words), "is damaged")
         until(lambda: site.run(*words).returncode == 0, "the file is repaired")
     site.configure(two(site))
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: os.path.exists(at(site, "b2", "copied")), "the new backup is filled")
     site.in_sync()
     same([content_of(at(site, "b2", name)) for name in ("copied", "grows", "cut")] == [LARGE, SMALL + b"x", LARGE[:600]], True)
@@ -248,7 +248,7 @@ def appended_before_a_crash(site, is_torn):
     reads = [Read(client, LARGE + b"tail", is_part) for client in Clients.NAMES[:-1] for is_part in (False, True)]
     for read in reads:
         put(site, read.name, LARGE)
-    site.knarr("reload")  # makes a checkpoint
+    site.knarr("config", "reload")  # makes a checkpoint
     for read in reads:
         site.write(ROOT + read.name, "tail", "--append", "--wait")
         read.part = read.part and slice(len(LARGE) - 5, len(LARGE))
@@ -332,12 +332,12 @@ def renamed_and_paused(site):
     site.start()
     put(site, "old/a", LARGE)
     rot(at(site, PRIMARY, "old/a"))
-    site.knarr("sync", "pause", FIRST)
+    site.knarr("backup", "pause", FIRST)
     site.knarr("mv", ROOT + "old", ROOT + "new")
     same(site.stop(), 0)
     site.start()
     same(site.run("cat", ROOT + "new/a").stdout == LARGE, True)
-    site.knarr("sync", "resume", FIRST)
+    site.knarr("backup", "resume", FIRST)
     until(lambda: all(content_if_there(at(site, where, "new/a")) == LARGE for where in (PRIMARY, FIRST)), "the file is repaired")
 
 

@@ -68,7 +68,7 @@ def small_segments(site):
         site.write(ROOT + "a", "a")
         same(largest_segment(), 4 * MIB)
         disk.remount("size=1500m")
-        site.knarr("reload")
+        site.knarr("config", "reload")
         site.write(ROOT + "b", "b")
         same(largest_segment(), 32 * MIB)
         same(site.stop(), 0)
@@ -86,7 +86,7 @@ def backup_full(site):
         disk.fill()
         for i in range(20):
             site.write("viking://resources/f%d" % i, "x" * 8000)
-        site.knarr("sync", "wait", "--on", "b2")
+        site.knarr("wait", "--on", "b2")
         status = until(lambda: site.status("b1")["reason"] and site.status("b1"), "a reason")
         has(status["reason"], "No space left")
         same(status["dead"], 0)
@@ -124,7 +124,7 @@ def no_space_for_the_manifest(site):
     def import_all(content):
         for i in range(150):
             replace(site.path("tree", str(i)), "%s %d" % (content, i))
-        site.knarr("import", "tree", "tree")
+        site.knarr("put", "-r", "tree", "tree")
 
     with Mounted(site, "b1", 16 * MIB) as disk:
         site.configure()
@@ -133,14 +133,14 @@ def no_space_for_the_manifest(site):
         import_all("old")
         site.in_sync()
         before = replica(site, "b1")
-        site.knarr("sync", "pause", "b1")
+        site.knarr("backup", "pause", "b1")
         import_all("newer")
         replace(site.path("b1/.room"), "x" * 12000)
         disk.fill()
         os.remove(site.path("b1/.room"))
-        site.knarr("sync", "resume", "b1")
+        site.knarr("backup", "resume", "b1")
         until(lambda: "space" in site.status()["reason"], "the backup reports its full disk")
-        site.refused("sync", "wait", "--timeout", "1")
+        site.refused("wait", "--timeout", "1")
         same(restored_files(site), before)
 
 
@@ -152,17 +152,17 @@ def renames_on_a_full_backup(site):
         os.mkdir(site.path("tree"))
         for i in range(150):
             replace(site.path("tree", str(i)), "old %d" % i)
-        site.knarr("import", "tree", "tree")
+        site.knarr("put", "-r", "tree", "tree")
         site.in_sync()
         before = replica(site, "b1")
-        site.knarr("sync", "pause", "b1")
+        site.knarr("backup", "pause", "b1")
         for i in range(150):
             replace(site.path("tree", str(i)), "newer %d" % i)
-        site.knarr("import", "tree", "tree")
+        site.knarr("put", "-r", "tree", "tree")
         for i in range(3):
             site.knarr("mv", "tree/%d" % i, "tree/renamed-%d" % i)
         disk.fill()
-        site.knarr("sync", "resume", "b1")
+        site.knarr("backup", "resume", "b1")
         until(lambda: not os.path.exists(site.path("b1/default/resources/tree/0")), "an old name is gone")
         same(restored_files(site), before)
 
@@ -212,7 +212,7 @@ def backup_read_only(site):
         site.write("viking://resources/a", "written")
         until(lambda: "Read-only" in site.status("b1")["reason"], "the status has the reason")
         disk.remount("rw")
-        site.knarr("sync", "retry")
+        site.knarr("backup", "retry")
         site.in_sync()
         same(replica(site, "b1"), {b"before": b"before", b"a": b"written"})
 
@@ -283,7 +283,7 @@ def serves_without_space(site, name):
     same(site.knarr("read", ROOT + name + "/a"), "kept")
     site.knarr("rm", ROOT + name + "/a", "--wait")
     site.knarr("rm", "-r", ROOT + name, "--wait")
-    site.knarr("reload")
+    site.knarr("config", "reload")
 
 
 def filled_by_another_program(what, *options, survives_crash=True):
@@ -348,7 +348,7 @@ def full_before_the_first_change(site):
         use_up(other, "blocks")
         for name in "abc":
             site.knarr("rm", ROOT + name)
-            site.knarr("reload")
+            site.knarr("config", "reload")
 
 
 def large_file_on_full_disk(site):

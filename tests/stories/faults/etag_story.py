@@ -83,7 +83,7 @@ def new_keys(site, service):
             configure(site, item, knarr={"legacy_plaintext": "allow"})
             site.knarr("key", step)
             site.start()
-            site.knarr("plan", "--apply", "--wait")
+            site.knarr("config", "apply", "--wait")
             assert sum(sizes) < 4096, (step, sizes)
             for name, data in FILES.items():
                 assert decrypt(key_of(site), "/default/resources/d/" + name, content(service, "d/" + name)) == data
@@ -183,12 +183,12 @@ def cheap_scans(site, service):
         configure(site, item)
         site.knarr("key", "init")
         site.start()
-        site.knarr("import", site.path("source"), "old")
+        site.knarr("put", "-r", site.path("source"), "old")
         put_files(site, "old")
         site.knarr("mv", "old", "d")
         site.in_sync()
         same(scheduled_scan(site, proxy, item), [])
-        site.knarr("key", "rotate", name="knarrd")
+        site.knarr("key", "rotate")
         same(len(scheduled_scan(site, proxy, item)), 43, "each header once")
         same(site.stop(), 0)
         configure(site, item)

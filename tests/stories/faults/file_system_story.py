@@ -33,10 +33,10 @@ def older_files(site, directory):
 
 def has_all(site):
     """Assert that the backup equals the primary."""
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     applied = site.status("usb")["applied"]
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     has(site.knarr("verify"), "no findings")
     return applied
 

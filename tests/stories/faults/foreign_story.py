@@ -113,7 +113,7 @@ def at_a_released_path(site):
         until(lambda: not os.path.exists(at(site, PRIMARY, name)), "the content leaves")
     same(site.stop(), 0)
     site.start()
-    site.knarr("plan", "--apply", "--wait")  # ends after the start has checked these paths
+    site.knarr("config", "apply", "--wait")  # ends after the start has checked these paths
     for name in names:
         create(at(site, PRIMARY, name), name.encode())
     has(site.refused("mv", ROOT + "moved.pdf", ROOT + "new.pdf"), "in the way")
@@ -165,7 +165,7 @@ def same_size_and_time(site):
     def upload(byte):
         create(site.path("source/a"), byte * (16 << 20))
         os.utime(site.path("source/a"), (1, 1))
-        site.knarr("import", site.path("source"), ROOT + "new")
+        site.knarr("put", "-r", site.path("source"), ROOT + "new")
         site.knarr("mv", ROOT + "new/a", ROOT + "a")
         return json.loads(site.knarr("stat", ROOT + "a", "--json"))
 

@@ -83,7 +83,7 @@ def with_server(site):
         site.write("viking://resources/a", "a", "--wait")
         far.hang()
         site.write("viking://resources/b", "b")
-        done = site.run("sync", "status", timeout=SOON_SECONDS)
+        done = site.run("status", timeout=SOON_SECONDS)
         same(done.returncode, 0, done.stderr)
         done = site.run("doctor", timeout=SOON_SECONDS)
         has(done.stdout.decode(), "a server is running", "Backup near:", "Backup far:")
@@ -102,7 +102,7 @@ def files_with_server(site):
             done = site.run(*words, timeout=SOON_SECONDS)
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
-        has(site.knarr("prune", "far"), "no file to prune")
+        has(site.knarr("backup", "prune", "far"), "no file to prune")
         site.servers[-1].kill()
         far.answer()  # a call that the file system has already taken outlives kill -9
         site.stop(signal.SIGKILL)

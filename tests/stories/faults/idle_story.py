@@ -89,7 +89,7 @@ def no_request_reaches_a_disk(site):
     site.knarr("rm", ROOT + "c")
     until(lambda: site.run("stat", ROOT + "folder/watched").returncode == 0, "the folder is copied")
     site.in_sync()
-    site.knarr("sync", "pause", "paused")
+    site.knarr("backup", "pause", "paused")
     time.sleep(SETTLE_SECONDS)
     for disk in disks.values():
         disk.drop_caches()
@@ -102,7 +102,7 @@ def no_request_reaches_a_disk(site):
             assert ask(site, "GET", path).status != 404, path
         time.sleep(5)
     same({name: disk.sectors() for name, disk in disks.items()}, before, "sectors read and written")
-    site.knarr("sync", "pause", "only-read")
+    site.knarr("backup", "pause", "only-read")
     for name in ("paused", "only-read"):
         until(lambda: subprocess.run(["umount", site.path(name)]).returncode == 0, "a paused disk is free")
 

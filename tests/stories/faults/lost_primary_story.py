@@ -157,7 +157,7 @@ def losses(site, count, seed, is_encrypted=False, rate="300K"):
     s3.do("PUT", "/table")
     table, restic, chance, behind = Table(seed), Restic(site, s3, seed + 1), random.Random(seed + 2), []
     for _ in range(count):
-        site.knarr("sync", "limit", "b1", rate)
+        site.knarr("backup", "limit", "b1", rate)
         promised = lose_primary(site, s3, table, restic, chance.uniform(0, 3))
         written = table.manifest["version"]
         site.knarr("restore", "--whole")

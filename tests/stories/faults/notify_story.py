@@ -25,7 +25,7 @@ def start(site, url, **settings):
 
 
 def fail(site):
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.write("viking://resources/a", "a")
 
 
@@ -46,10 +46,10 @@ def ntfy(site, receiver):
     start(site, receiver.url + "/" + SECRET)
     has(receiver.next().text, "OK: 1 backup")
     fail(site)
-    same(receiver.next().text, site.knarr("sync", "status", "--check", code=1).strip())
-    site.knarr("reload")
+    same(receiver.next().text, site.knarr("status", "--check", code=1).strip())
+    site.knarr("config", "reload")
     until(lambda: "verdict=not_well" in site.logged(), "the notifier has the answer")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.stop(signal.SIGKILL)
     site.start()
     has(receiver.next().title, "well again")
@@ -64,11 +64,11 @@ def healthchecks(site, receiver):
     fail(site)
     until(lambda: "NOT WELL" in receiver.next().text, "the fault")
     has(receiver.next().text, "NOT WELL")
-    has(site.knarr("notify", "test"), "Healthchecks")
+    has(site.knarr("doctor", "--notify"), "Healthchecks")
     same({(post.path, post.text[:3]) for post in receiver.posts},
          {(check + "?create=1", "OK:"), (check + "/fail?create=1", "NOT"), (check + "/log?create=1", "Thi")})
     receiver.answer = 200, b"OK (not found)"
-    has(site.refused("notify", "test"), "did not take")
+    has(site.refused("doctor", "--notify"), "did not take")
 
 
 @with_receiver
@@ -96,7 +96,7 @@ def bad_receiver(site, receiver):
     receiver.answers.clear()
     receiver.next()
     site.write("viking://resources/a", "a", "--wait")
-    site.knarr("reload")
+    site.knarr("config", "reload")
     same(site.stop(), 0)
     assert "Timeout" not in site.logged()
 
@@ -106,7 +106,7 @@ def secret(site, receiver):
     server = start(site, receiver.url + "/first", http=True)
     receiver.next()
     site.write_conf(content_of(site.conf).decode().replace("/first", "/" + SECRET))
-    has(site.knarr("reload"), "notify_url", "(another)")
+    has(site.knarr("config", "reload"), "notify_url", "(another)")
     same(receiver.next().path, "/" + SECRET)
     until(lambda: len(children(server)) == 2, "one gateway and one notifier")
     for child in children(server):
@@ -134,8 +134,8 @@ def real_ntfy(site):
     site.clients.append(subprocess.Popen(["ntfy", "serve", "--listen-http", address, "--visitor-request-limit-burst", "100000"],
                                          stderr=subprocess.DEVNULL))
     until(lambda: messages() == [], "ntfy answers")
-    for count, step in enumerate((lambda: start(site, url), lambda: fail(site), lambda: site.knarr("sync", "resume", "b1"),
-                                  lambda: site.knarr("notify", "test")), 1):
+    for count, step in enumerate((lambda: start(site, url), lambda: fail(site), lambda: site.knarr("backup", "resume", "b1"),
+                                  lambda: site.knarr("doctor", "--notify")), 1):
         step()
         until(lambda: len(messages()) == count, "message %d" % count)
     same([(message["title"].split(": ")[1], message.get("priority", 3)) for message in messages()],
@@ -164,7 +164,7 @@ def travels(pauses):
         becomes(site, "idle")
         clock_story.set_clock(site, "+0")
         if pauses:
-            site.knarr("sync", "pause", "b1")
+            site.knarr("backup", "pause", "b1")
         os.rename(site.path("usb"), site.path("bag"))
         site.write("viking://resources/b", "b")
         since = re.match(r"away since ([^,]*)", becomes(site, "away"))[1]
@@ -172,12 +172,12 @@ def travels(pauses):
         same(site.stop(), 0)
         clock_story.start(site, "+6d")
         becomes(site, "away")
-        has(site.knarr("sync", "status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
+        has(site.knarr("status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
             'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
         clock_story.set_clock(site, "+8d")
-        has(site.knarr("sync", "status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
-        site.refused("sync", "wait", "--timeout", "0.5")
+        has(site.knarr("status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
+        site.refused("wait", "--timeout", "0.5")
         has(site.refused("drill"), "'b1' was not seen")
         os.rename(site.path("bag"), site.path("usb"))
         becomes(site, "idle")
@@ -191,7 +191,7 @@ def worker_travels(site):
     becomes(site, "idle")
     site.workers.stop()
     becomes(site, "away")
-    site.knarr("sync", "status", "--check")
+    site.knarr("status", "--check")
 
 
 def never_complete(site):
@@ -199,9 +199,9 @@ def never_complete(site):
     site.start()
     site.write("viking://resources/a", "a")
     site.configure([backup("b1", site.path("b1"), away_days=7, history=False)])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     becomes(site, "idle")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     has(becomes(site, "down"), "away_days do not count, because the backup lacks older files")
 
 
@@ -212,7 +212,7 @@ def broken(site):
     site.steer("control", "all down")
     site.write("viking://resources/a", "a")
     becomes(site, "down")
-    site.knarr("sync", "status", "--check", code=1)
+    site.knarr("status", "--check", code=1)
 
 
 if __name__ == "__main__":

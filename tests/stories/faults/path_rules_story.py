@@ -82,7 +82,7 @@ def tour(*names):
             lies_on(site, old, "")
         site.in_sync()
         site.knarr("verify", "--content")
-        site.knarr("sync", "status", "--check")
+        site.knarr("status", "--check")
     return story
 
 
@@ -96,7 +96,7 @@ def parent(site):
 
 def crash(site):
     begin(site, "at-a", checkpoint_ms=600000)
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     move(site, "at-a", "at-b")
     site.stop(signal.SIGKILL)
     configure(site)
@@ -104,15 +104,15 @@ def crash(site):
     is_readable(site, "at-b")
     move(site, "at-b", "twice")
     lies_on(site, "twice", "primary a")
-    site.knarr("sync", "resume", "b")
+    site.knarr("backup", "resume", "b")
     await_placement(site, "twice", "primary a b")
 
 
 def new_target_lags(site):
     begin(site, "at-a")
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     move(site, "at-a", "at-b")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     lose_primary(site)
     site.start()
     lies_on(site, "at-b", "b")
@@ -121,20 +121,20 @@ def new_target_lags(site):
 
 def only_taker_is_paused(site):
     begin(site, "at-b")
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     site.write(ROOT + "twice/x", "x")
     until(lambda: site.run("status", "--check").returncode == 0, "b has all files")
     move(site, "at-b", "once")
     await_placement(site, "once", "primary")  # the check may pass while b keeps the content
-    has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "remedy: knarr sync resume a")
-    site.knarr("sync", "resume", "a")
+    has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "remedy: knarr backup resume a")
+    site.knarr("backup", "resume", "a")
     await_placement(site, "once", WANTED["once"])
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
 
 def damaged(site):
     begin(site, "twice", "primary a b")
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     for file, content in FILES.items():
         os.remove(on(site, "a", "twice", file))
         before = os.stat(on(site, "primary", "twice", file))
@@ -143,7 +143,7 @@ def damaged(site):
         os.utime(rotten.name, ns=(before.st_atime_ns, before.st_mtime_ns))
     move(site, "twice", "once")
     lies_on(site, "once", "primary")
-    site.knarr("sync", "resume", "a")
+    site.knarr("backup", "resume", "a")
     lies_on(site, "once", "primary a")
 
 
@@ -162,25 +162,25 @@ def unconfirmed(site):
 
 def explained(site):
     def receivers(uri, *more):
-        return "".join(entry["name"] for entry in json.loads(site.knarr(*more, "explain", uri, "--json"))["backups"] if entry["gets"])
+        return "".join(entry["name"] for entry in json.loads(site.knarr(*more, "config", "explain", uri, "--json"))["backups"] if entry["gets"])
 
     begin(site, "once")
-    has(site.knarr("explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
-    has(site.knarr("explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
+    has(site.knarr("config", "explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
+    has(site.knarr("config", "explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
     same([receivers(ROOT + name) for name in ("", "once/x", "once-more/x", "Once/x", "x/once/x", "theirs/x", "at-b")],
          ["ab", "a", "ab", "ab", "ab", "ab", "b"])
     same((receivers("s3://scratch/x"), receivers(ROOT + "theirs/x", "--account", "other")), ("a", "a"))
     site.in_sync()
     same(site.stop(), 0)
-    has(site.knarr("export"), "Remove each FilePathPolicy")
+    has(site.knarr("openviking", "export"), "Remove each FilePathPolicy")
 
 
 def lifted(site):
     configure(site, excludes=[], redirects=[])
     site.start()
-    for folder, apply in ("reloaded", lambda: site.knarr("reload")), ("restarted", lambda: (site.stop(signal.SIGKILL), site.start())):
+    for folder, apply in ("reloaded", lambda: site.knarr("config", "reload")), ("restarted", lambda: (site.stop(signal.SIGKILL), site.start())):
         configure(site, excludes=[rule(folder)], redirects=[])
-        site.knarr("reload")
+        site.knarr("config", "reload")
         site.write(ROOT + folder + "/file", "x")
         site.in_sync()
         same(content_if_there(on(site, "b", folder, "file")), None)
@@ -188,7 +188,7 @@ def lifted(site):
         apply()
         until(lambda: site.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "all is well")
         same(content_if_there(on(site, "b", folder, "file")), b"x")
-    same(content_if_there(on(site, "b", "reloaded/file")), b"x")  # only plan --apply takes a copy away
+    same(content_if_there(on(site, "b", "reloaded/file")), b"x")  # only config apply takes a copy away
 
 
 def planned(site):
@@ -196,13 +196,13 @@ def planned(site):
     for rules, wanted in ({"excludes": [rule("twice")]}, "primary a"), ({"redirects": [rule("twice", target=["b"])]}, "b"):
         shutil.copy(site.conf, site.path("old.conf"))
         configure(site, **rules)
-        has(site.knarr("--config", "old.conf", "plan", site.conf, name="knarrd"), "drop 2 files")
-        has(site.knarr("reload"), "FilePathPolicy 'viking://resources/twice'")
-        site.knarr("plan", "--apply", "--wait")
+        has(site.knarr("--config", "old.conf", "config", "plan", site.conf), "drop 2 files")
+        has(site.knarr("config", "reload"), "FilePathPolicy 'viking://resources/twice'")
+        site.knarr("config", "apply", "--wait")
         await_placement(site, "twice", wanted)
-    has(site.knarr("plan", site.path("old.conf")), "backup 'a'  copy 2 files")  # only the catalog knows these files
+    has(site.knarr("config", "plan", site.path("old.conf")), "backup 'a'  copy 2 files")  # only the catalog knows these files
     same(site.stop(), 0)
-    has(site.knarr("plan", site.path("old.conf")), "backup 'a'  copy 2 files")
+    has(site.knarr("config", "plan", site.path("old.conf")), "backup 'a'  copy 2 files")
 
 
 def contradictions(site):
@@ -212,10 +212,10 @@ def contradictions(site):
     for other in rule("d"), rule("d/e"), size, extension:
         for exclude, redirect in (rule("d"), other), (other, rule("d")):
             configure(site, [exclude], [{**redirect, "target": ["b"]}])
-            done = site.run("reload")
+            done = site.run("config", "reload")
             has((done.stdout + done.stderr).decode(), "would be redirected to 'b', which excludes it")
     configure(site, [rule("d")], [rule("d", target=["a"]), {**size, "target": ["b"]}])
-    site.knarr("reload")
+    site.knarr("config", "reload")
 
 
 if __name__ == "__main__":
@@ -230,6 +230,6 @@ if __name__ == "__main__":
         ("after a restore, a directory leaves its rule while the only holder is away", unconfirmed),
         ("explain and export know rules by path", explained),
         ("after the end of an exclude, OK means that the backup has the older files", lifted),
-        ("plan, reload and plan --apply know rules by path", planned),
+        ("plan, reload and config apply know rules by path", planned),
         ("a target must not exclude its files", contradictions),
     ])

@@ -53,7 +53,7 @@ def is_replaced(old):
     for words in ("write", "late", "--content", "x"), ("rm", "a"), ("mv", "a", "b"), ("mkdir", "d"):
         refusal = old.refused(*words)
         name = "nas" if "'nas'" in refusal else "eu"
-        has(refusal, "this server takes no changes", "knarr restore " + name, "knarr accept " + name)
+        has(refusal, "this server takes no changes", "knarr restore " + name, "knarr backup accept " + name)
 
 
 def in_a_region(old):
@@ -88,8 +88,8 @@ def in_a_region(old):
     old.start()
     is_replaced(old)
     same(old.knarr("read", "a"), SECRET)
-    has(old.knarr("sync", "status"), "this server takes no changes")
-    old.knarr("sync", "status", "--check", code=1)
+    has(old.knarr("status"), "this server takes no changes")
+    old.knarr("status", "--check", code=1)
 
 
 def before_the_new_start(old):
@@ -101,7 +101,7 @@ def before_the_new_start(old):
         promote(new, "eu", conf)
         server.send_signal(signal.SIGCONT)
         is_replaced(old)
-        old.knarr("accept", "eu")
+        old.knarr("backup", "accept", "eu")
         old.write("a", "mine", "--wait")
 
 
@@ -111,7 +111,7 @@ def lost_with_a_disk(old):
     old.start()
     old.write("a", "old", "--wait")
     old.in_sync()
-    old.knarr("sync", "pause", "eu")
+    old.knarr("backup", "pause", "eu")
     old.write("unsent", "old")
     same(old.stop(), 0)
     with other_machine(old) as new:
@@ -119,7 +119,7 @@ def lost_with_a_disk(old):
         new.start()
         new.write("a", "new", "--wait")
     old.start()
-    old.knarr("sync", "resume", "eu")
+    old.knarr("backup", "resume", "eu")
 
 
 def the_way_back(old):
@@ -139,18 +139,18 @@ def without_that_backup(old):
         promote(new, "eu")
     is_replaced(old)
     old.configure()
-    old.knarr("reload")
+    old.knarr("config", "reload")
     old.write("a", "mine", "--wait")
 
 
 def only_a_promotion_counts(old):
     with lost_with_a_disk(old) as new:
         new.knarr("restore")
-    until(lambda: "knarr accept eu" in old.knarr("sync", "status"), "the backup is refused")
+    until(lambda: "knarr backup accept eu" in old.knarr("status"), "the backup is refused")
     old.write("a", "mine")
     marker = old.path("eu/.knarr-place")
     replace(marker, content_of(marker).decode() + "workspace another\npromoted 99\n")
-    until(lambda: "belongs to the workspace" in old.knarr("sync", "status"), "the backup is foreign")
+    until(lambda: "belongs to the workspace" in old.knarr("status"), "the backup is foreign")
     old.write("a", "still mine")
 
 

@@ -26,7 +26,7 @@ def is_whole(site):
 def whole_files(site):
     pause(site)
     files = {path.removeprefix(INSIDE): content for path, content in manifest.whole_of(site.path("b1")).items()}
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     return files
 
 
@@ -40,7 +40,7 @@ def lagging(site):
     site.start()
     old = {name: put(site, name, os.urandom(LARGE)) for name in ("replaced", "removed", "renamed", "rotated", "d/below")}
     is_whole(site)
-    has(site.knarr("sync", "status"), "WHOLE POINT", " 0.0 s ago ")
+    has(site.knarr("status"), "WHOLE POINT", " 0.0 s ago ")
     site.steer("control", REFUSE)
     put(site, "late", b"late")
     for change in (("write", "replaced", "--content", "1"), ("write", "replaced", "--content", "2"), ("rm", "removed"),
@@ -53,8 +53,8 @@ def lagging(site):
     site.write(ROOT + "replaced", "6", "--wait")
     assert whole_files(site) == old
     site.steer("control", "")
-    site.knarr("sync", "retry")
-    site.knarr("sync", "wait")
+    site.knarr("backup", "retry")
+    site.knarr("wait")
     same(site.status()["whole_ms"], 0)
     until(lambda: not priors(site), "the priors go")
     assert whole_files(site) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
@@ -90,7 +90,7 @@ def overwritten(site):
     site.configure()
     site.start()
     is_whole(site)
-    site.knarr("sync", "limit", "b1", "4M")
+    site.knarr("backup", "limit", "b1", "4M")
     versions, ages = itertools.count(1), [0]
 
     def has_advanced():
@@ -119,10 +119,10 @@ def full(site):
         site.knarr("rm", "old", "--wait")
         put(site, "late", os.urandom(7 * MIB), "--wait")
         assert "whole_ms" not in site.status()
-        has(site.knarr("sync", "status"), "no space for a whole point")
+        has(site.knarr("status"), "no space for a whole point")
         site.knarr("rm", "huge")
         is_whole(site)
-        assert "no space" not in site.knarr("sync", "status")
+        assert "no space" not in site.knarr("status")
 
 
 def full_for_a_while(site):
@@ -157,7 +157,7 @@ def imported(site):
     put(site, "late", b"late")
     same(site.stop(), 0)
     encryption_story.begin(site, *items, knarr={"legacy_plaintext": "allow"})
-    site.knarr("plan", "--apply")
+    site.knarr("config", "apply")
     until(lambda: content_of(on(site, "b1", "a")) != b"old", "the copy is encrypted")
     same(site.stop(), 0)
     has(lose_and_restore(site), "has 1 file, 3 B", "a whole point")
@@ -168,7 +168,7 @@ def lost_segment(site):
     site.start()
     for name in "abcdef":
         put(site, name, b"1")
-        site.knarr("sync", "wait")
+        site.knarr("wait")
     same(site.stop(), 0)
     site.start()
     site.in_sync()
@@ -269,12 +269,12 @@ def leftover_directory(site):
     same(site.stop(), 0)
     lose_and_restore(site)
     site.start()
-    site.knarr("sync", "wait", "--timeout", "30")
+    site.knarr("wait", "--timeout", "30")
     same(content_of(on(site, "b1", "a")), b"file")
     aside = site.path("b1/.knarr-aside/*/default/resources/a/b/c")
     same([content_of(path) for path in glob.glob(aside)], [b"newer"])
     site.knarr("verify", "--content")
-    site.knarr("prune", "b1", "--yes")
+    site.knarr("backup", "prune", "b1", "--yes")
     until(lambda: not glob.glob(aside), "prune removes the leftover")
     has(site.knarr("drill"), "1 file", "a whole point")
 
@@ -304,7 +304,7 @@ def slow_target(site):
     site.start()
     for name in "data.zip", "index":
         put(site, name, b"old " + name.encode())
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     pause(site)
     for name in "data.zip", "index":
         put(site, name, b"new " + name.encode())
@@ -320,7 +320,7 @@ def plain_priors(site):
     def shows(digest):
         pause(site)
         segments = b"".join(map(content_of, glob.glob(site.path("b1/.knarr-manifest/*"))))
-        site.knarr("sync", "resume", "b1")
+        site.knarr("backup", "resume", "b1")
         return digest in segments or digest.hex().encode() in segments
 
     items = [steered(site)]
@@ -336,7 +336,7 @@ def plain_priors(site):
     encryption_story.begin(site, *items, knarr={"legacy_plaintext": "allow"})
     until(lambda: not os.path.exists(site.path("b1/.knarr-manifest/%016x" % 1)), "the manifest is written again")
     site.steer("control", "")
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     until(lambda: not priors(site) and not shows(digest), "the hash goes with the prior")
 
 

@@ -166,7 +166,7 @@ def keys_for_s3(site):
     s3_key(site, s3, "reader", "--read-only").do("GET", "/photos/a")
     same(statuses(), [403] * 3)
     configure_both(site, {"keys": [{**ALL, "read_only": True}]})
-    Client(both_after(site, lambda: site.knarr("reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    Client(both_after(site, lambda: site.knarr("config", "reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
     same(listed(site)["writer"][-2:], ["no-parent", "photos,more"])
 
 
@@ -189,7 +189,7 @@ def requests_under_way(site):
     client.connection.request("GET", client.link("GET", "/photos/large"))
     download = client.connection.getresponse()
     same(download.status, 200)
-    both_after(site, lambda: site.knarr("reload"))  # the requests stay with the old gateways
+    both_after(site, lambda: site.knarr("config", "reload"))  # the requests stay with the old gateways
     for name in "ann", "app":
         site.knarr("access", "revoke", name)
     same([finish()[9:12] for finish in unfinished + [innocent]], [b"401"] * 4 + [b"403"] * 3 + [b"201"])
@@ -202,10 +202,10 @@ def a_reload_takes_keys_away(site):
     from_file = {"keys": [{"access_key": "all", "secret_key_file": site.path("secret"), "buckets": ["*"]}]}
     s3, key = serve(site, from_file), derived_key(site, "ann")
     unfinished = begin_requests(site, key, s3)
-    unfinished += begin_requests(site, key, both_after(site, lambda: site.knarr("reload")))
+    unfinished += begin_requests(site, key, both_after(site, lambda: site.knarr("config", "reload")))
     replace(site.path("secret"), "another secret")
     configure_both(site, from_file, root="new" + ROOT)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     same({finish()[9:12] for finish in unfinished} - {b"", b"401", b"403"}, set())
     same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
     same(status(site, derived_key(site, "ann")), 200)

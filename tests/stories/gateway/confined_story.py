@@ -24,7 +24,7 @@ import os, sys
 public, secret = sys.stdin.read().split("\0")[2:4]
 with open("stolen_secret", "w") as file:
     file.write('curve\n    public-key = "%s"\n    secret-key = "%s"\n' % (public, secret))
-keys = ["--key", "stolen", "--server-key", "keys/server"] if secret else []
+keys = ["--client-key", "stolen", "--server-key", "keys/server"] if secret else []
 os.execv("bin/knarr", ["knarr", "--config", "ov.conf", *keys, "prune", "b", "--versions-before", "1s", "--yes"])
 """
 
@@ -50,7 +50,7 @@ def own_secrets(site):
         raise LeftOut("only root may read a gateway's memory")
     port, closed = free_ports(2)
     site.configure()
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     site.server_environment["FAR"] = "secret-of-the-bucket"
     far = {"name": "far", "backend": "s3", "s3": {"bucket": "far", "region": "r", "endpoint": "http://127.0.0.1:%d" % closed,
                                                   "access_key": "a", "secret_key": "${FAR}"}}
@@ -94,14 +94,14 @@ def no_pruning(site):
     replace(site.path("bin/knarr-gateway"), BROKEN_GATEWAY)
     os.chmod(site.path("bin/knarr-gateway"), 0o755)
     site.configure()
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     for more in {}, {"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "curve_dir": site.path("keys")}:
         site.configure([backup("b", site.path("b"), keep_days=7)], server={"port": 0}, knarr={"http": True, **more})
         before = len(site.logged())
         site.start()
         until(lambda: "may not prune" in site.logged()[before:], "the server refuses")
         site.in_sync()
-        site.knarr("prune", "b", "--versions-before", "1s", "--yes")
+        site.knarr("backup", "prune", "b", "--versions-before", "1s", "--yes")
         site.stop()
 
 
@@ -111,7 +111,7 @@ def no_survivor(site):
     server = site.servers[-1].pid
     gateway = os.pidfd_open(int(content_of("/proc/%d/task/%d/children" % (server, server))))
     signal.pidfd_send_signal(gateway, signal.SIGSTOP)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     site.stop()
     if not select.select([gateway], [], [], TIMEOUT_SECONDS)[0]:
         signal.pidfd_send_signal(gateway, signal.SIGKILL)

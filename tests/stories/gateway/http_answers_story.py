@@ -98,7 +98,7 @@ def statuses(site):
         get(site, "fs/ls", uri=uri + "/x").error(404, "NOT_FOUND")
     same((get(site, "debug/health").result()["healthy"], get(site, "stats/memories").result()["total_memories"]), (True, 0))
     for route in "search/find", "admin/accounts", "agent-evolution/experiences/outcomes", "openviking-assets/resolve":
-        has(post(site, route).error(501, "UNIMPLEMENTED")["message"], "knarr init --openviking OV.CONF")
+        has(post(site, route).error(501, "UNIMPLEMENTED")["message"], "knarr openviking attach OV.CONF")
 
 
 def other_directory(site):

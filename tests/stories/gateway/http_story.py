@@ -73,7 +73,7 @@ def long_download(site):
     connection.request("GET", "/api/v1/content/download?uri=" + A)
     answer, before = connection.getresponse(), gateway_of(site)
     beginning = answer.read(1000)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: len(addresses(site)) == 2, "another gateway")
     same(ask(site, "GET", "/health").status, 200)
     same(beginning + answer.read() == bytes(range(256)) * 200000, True)
@@ -85,7 +85,7 @@ def encrypted_endpoint(site):
     """The gateway speaks with the server's own keys."""
     port, = free_ports(1)
     site.configure()
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     serve(site, knarr={"endpoint": "tcp://*:%d" % port, "curve_dir": site.path("keys")})
     write(site, A, "secret")
     same(read(site, A), "secret")
@@ -206,7 +206,7 @@ def taken_port(site):
         reason = "cannot listen at 127.0.0.1 port %d: Address already in use" % port
         has(site.logged(), reason)
         until(lambda: "the HTTP API does not serve: " + reason in site.run("doctor").stdout.decode(), "doctor has the problem")
-    site.knarr("reload")
+    site.knarr("config", "reload")
     same(read(await_gateway(site), A), "without HTTP")
     has(site.knarr("doctor", name="knarrd"), "http://127.0.0.1:%d answers" % port)
 
@@ -218,7 +218,7 @@ def other_port(site):
     before = site.url
     port, = free_ports(1)
     site.configure(knarr={"http": True}, server={"port": port})
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: await_gateway(site).url != before, "another address")
     same(read(site, A), "moves")
 
@@ -232,7 +232,7 @@ def new_connection(site):
     write(site, A, "accepted after both connections")
     port, = free_ports(1)
     site.configure(knarr={"http": True}, server={"port": port})
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: len(addresses(site)) == 2, "the new gateway is ready")
     early.request("GET", "/health")
     same(early.getresponse().status, 200)

@@ -146,7 +146,7 @@ def other_endpoints(site):
     os.unlink(site.path("data/.knarr/knarr.sock"))
     has(status_for_nobody(site), "403")
     site.stop()
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     for more, expected in (({}, "200\n"), ({"curve_dir": site.path("keys")}, "That socket needs a key")):
         serve(site, knarr={"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], **more})
         has(status_for_nobody(site), expected)

@@ -55,11 +55,11 @@ def tls(site):
     has(site.run("doctor").stdout.decode(), "HTTP TLS", "expires within two weeks")
 
     certify(site, 90, "next")
-    has(site.refused("reload"), "not a certificate and its key")
+    has(site.refused("config", "reload"), "not a certificate and its key")
     assert both_serve()
     os.rename(site.path("next"), site.path("crt"))
     assert not both_serve()
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(both_serve, "both gateways have the new certificate")
 
     conf = json.loads(content_of(site.conf))
@@ -134,7 +134,7 @@ def names_of_backups(site):
         assert names_backup(s3.do(method, "/photos/a", b"a" * (method == "PUT"), headers)), method
         answer = s3.send(method, s3.link(method, "/photos/a"), b"a" * (method == "PUT"), headers)
         same((answer.status, names_backup(answer)), (200, False), method)
-    site.knarr("sync", "pause", "vault")
+    site.knarr("backup", "pause", "vault")
     headers = {"x-knarr-acks": "1", "x-knarr-timeout-ms": "50"}
     assert b"vault" in s3.ask("PUT", "/photos/b", b"", headers).body
     assert not names_backup(s3.send("PUT", s3.link("PUT", "/photos/b"), b"", headers))

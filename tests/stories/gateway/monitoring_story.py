@@ -128,7 +128,7 @@ def s3_requests(site):
     s3.ask("GET", "/photos/a", query={"torrent": ""})
     s3.send("GET", "/minio/health/live")
     s3_api_support.Client(s3.url, {**s3_api_support.ALL, "secret_key": "wrong"}).ask("PUT", "/photos/a", b"b")
-    site.knarr("reload")  # new gateways go on with the same counts
+    site.knarr("config", "reload")  # new gateways go on with the same counts
     s3_api_support.Client(s3.url).do("PUT", "/photos/b", b"b")
     expected = {'{operation="%s",status="%d"}' % (operation, status): count for operation, status, count in (
         ("CreateBucket", 200, 1), ("PutObject", 200, 2), ("PutObject", 403, 1), ("GetObject", 404, 1), ("Other", 501, 1))}
@@ -172,7 +172,7 @@ def tables(site):
 def only_a_cache(site):
     serve(site, items=[{"name": "cache", "backend": "memory"}])
     until(lambda: ask(site, "GET", "/api/v1/observer/system").result()["errors"] == [
-        "there is no backup: cache is only in memory; remedy: knarr backup add disk NAME DIRECTORY ; "
+        "there is no backup: cache is only in memory; remedy: knarr backup add NAME DIRECTORY ; "
         "For a bucket or another machine, see knarr backup --help"], "the error")
     same(metrics(site)["knarr_ok"], 0)
     same(ask(site, "GET", "/api/v1/observer/system").result()["is_healthy"], False)
@@ -214,7 +214,7 @@ def uploads_and_reloads(site):
     before = metrics_with(site, lambda samples: samples.get(uploads) == 1, "the upload")[configured]
     client.communicate()
     site.clients.remove(client)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: len(addresses(site)) == 2, "another gateway")
     same(metrics_with(site, lambda samples: samples.get(configured, 0) > before, "the reload")[uploads], 0)
 

@@ -68,10 +68,10 @@ def waits_for_the_backup(installation):
     when_free(installation, "POST", "fs/mv", {"from_uri": TOP + "safe+@é.md", "to_uri": TOP + "moved.md"})
     assert "moved.md" in listed(installation, TOP)
     await_idle(installation)
-    installation.knarr("sync", "pause", "b")
+    installation.knarr("backup", "pause", "b")
     body = {"uri": TOP + "unsafe.md", "content": "x", "mode": "create", "wait": True}
     assert ask(installation, "POST", "/api/v1/content/write", body, headers=installation.headers).status >= 500
-    installation.knarr("sync", "resume", "b")
+    installation.knarr("backup", "resume", "b")
 
 
 def commit_sessions(installation):
@@ -84,7 +84,7 @@ def commit_sessions(installation):
 
 
 def deleted_resource(installation, program, word):
-    installation.knarr("sync", "wait")
+    installation.knarr("wait")
     before = datetime.datetime.now(datetime.timezone.utc).isoformat()
     when_free(installation, "DELETE", "fs", uri=TOP + word, recursive="true")
     await_idle(installation)
@@ -123,7 +123,7 @@ def journey(installation, program):
     when_free(installation, "POST", "content/reindex", {"uri": TOP})
     has(found(installation, "late"), "late.md")
 
-    has(installation.init("--undo"), "OpenViking runs")
+    has(installation.detach(), "OpenViking runs")
     installation.kill("knarr")
     check(installation, "otter", "heron")
     write(installation, TOP + "back.md", "back")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""knarr init --openviking, with a stand-in for OpenViking. move_real_story.py has the real server."""
+"""knarr openviking attach, with a stand-in for OpenViking. move_real_story.py has the real server."""
 
 import contextlib
 import fcntl
@@ -79,13 +79,13 @@ def there_and_back(site):
 
         installation.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
         assert "Stopping" not in installation.init()
-        has(installation.init("--undo"), "verified 6 files", "OpenViking runs")
+        has(installation.detach(), "verified 6 files", "OpenViking runs")
         same(installation.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
         same((content_of(installation.home + "/ready"), installation.settings()["encryption"]["enabled"]), (b"local", True))
         for name, content in {**FILES, REDIRECTED: b"book", "acme/new.md": b"new"}.items():
             assert decrypt(KEY, name, content_of(installation.data + "/viking/" + name)) == content, name
         same(os.listdir(installation.data + "/viking/default/hollow"), [])
-        has(installation.init("--undo", code=1), "nothing to undo")
+        has(installation.detach(code=1), "nothing to undo")
         has(installation.init(), "earlier move", "verified 6 files")
 
 
@@ -143,9 +143,9 @@ def lost_disk(site):
         site.conf = installation.own
         site.start()
         until(lambda: "openviking_state_unsaved" in site.logged(), "the new workspace is not saved")
-        until(lambda: b"the workspace is new" in site.run("sync", "status", "--check").stdout, "that is a finding")
+        until(lambda: b"the workspace is new" in site.run("status", "--check").stdout, "that is a finding")
         installation.init()
-        until(lambda: site.run("sync", "status", "--check").returncode == 0, "the finding ends")
+        until(lambda: site.run("status", "--check").returncode == 0, "the finding ends")
         assert content_of(installation.data + INDEX) == index
         same(list(sqlite3.connect(database).execute("SELECT * FROM jobs")), [("only in the log",)])
         same(len(glob.glob(installation.data + "/vectordb.old-*")), 1)
@@ -188,7 +188,7 @@ def whole_workspace(site):
             until(lambda: saved().get("tasks", {}).get("stamp", [0])[-1] == written or time.sleep(0.5), "the new database is saved")
             same({"/" + path for path, entry in saved().items() if "pieces" in entry}, {*kept, "/tasks", "/bot/busy", "/fast/file"})
             site.clients[-1].kill()
-            installation.knarr("sync", "wait")
+            installation.knarr("wait")
             installation.lose_disk()
         put(data + "/keys/root", key, 0o600)
         has(installation.knarr("restore", code=1), "'inside' was not seen")
@@ -231,11 +231,11 @@ def lost_machine(make):
 
             has(installation.run("restore", "--from", site.path("b"), "--key", site.path("copy.key"), code=1), site.path("b/_knarr"))
             has(installation.run("restore", "--from", site.path("b/_knarr"), "--key", site.path("copy.key"), "--config", installation.conf),
-                "knarr init --openviking %s" % os.path.realpath(installation.conf))
+                "knarr openviking attach %s" % os.path.realpath(installation.conf))
             has(installation.init(), "search index")
             assert {path: content_of(path) for path in kept} == kept
             same(installation.knarr("read", "s3://openviking/_system/accounts.json"), "{}")
-            has(installation.init("--undo"), "verified")
+            has(installation.detach(), "verified")
     return story
 
 
@@ -276,11 +276,11 @@ def slow_bucket(site):
         installation.init()
         for _ in range(3):
             index = change_index()
-            installation.knarr("sync", "wait")
+            installation.knarr("wait")
         # The end of an hour may keep one snapshot.
         until(lambda: sum(len(content or b"") for content in tree(copies).values()) < 2.5 * len(index), "old snapshots go")
 
-        installation.knarr("sync", "limit", "far", "50K")
+        installation.knarr("backup", "limit", "far", "50K")
         change_index()
         until(lambda: len(installation.knarr("ls", "s3://openviking-state/pieces").split("\n")) < 12, "the old pieces are removed")
         installation.lose_disk()
@@ -314,11 +314,11 @@ def crashed_saver(site):
         assert installation.s3_port != 1946 or not other_move.getsockname()
         put(installation.data + INDEX, b"more")
         installation.await_snapshot()
-        installation.knarr("sync", "status", "--check")
+        installation.knarr("status", "--check")
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(installation.started["knarr"]), "knarrd"])), signal.SIGKILL)
         site.conf = installation.own
-        until(lambda: site.run("sync", "status", "--check").returncode or time.sleep(1), "the check fails")
-        has(installation.knarr("sync", "status", "--check", code=1), "saves OpenViking's index has ended")
+        until(lambda: site.run("status", "--check").returncode or time.sleep(1), "the check fails")
+        has(installation.knarr("status", "--check", code=1), "saves OpenViking's index has ended")
 
 
 if __name__ == "__main__":

@@ -118,7 +118,7 @@ def there_and_back(site):
     changed = shutil.copy(site.path("data/viking/default/resources/in/proj/a.md"), site.path("dated"))
     os.chmod(changed, 0o600)
     os.utime(changed, (1500000000, 1500000000))
-    site.knarr("import", site.path("dated"), R + "/in/proj")
+    site.knarr("put", "-r", site.path("dated"), R + "/in/proj")
     content = get(site, R + "/in/proj")
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         same(archive.testzip(), None)

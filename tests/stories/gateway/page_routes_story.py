@@ -123,7 +123,7 @@ def brings_back(site, name, key=""):
         site.in_sync()
         same([restore(wrong).status for wrong in (removal, {"since_ns": "0"}, {"since_ns": "1/.."})], [404, 400, 400])
         same(site.knarr("read", uri), content)
-    site.knarr("sync", "pause", name)
+    site.knarr("backup", "pause", name)
     site.write(uri, "only on the primary")
     has(restore(stored[0]).error(409, "CONFLICT")["message"], "would be lost")
     same(site.knarr("read", uri), "only on the primary")

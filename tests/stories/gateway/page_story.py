@@ -74,7 +74,7 @@ def names(tab):
 def agrees(site, tab, word):
     """The page has the verdict of the command.  Returns the colour."""
     shows(tab, "#check", word)
-    same(site.run("sync", "status", "--check").stdout.decode().split(":")[0], word)
+    same(site.run("status", "--check").stdout.decode().split(":")[0], word)
     script = "return [...document.querySelectorAll('#problems li')].map(item => item.dataset.code)"
     until(lambda: tab.execute_script(script) == [item["code"] for item in verdict(site)["items"]], "the page has the command's list")
     return tab.find_element(By.CLASS_NAME, "verdict").value_of_css_property("background-color")
@@ -203,9 +203,9 @@ def watched(site):
     for name in "a", *("Rome/%d" % number for number in range(25)):
         site.steer("my photos/" + name, name)
     serve(site, items=[backup("usb", site.path("usb"), keep_days=7)], knarr={"folders": [{"path": photos, "uri": "viking://resources/in/photos"}]})
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     shutil.rmtree(photos + "/Rome")
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     with browser(site) as tab:
         lists(tab, "in")
         same(buttons(), ["Show deleted", "New folder", "Upload"])
@@ -231,7 +231,7 @@ def down(site):
         site.steer("control", "put fail refused invalid_path path=10:30")
         site.write("viking://resources/report 10:30", "a")
         shows(tab, "h1", "nas is stalled")
-        shows(tab, "#problems", "viking://resources/report 10:30: ", "knarr sync retry")
+        shows(tab, "#problems", "viking://resources/report 10:30: ", "knarr backup retry")
         site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
@@ -258,9 +258,9 @@ def cache_is_no_backup(site):
     serve(site, items=items + [cache])
     with browser(site) as tab:
         shows(tab, "#detail", "Both backups have every change")
-        site.knarr("sync", "pause", "usb")
+        site.knarr("backup", "pause", "usb")
         shows(tab, "h1", "usb is paused")
-        site.knarr("sync", "resume", "usb")
+        site.knarr("backup", "resume", "usb")
         site.steer("control", "all down")
         site.write("viking://resources/a.txt", "a")
         shows(tab, "h1", "2 problems")

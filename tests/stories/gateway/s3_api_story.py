@@ -192,7 +192,7 @@ def backups_follow_through_faults(site):
         else:
             model[key] = s3.do("PUT", "/photos/" + key, chance.randbytes(chance.choice([0, 10, 100000]))).headers["ETag"]
     site.steer("control", "")
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     site.in_sync()
     same({key: md5(s3.do("GET", "/photos/" + key).body) for key in s3.pages("photos")}, model)
     for name in ("b1", "b2"):
@@ -357,7 +357,7 @@ def old_parts_do_not_stay(site):
     has((slow.readline() + slow.readline()).decode(), "200 OK")
     same(s3.do("GET", "/photos/a", query={"uploadId": upload}).texts("Part/ETag"), [md5(b"second")])
     site.write("s3://.uploads/photos_%032x/upload" % 1, "begun in 1970")
-    s3 = after(site, lambda: site.knarr("reload"))
+    s3 = after(site, lambda: site.knarr("config", "reload"))
     until(lambda: s3.do("GET", "/photos", query={"uploads": ""}).texts("Upload/Key") == ["a"], "the old upload is removed")
 
 
@@ -408,7 +408,7 @@ def receipts_name_the_copies(site):
     for name in ("b1", "b2"):
         same(content_of(site.path(name, "default/buckets/photos/a")), b"twice")
     same(s3.do("GET", "/photos/a", headers={"x-knarr-min-seq": reply.headers["x-knarr-seq"]}).headers["x-knarr-source"], "primary")
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     has(s3.do("PUT", "/photos/b", b"", {"x-knarr-acks": "1"}).headers["x-knarr-copies"], "b1=acked, b2=p")
     has(s3.do("DELETE", "/photos/b").headers["x-knarr-copies"], "b2=p")
     late = s3.ask("PUT", "/photos/c", b"late", {"x-knarr-acks": "all", "x-knarr-timeout-ms": "50"})
@@ -475,7 +475,7 @@ def batches_answer_for_each_key(site):
     with concurrent.futures.ThreadPoolExecutor(5) as pool:
         list(pool.map(remove, (keys[first::5] for first in range(5))))
     same(sorted(os.listdir(site.path("data/viking/default/buckets/photos"))), sorted(kept))
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     seq = int(s3.do("PUT", "/photos/last").headers["x-knarr-seq"])
     receipt = remove(kept + ["last"]).headers
     same(int(receipt["x-knarr-seq"]), seq + 1)
@@ -546,7 +546,7 @@ def keys_have_their_rights(site):
     same(s3.send("PUT", link, b"text").status, 200)
     same(s3.do("HEAD", "/photos/b").headers["x-amz-meta-from"], "the link")
     configure(site, {"keys": keys[1:]})
-    after(site, lambda: site.knarr("reload")).ask("GET", "/").fails(403, "InvalidAccessKeyId")
+    after(site, lambda: site.knarr("config", "reload")).ask("GET", "/").fails(403, "InvalidAccessKeyId")
     for secret in ("from a file", "from the environment", ALL["secret_key"]):
         assert secret not in site.logged()
 
@@ -557,7 +557,7 @@ def a_reload_ends_old_connections(site):
     slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
     s3.key = {**ALL, "access_key": "new"}
     configure(site, {"keys": [ALL, s3.key]})
-    after(site, lambda: site.knarr("reload"))
+    after(site, lambda: site.knarr("config", "reload"))
     until(lambda: s3.ask("GET", "/photos").status == 200, "the new key is accepted")
     slow.write(b"slow")
     slow.flush()

@@ -164,7 +164,7 @@ def settings_have_one_owner(site):
     for trick in "../secret", "%252e%252e/secret", "..%5csecret":
         s3.send("GET", "/docs/open/" + trick).fails(404, "NoSuchKey")
     configure(site, {**section, "buckets": {"docs": "viking://resources/b"}})
-    after(site, lambda: site.knarr("reload")).send("GET", "/docs/open/x").fails(*DENIED)
+    after(site, lambda: site.knarr("config", "reload")).send("GET", "/docs/open/x").fails(*DENIED)
 
 
 def rights_hold(site):

@@ -238,7 +238,7 @@ def windows_times(site):
     date, files = "Fri, 14 Jul 2017 02:40:00 GMT", {"small": b"1", "large": os.urandom(300000), "a.pdf": os.urandom(300000), "d": None}
     for name, content in files.items():
         dav(site, "PUT" if content else "MKCOL", name, content)
-        site.knarr("sync", "wait")
+        site.knarr("wait")
         assert b"200 OK" in patch(name, date).body, name
         assert b"403 Forbidden" in patch(name, date.replace("2017", "2018"), "<getetag>x</getetag>").body
         patch(name, "no date")
@@ -246,7 +246,7 @@ def windows_times(site):
     same(patch("absent", date).status, 404)
     site.stop(signal.SIGKILL)
     site.start()
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     same(tree(site.path("b1/default/resources")), {name.encode(): content for name, content in files.items()})
     for top in "data/viking", "b1":
         same([int(os.stat(site.path(top, "default/resources", name)).st_mtime) for name in ("small", "large")], [1500000000] * 2)

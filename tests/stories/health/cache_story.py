@@ -62,7 +62,7 @@ def fills(site, is_encrypted=False):
     content = put(site, "ranges", 4 * MIB)
     same(twice(site, "ranges", content[3 * MIB - 5:], "--offset", str(3 * MIB - 5)), (False, True))
     same(twice(site, "ranges", content), (False, True))
-    same(json.loads(site.knarr("explain", ROOT + "small", "--json"))["read"], "cache, primary")
+    same(json.loads(site.knarr("config", "explain", ROOT + "small", "--json"))["read"], "cache, primary")
     site.knarr("status", "--check")
     same(site.run("backup", "remove", "b1").returncode != 0, True, "a cache is no holder of far.zip")
 
@@ -106,10 +106,10 @@ def crowded(site):
     """The cache has space for only one of the files that arrive together."""
     site.configure([cache(READ + WRITE, max_bytes=4 * MIB), disk(site)])
     site.start()
-    site.knarr("sync", "pause", "cache")
+    site.knarr("backup", "pause", "cache")
     for number in range(8):
         site.knarr("write", ROOT + str(number), "-", stdin=bytes([number]) * 3 * MIB)
-    site.knarr("sync", "resume", "cache")
+    site.knarr("backup", "resume", "cache")
     site.in_sync()
     same([line for line in site.logged().splitlines() if "no space" in line], [])
     site.knarr("status", "--check")
@@ -146,7 +146,7 @@ def reloaded(site):
     same(is_cached(site, "a", content), False)
     for item, keeps_blocks in (cache(), True), (cache(max_bytes=MIB), False):
         site.configure([disk(site), item])
-        site.knarr("reload")
+        site.knarr("config", "reload")
         same(twice(site, "a", content), (keeps_blocks, True))
 
 

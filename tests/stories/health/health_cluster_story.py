@@ -75,7 +75,7 @@ def missing_nodes(rig):
         member = "http://" + rig.address("c", "etcd")
         rig.stop("c", "etcd")
         has(expect(rig, "etcd_member_down", member), "start that member")
-        has(rig.knarr("cluster"), member + " of etcd does not answer")
+        has(rig.knarr("cluster", "status"), member + " of etcd does not answer")
         until(lambda: member in receiver.next().text, "the message")
         rig.start_etcd("c")
         ends_ok(rig)
@@ -119,9 +119,9 @@ def different_settings(rig):
             (("config", "set", "storage.agfs.backups.sync_type", "sync"), "sync_type"),
             (("config", "set", "server.root_api_key", "a key of only one node"), "root_api_key")):
         rig.knarr(*command, at="b")
-        has(expect(rig, "settings_differ", "b", difference), "knarr reload")
+        has(expect(rig, "settings_differ", "b", difference), "knarr config reload")
         replace(rig.path("b/ov.conf"), original)
-        rig.knarr("reload", at="b")
+        rig.knarr("config", "reload", at="b")
         ends_ok(rig)
     rig.stop("c")
     for name in "ab":
@@ -183,7 +183,7 @@ def client_keys(rig):
     rig.configure()
     os.mkdir(rig.path("clients"))
     for file in "server", "laptop":
-        rig.knarr("keygen", rig.path("clients", file))
+        rig.knarr("access", "keygen", rig.path("clients", file))
     for name in NAMES:
         shutil.copytree(rig.path("clients"), rig.path(name, "clients"))
     rig.amendments = [with_worker, with_client_keys]

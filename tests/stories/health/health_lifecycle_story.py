@@ -99,7 +99,7 @@ def expiry(site, service):
     site.start()
     for place in "primary", "b1":
         remedy = expect(site, "bucket_expires", place, "'tidy'", "30 days")
-    added = site.run("backup", "add", "s3", "b3", service.bucket + "/doomed/b3", "--s3-endpoint", service.url,
+    added = site.run("backup", "add", "b3", "s3://" + service.bucket + "/doomed/b3", "--s3-endpoint", service.url,
                      "--access-key", service.key, stdin=service.secret.encode())
     same((added.returncode, b"'tidy' expires" in added.stderr), (1, True), added.stderr)
     service.ask("DELETE", "/" + service.bucket, "lifecycle=")
@@ -147,7 +147,7 @@ def changes(site, archive, is_encrypted=False, keep_days=0):
     site.knarr("rm", ROOT + "removed", "--wait")
     fill(site, "replaced")
     site.knarr("mv", ROOT + "d", ROOT + "e", "--wait")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     for old, new in ("log", "log.1"), ("left", "swap"), ("right", "left"), ("swap", "right"), ("edited", "final"):
         site.knarr("mv", ROOT + old, ROOT + new)
     for name in "log", "final":
@@ -155,7 +155,7 @@ def changes(site, archive, is_encrypted=False, keep_days=0):
     for command in "mv tree swap", "mkdir tree", "mv swap tree/leaf", "mv flat/leaf swap", "rm -r flat", "mv swap flat":
         verb, *words = command.split()
         site.knarr(verb, *(word if word == "-r" else ROOT + word for word in words))
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     same(archive.archived, set())
     site.knarr("verify", "--content")
@@ -195,10 +195,10 @@ def new_key(site, archive):
     site.start()
     fill(site, "cold")
     archive.take(FILES)
-    site.knarr("key", "rotate", name="knarrd")
+    site.knarr("key", "rotate")
     site.stop()
     site.start()
-    site.knarr("plan", "--apply")
+    site.knarr("config", "apply")
     until(lambda: not archive.archived, "the copy has the new key")
     ends_ok(site)
 
@@ -220,7 +220,7 @@ def reads(site, archive):
     site.knarr("mv", ROOT + "a.film", ROOT + "b.film")
     fill(site, "plain")
     archive.archived.clear()
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     site.in_sync()
     assert read(site, "b.film") == files["a.film"]
     ends_ok(site)

@@ -63,7 +63,7 @@ def certificates(site):
     ends_ok(site, "certificate_expires")
     remedy = expect(site, "certificate_expires", "TLS certificate", "crt has less than 3 days left")
     certify(site, 90)
-    follow(site, remedy, "knarr reload")
+    follow(site, remedy, "knarr config reload")
     same(codes(site), [])
 
 
@@ -93,11 +93,11 @@ def broken_program(site):
     expect(site, "api_down", "HTTP API", "cannot start", "knarr-gateway")
     os.chmod(site.steer("failing", "#!/bin/sh\nexit 3\n"), 0o755)
     os.rename(site.path("failing"), site.path("bin/knarr-gateway"))
-    site.knarr("reload")
+    site.knarr("config", "reload")
     expect(site, "api_down", "HTTP API", "keeps ending, last with status 3")
     until(lambda: is_refused(port), "no client waits at the port")
     os.rename(shutil.copy(gateway, site.path("working")), site.path("bin/knarr-gateway"))
-    site.knarr("reload")
+    site.knarr("config", "reload")
     ends_ok(site)
 
 
@@ -127,7 +127,7 @@ def notifier(site):
         site.start()
         remedy = expect(site, "notify_failing", "notifier", "HTTP status 403")
         receiver.answer = 200, b"OK"
-        follow(site, remedy, "knarr notify test")
+        follow(site, remedy, "knarr doctor --notify")
         ends_ok(site)
         assert not any("NOT WELL" in post.text for post in receiver.posts), receiver.posts
 

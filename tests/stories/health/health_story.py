@@ -45,7 +45,7 @@ def begin(site, *items, **more):
 
 def reconfigure(site, *items, **more):
     site.configure(list(items), **more)
-    site.knarr("reload")
+    site.knarr("config", "reload")
 
 
 def each_code_has_a_story(_):
@@ -166,7 +166,7 @@ def replaced(site):
         same(site.stop(), 0)
         promote_story.promote(new, "eu", conf)
         site.start()
-        follow(site, expect(site, "server_replaced", "eu"), "knarr accept eu")
+        follow(site, expect(site, "server_replaced", "eu"), "knarr backup accept eu")
         ends_ok(site)
 
 
@@ -253,7 +253,7 @@ def lost_target(site):
     site.knarr("config", "unset", "storage.agfs.redirects")
     site.knarr("backup", "remove", "b1", "--lost")
     has(expect(site, "redirects_unreachable", "primary", "b1", ROOT + "a.zip"), "bring that backup back")
-    site.knarr("backup", "add", "disk", "b1", "b1")
+    site.knarr("backup", "add", "b1", "b1")
     ends_ok(site)
 
 
@@ -267,14 +267,14 @@ def no_backup(site):
     same(site.stop(), 0)
     has(site.knarr("doctor"), "there is no backup", "memory does not count")
     site.start()
-    follow(site, expect(site, "no_backup", "", "cache is only in memory", "mirror receives no writes"), "knarr backup add disk", "b1", "b1")
+    follow(site, expect(site, "no_backup", "", "cache is only in memory", "mirror receives no writes"), "knarr backup add", "b1", "b1")
     ends_ok(site)
     same(verdict(site)["backups"], 1)
 
 
 def quorum(site):
     begin(site, disk(site, "b1"), disk(site, "b2"), sync_type="sync")
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     has(expect(site, "quorum_unreachable", "", "1 of 2"), "lower write_ack_count")
     site.refused("write", "a", "--content", "x")
     site.knarr("config", "set", "storage.agfs.backups.write_ack_count", "1")
@@ -283,12 +283,12 @@ def quorum(site):
 
 def quorum_of_a_folder(site):
     begin(site, disk(site, "b1", "films"), disk(site, "usb", away_days=7), sync_type="sync", write_ack_count=1)
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     site.write("letter", "x")
     ends_ok(site, "backup_away")
     site.refused("write", "films/1", "--content", "x")
     has(expect(site, "quorum_unreachable", "", "usb"), "resume")
-    site.knarr("sync", "resume", "usb")
+    site.knarr("backup", "resume", "usb")
     ends_ok(site)
 
 
@@ -302,32 +302,32 @@ def failures(site):
     site.write("secret", "x")
     remedy = expect(site, "copies_failing", "b1", "was told to fail")
     site.steer("control", "")
-    follow(site, remedy, "knarr sync retry")
+    follow(site, remedy, "knarr backup retry")
     ends_ok(site)
 
 
 def paused(site):
     begin(site, disk(site, "b1", "films"), disk(site, "b2"))
-    site.knarr("sync", "pause", "b2")
+    site.knarr("backup", "pause", "b2")
     site.write("letter", "x")
     expect(site, "backup_paused", "b2")
     same(codes(site), ["backup_paused"])
     site.write("films/1", "x")
-    follow(site, expect(site, "pause_unsafe", "b2", "1 file", ROOT + "films/1"), "knarr sync resume b2")
+    follow(site, expect(site, "pause_unsafe", "b2", "1 file", ROOT + "films/1"), "knarr backup resume b2")
     ends_ok(site)
 
 
 def lagging(site):
     begin(site)
-    site.knarr("sync", "limit", "b1", "1K")
+    site.knarr("backup", "limit", "b1", "1K")
     site.knarr("put", "-", "large", stdin=os.urandom(MIB))
     until(lambda: site.status()["state"] == "behind", "the backup is behind")
     same(codes(site), [], "a large file on its way")
     site.knarr("config", "set", "knarr.max_lag_s", "2")
     remedy = expect(site, "backup_lagging", "b1")
     site.knarr("status", "--check", "--max-lag", "1h")
-    site.knarr("sync", "limit", "b1", "off")
-    follow(site, remedy, "knarr sync wait --on b1")
+    site.knarr("backup", "limit", "b1", "off")
+    follow(site, remedy, "knarr wait --on b1")
     ends_ok(site)
 
 
@@ -338,7 +338,7 @@ def busy_file(site):
         return codes(site) == ["backup_lagging"]
 
     begin(site, knarr={"max_lag_s": 4})
-    site.knarr("sync", "limit", "b1", "1K")
+    site.knarr("backup", "limit", "b1", "1K")
     poll(site, is_lagging, "the backup lags")
 
 
@@ -352,7 +352,7 @@ def filling(site):
     reconfigure(site, slow)
     remedy = expect(site, "first_copy_pending", "b2", ROOT + "older")
     site.steer("control", "")
-    follow(site, remedy, "knarr sync wait --on b2")
+    follow(site, remedy, "knarr wait --on b2")
     ends_ok(site)
 
 
@@ -361,14 +361,14 @@ def moved(source, target):
         begin(site, disk(site, "b1", "films"), disk(site, "usb", "inbox", away_days=7))
         put(site, "inbox/d/1", b"x")
         site.in_sync()
-        site.knarr("sync", "pause", "usb")
+        site.knarr("backup", "pause", "usb")
         expect(site, "backup_away", "usb", "due back by")
         site.write("films/new", "x")
         same(codes(site), ["backup_away"], "a new file may wait for the disk")
         site.knarr("mv", source, "films/step")
         site.knarr("mv", "films/step", target)
         site.write("films/1", "a later change")
-        follow(site, expect(site, "moved_without_backup", "usb", "1 renamed file", ROOT + target), "knarr sync resume usb")
+        follow(site, expect(site, "moved_without_backup", "usb", "1 renamed file", ROOT + target), "knarr backup resume usb")
         ends_ok(site)
     return story
 
@@ -377,20 +377,20 @@ def moved_to_slow_backups(site):
     begin(site, disk(site, "b1", "films"), disk(site, "b2", "inbox"), disk(site, "b3", "inbox"))
     put(site, "inbox/1", os.urandom(MIB))
     for name in "b2", "b3":
-        site.knarr("sync", "limit", name, "1K")
+        site.knarr("backup", "limit", name, "1K")
     site.knarr("mv", "inbox", "films")
     remedy = expect(site, "moved_without_backup", "b2", "behind")
-    site.knarr("sync", "limit", "b2", "off")
-    follow(site, remedy, "knarr sync wait --on b2")
+    site.knarr("backup", "limit", "b2", "off")
+    follow(site, remedy, "knarr wait --on b2")
     ends_ok(site)
 
 
 def removal_beside_a_travelling_disk(site):
     begin(site, disk(site, "b1"), disk(site, "usb", away_days=7))
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     site.write("a", "x")
     has(site.refused("backup", "remove", "b1"), "1 file with no backup")
-    site.knarr("sync", "resume", "usb")
+    site.knarr("backup", "resume", "usb")
     site.in_sync()
     site.knarr("backup", "remove", "b1")
 
@@ -422,7 +422,7 @@ def last_backup_of_a_folder(is_running):
         site.knarr("backup", "remove", "b2", "--force")
         if not is_running:
             site.start()
-        follow(site, expect(site, "excluded_everywhere", "", ROOT + "films/1"), "knarr explain", "films/1")
+        follow(site, expect(site, "excluded_everywhere", "", ROOT + "films/1"), "knarr config explain", "films/1")
         has(site.knarr("status", "--check"), "OK: ", "no backup", ROOT + "films/1")
         site.knarr("mv", "films", "kept")
         ends_ok(site)
@@ -435,11 +435,11 @@ def same_disk(site):
     """The disk is mounted while the server runs."""
     begin(site, backup("b1", site.path("usb/b1")))
     has(expect(site, "same_disk", "b1"), "mount the disk of b1")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     shutil.rmtree(site.path("usb"))
     with Mounted(site, "usb", 16 * MIB):
-        site.knarr("accept", "b1")
-        site.knarr("sync", "resume", "b1")
+        site.knarr("backup", "accept", "b1")
+        site.knarr("backup", "resume", "b1")
         site.in_sync()
         same(verdict(site)["items"], [])
         site.stop(signal.SIGKILL)

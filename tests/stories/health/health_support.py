@@ -1,7 +1,7 @@
 """health_support - cause a problem, follow its printed remedy, and end at OK.
 
     remedy = expect(site, "backup_paused", "b1")    waits for the item; all commands must print the same list
-    follow(site, remedy, "knarr sync resume b1")    runs a command, which the remedy must name
+    follow(site, remedy, "knarr backup resume b1")    runs a command, which the remedy must name
     ends_ok(site)
 
 `site` is a Site, or the Rig of a cluster. health_story.py demands an expect() for each row of base/health/codes.def.

@@ -41,7 +41,7 @@ def remedy(site, code, subject, status=None):
 
 
 def pause(site):
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.write("viking://resources/a", "x")
 
 
@@ -60,7 +60,7 @@ def with_sudo(site):
     begin(site)
     pause(site)
     (resume,) = remedy(site, "pause_unsafe", "b1", "sudo OPENVIKING_CONFIG_FILE=%s knarr status" % shlex.quote(site.conf))
-    has(resume, "sudo knarr sync resume b1 --config")
+    has(resume, "sudo knarr backup resume b1 --config")
     shell(site, resume)
     ends_ok(site)
 
@@ -96,7 +96,7 @@ def lost_files(site):
     for removal in removals:
         shell(site, removal)
     same(site.knarr("ls", "viking://resources").split(), ["fine"])
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     site.knarr("verify")
 
 
@@ -137,13 +137,13 @@ def refused_start(site):
 def renamed_folder(site):
     make(site, {"a": b"x", "a.tmp": b"t"})
     begin(site, keeping(site), knarr=folder(site, exclude=["*.tmp"]))
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     for old, new in ("source", "Ann's $HOME, etc."), ("Ann's $HOME, etc.", "photos"):
         os.rename(site.path(old), site.path(new))
         (follow,) = remedy(site, "folder_unreadable", URI)
         shell(site, follow)
         site.steer(new + "/a", new)
-        site.knarr("sync", "wait")
+        site.knarr("wait")
         ends_ok(site)
         same(site.knarr("read", URI + "/a"), new + "\n")
     assert "a.tmp" not in site.knarr("ls", URI)
@@ -152,7 +152,7 @@ def renamed_folder(site):
 def namesake_of_a_folder(site):
     make(site, {"a": b"x"})
     begin(site, keeping(site), knarr=folder(site))
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     os.rename(site.path("source"), site.path("unmounted"))
     namesake = site.path("other", URI.rsplit("/", 1)[1])
     os.makedirs(namesake)
@@ -164,7 +164,7 @@ def namesake_of_a_folder(site):
 def lost_folder(site):
     make(site, {"d/a": b"x"})
     begin(site, keeping(site), knarr=folder(site))
-    site.knarr("sync", "wait")
+    site.knarr("wait")
     same(site.stop(), 0)
     shutil.rmtree(site.path("source"))
     site.start()
@@ -181,7 +181,7 @@ def own_backup(site):
     shutil.rmtree(site.path("data"))
     site.configure([])
     site.start()
-    said = shell(site, "knarr backup add disk usb %s --config %s" % (shlex.quote(site.path("my disk")), shlex.quote(site.conf)), code=1)
+    said = shell(site, "knarr backup add usb %s --config %s" % (shlex.quote(site.path("my disk")), shlex.quote(site.conf)), code=1)
     same(shlex.split(COMMAND.search(said)[1])[:4], ["knarr", "restore", "--from", site.path("my disk")])
 
 

@@ -31,7 +31,7 @@ def emptied(site, service):
     lose_primary(site, catalog=True)
     has(site.knarr("restore", "--from", "b", "--at", before, code=1), "no backup reaches")
     primary_has(site, BEFORE)
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     backups_go_on(site, BEFORE)
 
 
@@ -43,9 +43,9 @@ def explained(site, service, days):
     for name in "stays", "d/gone":
         site.write(name, name)
     site.in_sync()
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.knarr("rm", "-r", "d")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
     site.configure([home])

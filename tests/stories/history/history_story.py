@@ -88,7 +88,7 @@ def only_the_present(site):
 def exported(site):
     site.configure([disk(site)])
     two_states(site)
-    site.knarr("export")
+    site.knarr("openviking", "export")
     primary_has(site, AFTER)
     assert tree(site.path("b/default/resources")) == AFTER
 
@@ -164,11 +164,11 @@ def doubts(site):
     site.configure([disk(site)])
     before, _ = two_states(site)
     site.start()
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.write(ROOT + "changed", "unseen")
     unseen = subprocess.check_output(["date", "+%FT%T.%N%z"], text=True).strip()
     site.write(ROOT + "changed", "last")
-    site.knarr("sync", "resume", "b")
+    site.knarr("backup", "resume", "b")
     end = moment(site)
     site.stop()
     os.remove(site.path("b/.knarr-prior", hashlib.sha256(b"precious").hexdigest()))
@@ -200,7 +200,7 @@ def stolen_key(site):
     site.knarr("key", "rotate")
     site.start()
     site.in_sync()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     site.stop()
     lose_primary(site, catalog=True)

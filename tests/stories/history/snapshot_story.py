@@ -97,11 +97,11 @@ def several_backups(site):
     site.start()
     save(site, "first")
     site.in_sync()
-    site.knarr("sync", "pause", "slow")
+    site.knarr("backup", "pause", "slow")
     save(site, "old", "first")
-    site.knarr("sync", "wait", "--on", "b")
+    site.knarr("wait", "--on", "b")
     fall_behind(site)
-    site.knarr("sync", "wait", "--on", "fast")
+    site.knarr("wait", "--on", "fast")
     site.stop()
     lose_primary(site, catalog=True)
     site.knarr("restore")
@@ -140,10 +140,10 @@ def thinned(configure):
             times[name], before = clock.advance(HOUR if name == "c" else 10), name
         # The first snapshot and the snapshot of the full hour stay, with a list and two pieces each. The note has six versions.
         until(lambda: len(glob.glob(site.path("b/.knarr-prior/*"))) == 2 * 3 + 6, "the other snapshots go")
-        site.knarr("sync", "pause", "b")
+        site.knarr("backup", "pause", "b")
         old_rows = [item for item in manifest.items_of(site.path("b")).values() if item.get("origin", "").startswith(DIRECTORY)]
         same(len([row for row in old_rows if row["kind"] != manifest.NO_ROW]), 2 * 3)
-        site.knarr("sync", "resume", "b")
+        site.knarr("backup", "resume", "b")
 
         same(site.knarr("read", STATE + "list", "--at", times["e"]), "c")
         site.knarr("restore", "--at", times["d"], "--overwrite")

@@ -61,7 +61,7 @@ def check_shared(site, name, content):
 def shares_blocks(site, file_system="xfs"):
     content = on_one_disk(site, file_system)
     site.start()
-    site.knarr("import", "disk/home", "imported")
+    site.knarr("put", "-r", "disk/home", "imported")
     site.knarr("put", "home/film", "put")
     site.knarr("put", "-", "piped", stdin=content[1:])
     site.knarr("cp", "piped", "copied")

@@ -58,7 +58,7 @@ def settle(life, may_be_held=False):
         if has_arrived(life):
             return True
         if may_be_held:
-            life.real.run("accept", local(life), "--yes")
+            life.real.run("folder", "accept", local(life), "--yes")
         return False
 
     if not is_watched(life):

@@ -20,7 +20,7 @@ class Life:
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.is_rearranged = False  # backups or rules have changed since all backups were last complete
-        self.needs_plan = False  # existing files await `plan --apply`
+        self.needs_plan = False  # existing files await `config apply`
 
     def available(self):
         return self.model.backups - self.paused - self.full - self.real.detached

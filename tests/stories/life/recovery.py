@@ -59,7 +59,7 @@ def attach(life, name):
 
 
 def resume(life, name):
-    life.real.knarr("sync", "resume", name)
+    life.real.knarr("backup", "resume", name)
     life.paused.remove(name)
 
 
@@ -97,6 +97,6 @@ def recover_and_apply_plan(life):
     """Afterwards each file also has the places and the key that the settings name."""
     recover(life)
     if life.needs_plan:
-        life.real.knarr("plan", "--apply", "--wait")
+        life.real.knarr("config", "apply", "--wait")
         life.needs_plan = False
         recover(life)

@@ -51,7 +51,7 @@ REGRESSIONS = {
         "begin ab encrypted; write 1.txt 5000; mark; new_key; interrupt_plan b 1.txt; write 1.txt 10",
 }
 BUCKET_REGRESSIONS = {
-    "knarr encrypt waits until a returning bucket has retired its removed files": """
+    "knarr key encrypt waits until a returning bucket has retired its removed files": """
         begin sw plain; write 1.txt 300; write 2.txt 70000; mark; restart; remove_backup s; restore all settled; move 2.txt 3.txt;
         remove 1.txt; encrypt; add_backup s""",
 }

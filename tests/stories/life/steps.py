@@ -293,7 +293,7 @@ def check(life):
 
 def pause(life, name):
     require(name in life.model.backups)
-    life.real.knarr("sync", "pause", name)
+    life.real.knarr("backup", "pause", name)
     life.paused.add(name)
 
 
@@ -320,13 +320,13 @@ def add_cache(life):
 
 
 def has_missed_encryption(life, name):
-    """Has `knarr encrypt` run since the backup's last removal?"""
+    """Has `knarr key encrypt` run since the backup's last removal?"""
     steps = [step[0] for step in life.done if step in [("encrypt",), ("remove_backup", name)]]
     return "remove_backup" in steps and steps[-1] == "encrypt"
 
 
 def finish_encryption(life):
-    life.real.knarr("encrypt", *(["--force"] if life.has_done("replace_disk") else []))
+    life.real.knarr("key", "encrypt", *(["--force"] if life.has_done("replace_disk") else []))
 
 
 def add_backup(life, name):
@@ -339,10 +339,10 @@ def add_backup(life, name):
     if name not in real.buckets and name not in real.disks:
         real.add_disk(name)
     if real.is_local(name):
-        is_added = real.succeeds("backup", "add", "disk", name, real.disk(name))
+        is_added = real.succeeds("backup", "add", name, real.disk(name))
         said = real.transcript[-1]
-        assert (is_added or (name in life.paused and "knarr sync resume " + name in said)
-                or (has_missed_encryption(life, name) and "run knarr encrypt" in said)), said
+        assert (is_added or (name in life.paused and "knarr backup resume " + name in said)
+                or (has_missed_encryption(life, name) and "run knarr key encrypt" in said)), said
     else:
         real.knarr("config", "set", "storage.agfs.backups.items[]", json.dumps(real.item(name)))
     if real.is_remote(name):
@@ -374,7 +374,7 @@ def redirect(life, rule, targets):
 
 def apply_plan(life):
     if life.has_outage() or life.has_damage:
-        life.real.run("plan", "--apply")
+        life.real.run("config", "apply")
     else:
         recover_and_apply_plan(life)
 
@@ -382,7 +382,7 @@ def apply_plan(life):
 def new_key(life):
     """Turns encryption on, or rotates the root key."""
     if life.model.is_encrypted:
-        life.real.site.knarr("key", "rotate", name="knarrd")
+        life.real.site.knarr("key", "rotate")
         restart(life)
     else:
         life.real.stop()
@@ -408,7 +408,7 @@ def repair(life):
 
 def prune(life, name):
     require(name in life.model.backups)
-    life.real.run("prune", name, "--yes")
+    life.real.run("backup", "prune", name, "--yes")
 
 
 def mark_at_once(life, witnesses=()):
@@ -466,7 +466,7 @@ def interrupt_plan(life, name, path):
     real.site.in_sync()
     file = real.stored_path(name, path)
     before = content_of(file)
-    real.site.start_client("plan", "--apply")
+    real.site.start_client("config", "apply")
     until(lambda: content_of(file) != before, "the copy has the new key")
     real.kill()
     real.detach(name)
@@ -534,7 +534,7 @@ def replace_disk(life, name):
     recovery.attach(life, name)
     write(life, "note", "6")
     poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
-    code, text = real.run("accept", name)
+    code, text = real.run("backup", "accept", name)
     if code != 0:
         life.fail("new disk is refused", text)
     life.forget_past_of(name)

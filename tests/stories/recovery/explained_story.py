@@ -39,13 +39,13 @@ def write_all(site, *names):
 
 def take_away(site, name):
     site.in_sync()
-    site.knarr("sync", "pause", name)
+    site.knarr("backup", "pause", name)
     os.rename(site.path(name), site.path(name + ".away"))
 
 
 def bring_back(site, name):
     os.rename(site.path(name + ".away"), site.path(name))
-    site.knarr("sync", "resume", name)
+    site.knarr("backup", "resume", name)
 
 
 def restore(site, *words, catalog=True, code=0):
@@ -67,7 +67,7 @@ def is_well(site):
 def has_lost(site, name, count):
     until(lambda: site.status(name)["missing"] == count, "the files count as lost")
     site.run("verify")
-    site.run("prune", name, "--yes")
+    site.run("backup", "prune", name, "--yes")
     site.knarr("status", "--check", code=1)
 
 
@@ -99,7 +99,7 @@ def remove_while_away(site):
     site.knarr("rm", "-r", ROOT + "d")
     site.knarr("mv", ROOT + "old", ROOT + "new")
     site.knarr("mv", ROOT + "tree", ROOT + "wood")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
 
 
 def returns(site, days, catalog=True, restores=1):
@@ -107,7 +107,7 @@ def returns(site, days, catalog=True, restores=1):
     remove_while_away(site)
     for _ in range(restores):
         restore(site, catalog=catalog, code=1)
-        site.knarr("sync", "wait", "--on", "a")
+        site.knarr("wait", "--on", "a")
     bring_back(site, "off")
     site.in_sync()
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
@@ -117,13 +117,13 @@ def returns(site, days, catalog=True, restores=1):
         has(site.knarr("versions", ROOT + "gone"), "off")
     assert "unlisted" not in restore(site)
     is_well(site)
-    site.knarr("prune", "off", "--yes")
+    site.knarr("backup", "prune", "off", "--yes")
     until(lambda: not contents_below(site, "off/.knarr-aside"), "the prune removes the files")
 
 
 def die_during_transfers(site, *changes):
     """The primary dies while 'a' knows of these changes, but has none of their content."""
-    site.knarr("sync", "limit", "a", "10K")
+    site.knarr("backup", "limit", "a", "10K")
     for words in changes:
         site.knarr(*words, stdin=os.urandom(LARGE))
     until(lambda: "pending (%d)" % len(changes) in site.run("drill").stdout.decode(), "the rows are announced")
@@ -151,7 +151,7 @@ def excluded_everywhere(site):
     write_all(site, "stays", "gone", "x.log")
     take_away(site, "off")
     site.knarr("rm", ROOT + "gone")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     has(restore(site, code=1), "missing (1)")
     bring_back(site, "off")
     is_well(site)
@@ -166,10 +166,10 @@ def missing_on_the_absent_disk(site):
     early = moment(site)
     take_away(site, "off")
     write_all(site, "note")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     has(restore(site, "--at", early, code=1), "missing (1)")
     stays_untouched(site, "off")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     same((names_on(site, "a"), names_on(site, "off")), (["stays"], ["only.zip", "stays"]))
 
 
@@ -184,9 +184,9 @@ def missing_comes_back(site, is_redirected=False):
     take_away(site, "off")
     site.knarr("rm", ROOT + "gone")
     site.knarr("mv", ROOT + "old.zip", ROOT + "new.zip")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     has(restore(site, code=1), "missing (2)")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     stays_untouched(site, "off")
     restore_again(site)
     same([site.knarr("read", ROOT + name) for name in ("only.zip", "new.zip")], ["only.zip", "old.zip"])
@@ -200,9 +200,9 @@ def missing_is_given_up(site):
     take_away(site, "off")
     has(restore(site, code=1), "missing (1)")
     stays_untouched(site, "off")
-    site.knarr("accept", "off")
+    site.knarr("backup", "accept", "off")
     until(lambda: site.status("off")["held"] == 1, "the file is held")
-    site.knarr("prune", "off", "--yes")
+    site.knarr("backup", "prune", "off", "--yes")
     until(lambda: names_on(site, "off") == ["stays"], "the prune removes the file")
     site.in_sync()
     site.knarr("status", "--check")
@@ -234,7 +234,7 @@ def missing_and_a_new_key(site):
     has(restore(site, catalog=False, code=1), "missing (1)")
     bring_back(site, "off")
     is_well(site)
-    site.knarr("prune", "off", "--yes")
+    site.knarr("backup", "prune", "off", "--yes")
     site.knarr("key", "rotate")
     site.in_sync()
     site.knarr("key", "audit")
@@ -252,7 +252,7 @@ def redirected(site):
     take_away(site, "off")
     site.knarr("rm", ROOT + "gone.zip")
     site.knarr("mv", ROOT + "old.zip", ROOT + "new.zip")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     restore(site, code=1)
     bring_back(site, "off")
     is_well(site)
@@ -262,10 +262,10 @@ def redirected(site):
 
 def taking_turns(site):
     def swap():
-        site.knarr("sync", "pause", "b")
+        site.knarr("backup", "pause", "b")
         for old, new in ("b", "hand"), ("drawer", "b"), ("hand", "drawer"):
             os.rename(site.path(old), site.path(new))
-        site.knarr("sync", "resume", "b")
+        site.knarr("backup", "resume", "b")
 
     needs_no_worker("the story accepts a backup")
     site.configure([disk(site, "b", 30)])
@@ -274,7 +274,7 @@ def taking_turns(site):
     write_all(site, "stays", "gone")
     site.in_sync()
     swap()
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     site.in_sync()
     site.knarr("rm", ROOT + "gone", "--wait")
     restore(site)
@@ -292,12 +292,12 @@ def added_again(site):
     write_all(site, "stays", "before", "after")
     site.in_sync()
     site.configure([disk(site, "a")])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     site.knarr("rm", ROOT + "before", "--wait")
     restore(site)
     site.knarr("rm", ROOT + "after", "--wait")
     site.configure([disk(site, "a"), disk(site, "b")])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     is_well(site)
     same(names_on(site, "b"), ["stays"])
 
@@ -306,13 +306,13 @@ def added_again_without_restore(site):
     """An accepted disk is a stranger only until its first comparison."""
     def configure(*names):
         site.configure([disk(site, name) for name in names])
-        site.knarr("reload")
+        site.knarr("config", "reload")
 
     site.configure([disk(site, "a"), disk(site, "b")])
     site.start()
     write_all(site, "stays")
     site.in_sync()
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     write_all(site, "removed")
     site.in_sync()
     configure("a")
@@ -329,7 +329,7 @@ def came_and_went(site):
     """The only backup with a history was not configured while the file existed."""
     def configure(*backups):
         site.configure([disk(site, "a"), *backups])
-        site.knarr("reload")
+        site.knarr("config", "reload")
 
     site.configure([disk(site, "a"), disk(site, "b", 30)])
     site.start()
@@ -426,13 +426,13 @@ def newer_was_set_aside(site):
     site.write(ROOT + "file", "first", "--wait")
     replace(site.path("off/default/resources/file"), "edited")
     os.utime(site.path("off/default/resources/file"), (2 ** 31, 2 ** 31))
-    site.knarr("accept", "off")
+    site.knarr("backup", "accept", "off")
     take_away(site, "off")
     restore(site, code=1)
     bring_back(site, "off")
     is_well(site)
     same(site.status("off")["set_aside"], 1)
-    site.knarr("prune", "off", "--yes")
+    site.knarr("backup", "prune", "off", "--yes")
     until(lambda: names_on(site, "off") == ["file"], "the prune removes the file")
 
 
@@ -444,7 +444,7 @@ def then_encrypted(site):
     restore(site, code=1)
     bring_back(site, "off")
     is_well(site)
-    has(site.knarr("encrypt"), "Done.")
+    has(site.knarr("key", "encrypt"), "Done.")
 
 
 def download(site, *words):
@@ -457,7 +457,7 @@ def download(site, *words):
 def past_stays_certain(site, new_key=None):
     """'a' is complete at each time, so no answer needs a doubt. 'off' misses some changes, and the restore."""
     def note_state():
-        site.knarr("sync", "wait", "--on", "a")
+        site.knarr("wait", "--on", "a")
         states[datetime.datetime.now().astimezone().isoformat()] = download(site)
 
     needs_no_worker("the story changes the keys")
@@ -520,7 +520,7 @@ def forward_again(site):
 
 
 def rotate_key(site):
-    site.knarr("key", "rotate", name="knarrd")
+    site.knarr("key", "rotate")
 
 
 def turn_encryption_on(site):
@@ -535,16 +535,16 @@ def unseen_write(site):
     site.start()
     write_all(site, "gone")
     site.in_sync()
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     marker = content_of(site.path("off/.knarr-place")).decode()
     write_all(site, "only")
-    site.knarr("sync", "wait", "--on", "off")
-    site.knarr("sync", "pause", "off")
+    site.knarr("wait", "--on", "off")
+    site.knarr("backup", "pause", "off")
     replace(site.path("off/.knarr-place"), marker)
     os.rename(site.path("off"), site.path("off.away"))
     restore(site, code=1)
     site.knarr("rm", ROOT + "gone")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     restore(site, code=1)
     bring_back(site, "off")
     has_lost(site, "off", 1)
@@ -566,7 +566,7 @@ def reported_as_missing(site):
     site.in_sync()
     restore(site)
     site.configure([home, disk(site, "b", 30)])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     has_lost(site, "b", 1)
     same(names_on(site, "b"), ["only.zip", "stays"])
 
@@ -597,7 +597,7 @@ def accepted_from_elsewhere(site):
     site.in_sync()
     restore(site)
     site.configure([disk(site, "a"), disk(site, "b", 30)])
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     site.in_sync()
     same((site.status("b")["held"], names_on(site, "b")), (1, ["foreign", "one", "three", "two"]))
 
@@ -624,7 +624,7 @@ stories = [
     ("--at refuses if the backups at hand have a term of zero", no_rollback_without_a_term),
     ("files after the whole point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
-    ("knarr encrypt finishes after a restore", then_encrypted),
+    ("knarr key encrypt finishes after a restore", then_encrypted),
     ("after a lost catalog, --at doubts no right answer", past_stays_certain),
     ("nor does --at after a new key", lambda site: past_stays_certain(site, rotate_key)),
     ("nor does --at after encryption was turned on", lambda site: past_stays_certain(site, turn_encryption_on)),

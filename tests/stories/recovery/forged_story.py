@@ -130,9 +130,9 @@ def older_copy(site):
 def outranks_catalog(site, forge, *words):
     """c is old. Its marker claims that the last run has ended before its first change, or belongs to another workspace."""
     begin(site)
-    site.knarr("sync", "pause", "c")
+    site.knarr("backup", "pause", "c")
     site.write("one", "newer")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     same(site.stop(), 0)
     replace(site.path("c/.knarr-place"), forge(content_of(site.path("c/.knarr-place")).decode()))
     site.knarr("restore", *words)
@@ -147,7 +147,7 @@ def forged_attributes(site):
     os.mkdir(site.path("files"))
     os.symlink("anywhere", site.path("files/link.zip"))
     replace(site.path("files/file.zip"), "file")
-    site.knarr("import", "files", "files")
+    site.knarr("put", "-r", "files", "files")
     site.in_sync()
     lose_primary(site)
     os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
@@ -166,7 +166,7 @@ def through_a_link(site):
     os.mkdir(site.path("files"))
     for name in "early", "late":
         os.symlink(site.path("outside"), site.path("files", name))
-    site.knarr("import", "files", "files")
+    site.knarr("put", "-r", "files", "files")
     site.in_sync()
     lose_primary(site)
     link, directory = last_items(site)[TOP + "files/early"], last_items(site)[TOP + "files"]
@@ -181,9 +181,9 @@ def through_a_link(site):
 def omitted_row(site, strips_mac):
     """Only c has the last change, and so the newest whole point."""
     begin(site)
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     site.write("last", "last", "--acks", "1")
-    site.knarr("sync", "wait", "--on", "c")
+    site.knarr("wait", "--on", "c")
     lose_primary(site)
     add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: strips_mac and head.__setitem__(WHOLE_MAC, 0))
     same("the whole point of 'c'" in site.knarr("restore", code=0 if strips_mac else 1), not strips_mac)
@@ -209,9 +209,9 @@ def replayed_row(site):
 def forged_marker(site):
     """c is old, and claims a later restore after which the changes of `a` would belong to a fork."""
     begin(site)
-    site.knarr("sync", "pause", "c")
+    site.knarr("backup", "pause", "c")
     site.write("one", "newer")
-    site.knarr("sync", "wait", "--on", "a")
+    site.knarr("wait", "--on", "a")
     lose_primary(site)
     marker = content_of(site.path("c/.knarr-place")).decode()
     seq = head_of(site.path("c"))["whole_seq"]
@@ -289,10 +289,10 @@ def ended_plain_row(site):
     os.remove(site.path("data/viking") + TOP + "lost")
     site.import_without_backups()
     site.start()
-    site.knarr("sync", "wait")
-    site.knarr("accept", "a")
-    until(lambda: site.run("prune", "a", "--yes") and site.run("status", "--check").returncode == 0, "the file is given up")
-    site.knarr("encrypt")
+    site.knarr("wait")
+    site.knarr("backup", "accept", "a")
+    until(lambda: site.run("backup", "prune", "a", "--yes") and site.run("status", "--check").returncode == 0, "the file is given up")
+    site.knarr("key", "encrypt")
     site.in_sync()
     then = moment(site)
     site.write("two", "two", "--wait")
@@ -313,12 +313,12 @@ def plain_versions_after_a_restore(site):
     site.write("file", "plain")
     before = moment(site)
     site.write("file", "converted", "--wait")
-    site.knarr("encrypt")
+    site.knarr("key", "encrypt")
     site.in_sync()
     for _ in range(2):
         restore()
         same((len(site.knarr("versions", "file").splitlines()), site.knarr("cat", "file", "--at", before)), (2, "plain"))
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     marker = site.path("a/.knarr-place")
     replace(marker, content_of(marker).decode().replace("encrypted 1", "encrypted 2"))
     restore()

@@ -50,7 +50,7 @@ def junk(site):
     spoil(site.path(PRIMARY, "a"))
     for _ in range(2):
         start_is_refused(site, "catalog", "is lost", "knarr restore")
-        has(site.refused("accept", "primary"), "knarr restore")
+        has(site.refused("backup", "accept", "primary"), "knarr restore")
     has(site.knarr("doctor", code=1), "knarr restore")
     same(tree(site.path("b/default/resources")), {b"a": b"good"})
     site.knarr("restore")
@@ -70,7 +70,7 @@ def unreadable_junk(site):
 
 def write_only_to_the_primary(site):
     """The renamed file has an earlier time than the file that it replaces. Return the files."""
-    site.knarr("sync", "pause", "b")
+    site.knarr("backup", "pause", "b")
     site.write(ROOT + "a", "second")
     site.write(ROOT + "new", "new")
     site.knarr("mv", ROOT + "earlier", ROOT + "c")
@@ -126,7 +126,7 @@ def renamed_in_the_journal(site):
     site.start()
     site.write(ROOT + "a.zip", "only", "--wait")
     await_released(site, "a.zip")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
     site.stop(signal.SIGKILL)
     for path in glob.glob(site.path("data/.knarr/catalog.db*")):
@@ -168,7 +168,7 @@ def new_disk(site):
     begin(site, "b", a="good")
     lose_catalog(site)
     shutil.rmtree(site.path("b"))
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     has(site.run("restore").stdout.decode(), "unknown (1)")
     ends_ok(site, a="good")
 

@@ -55,7 +55,7 @@ def after_an_intruder(site):
         configure(site, cloud(service, "two"), encrypts=True)
         site.start()
         site.write("x", "mine")
-        site.knarr("sync", "wait")
+        site.knarr("wait")
         key = copy_key(site)
         time.sleep(1)  # a bucket dates its versions in seconds
         before = moment(site)

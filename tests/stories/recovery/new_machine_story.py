@@ -115,7 +115,7 @@ def all_settings(site, encrypts):
     shutil.rmtree(site.path("photos"))
     other = everything(site.path("b"))
     said = recover(site, "--key", key)
-    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr sync resume b", "restored",
+    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr backup resume b", "restored",
         "knarr get -r viking://resources/photos ")
     same((content_of(site.conf), os.stat(site.conf).st_mode & 0o777), (text + b"\n", 0o600))
     has(recover(site, "--key", key), "stays as it is")
@@ -125,7 +125,7 @@ def all_settings(site, encrypts):
     said = site.knarr("status")
     assert "y.zip" not in said, said  # only `b` has that file
     has(recover(site, "--key", key, code=1), "a server still writes to")
-    site.knarr("sync", "resume", "b")
+    site.knarr("backup", "resume", "b")
     site.knarr("get", "-r", "photos", "photos", "--ignore-existing")
     same([site.knarr("cat", name) for name in ("x", "y.zip", "photos/1.jpg")], ["x", "y.zip", "photo"])
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
@@ -215,7 +215,7 @@ def old_kits(site):
     until(lambda: kit_of(site, "a")["allows_plain"], "the kit has the change")
     (kit,) = kits_in(site.path("a"))
     shutil.copy(site.path("a", kit), site.path("lenient"))
-    site.knarr("encrypt")
+    site.knarr("key", "encrypt")
     key = copy_key(site)
     burn(site)
     shutil.copy(site.path("lenient"), site.path("a", kit))
@@ -231,7 +231,7 @@ def old_kits(site):
 def intruders_kit(site):
     os.makedirs(site.path("victim"))
     os.mkdir(site.path("Ann's"))
-    site.knarr("keygen", site.path("victim/server"))
+    site.knarr("access", "keygen", site.path("victim/server"))
     configure(site, knarr={"worker_curve_dir": site.path("victim"), "folders": [{"path": site.path("Ann's"), "uri": "viking://resources/p"}]})
     site.start()
     site.write("x", "x", "--wait")
@@ -316,7 +316,7 @@ def acknowledged_elsewhere(site):
     configure(site, backup("a", site.path("a")), backup("b", site.path("b")), sync_type="sync", write_ack_count=1)
     site.start()
     site.write("x", "old", "--wait")
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     site.write("x", "new")
     key = copy_key(site)
     burn(site)
@@ -341,7 +341,7 @@ def second_attempt(site):
     has(recover(site, "--dir", "files", "--port", "0"), "they need the root key")
     has(recover(site, "--key", key, code=1), "has fewer backups")
     os.remove(site.conf)
-    has(recover(site, "--key", key, "--dir", "files"), "knarr sync resume b")
+    has(recover(site, "--key", key, "--dir", "files"), "knarr backup resume b")
 
 
 def surviving_primary(site):
@@ -349,7 +349,7 @@ def surviving_primary(site):
     site.start()
     site.write("x", "x", "--wait")
     key = copy_key(site)
-    site.knarr("sync", "pause", "a")
+    site.knarr("backup", "pause", "a")
     site.write("later", "later")
     same(site.stop(), 0)
     os.remove(site.conf)
@@ -406,8 +406,8 @@ def region(site, *items):
     """Start a server with the region `eu`, whose worker has joined with an invitation."""
     configure(site, *items, {"name": "eu", "backend": "remote"}, encrypts=True, knarr={
         "worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("machine/workers")})
-    site.knarr("keygen", site.path("machine/workers/server"))
-    line = site.knarr("worker", "invite", "eu", "--host", "127.0.0.1").strip()
+    site.knarr("access", "keygen", site.path("machine/workers/server"))
+    line = site.knarr("backup", "invite", "eu", "--host", "127.0.0.1").strip()
     site.start()
     site.knarr("join", line, "--dir", site.path("eu"), "--config", site.path("eu.conf"), name="knarr-worker")
     worker = subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
@@ -430,10 +430,10 @@ def with_a_region(site):
         has(site.knarr("restore", "a", code=1), "backup 'eu' was not seen", "the primary has 1 file")
         assert "unseen" not in recover(site)
         site.start()
-        site.knarr("sync", "resume", "eu")
+        site.knarr("backup", "resume", "eu")
         site.write("y", "y", "--wait")
         assert os.path.exists(site.path("eu", RESOURCES, "y"))
-        site.knarr("worker", "revoke", "eu")
+        site.knarr("backup", "revoke", "eu")
         until(lambda: "workers/eu" not in kit_of(site, "a")["files"], "the kit lacks the revoked key")
 
 
@@ -506,7 +506,7 @@ def odd_tree(site):
     os.chmod(site.path("odd/closed/in"), 0o500)
     configure(site, backup("b", site.path("b"), keep_days=9), encrypts=True, agfs=ZIP_TO_B)
     site.start()
-    site.knarr("import", "odd", "odd")
+    site.knarr("put", "-r", "odd", "odd")
     site.knarr("mkdir", "s3://keys")
     for uri in "implied/file", "s3://keys/.knarr/%q", "s3://keys/%!%a", "s3://keys/%a", "s3://keys/d/%":
         site.write(uri, uri)

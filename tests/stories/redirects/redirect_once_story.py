@@ -55,7 +55,7 @@ def stored_once(site, bucket, is_encrypted):
     write(site, {"b.zip": LARGE[2:]})
     until(lambda: sum(objects(bucket.target, "").values()) <= 1.05 * 2 * len(LARGE), "the bucket has each file once")
     is_well(site)
-    site.knarr("sync", "pause", "store")
+    site.knarr("backup", "pause", "store")
     clients_see(site, **{"e/a.zip": LARGE, "b.zip": LARGE[2:]})
 
 
@@ -140,7 +140,7 @@ def new_key(site, bucket, _):
     same(site.stop(), 0)
     site.knarr("key", "rotate")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     audit = site.knarr("key", "audit")
     assert "(retired)" not in audit, audit
     same([name[:16] for name in kept(bucket)], [before[0][:16]], "the content id")
@@ -165,10 +165,10 @@ def from_openviking(site, bucket, _):
     site.in_sync()
     is_well(site)
     same(kept(bucket), [])
-    site.knarr("sync", "pause", "store")
+    site.knarr("backup", "pause", "store")
     for old, new in ("a.zip", "t.zip"), ("b.zip", "a.zip"), ("t.zip", "b.zip"):
         site.knarr("mv", ROOT + old, ROOT + new)
-    site.knarr("sync", "resume", "store")
+    site.knarr("backup", "resume", "store")
     site.in_sync()
     until(lambda: len(kept(bucket)) == 2, "the changed files have moved")
     same([name for name in objects(bucket.target) if name], ["c.zip"])
@@ -183,13 +183,13 @@ def from_openviking_without_copy(site, bucket, _):
     bucket.choose_fault = lambda method, path: lambda ask: DENIED if "x-amz-copy-source" in ask.headers else working(method, path)(ask)
     begin(site, store(bucket))
     site.in_sync()
-    site.knarr("sync", "pause", "store")
+    site.knarr("backup", "pause", "store")
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
     site.write(ROOT + "a.zip", "new")
     same(site.stop(), 0)
     configure(site, store(bucket), agfs={"redirects": [rule(extensions("zip"), "store")]}, knarr={"legacy_plaintext": "allow"})
     site.start()
-    site.knarr("sync", "resume", "store")
+    site.knarr("backup", "resume", "store")
     site.in_sync()
     clients_see(site, **{"a.zip": "new", "b.zip": "a.zip"})
 
@@ -217,10 +217,10 @@ def refused_upload(site, bucket, _):
 
     bucket.choose_fault = refuse
     site.write(ROOT + "a.zip", "only")
-    until(lambda: site.run("sync", "retry") and len(names) > 3, "further attempts")
+    until(lambda: site.run("backup", "retry") and len(names) > 3, "further attempts")
     same((site.on_primary(), len(set(names))), (["a.zip"], 1))
     bucket.choose_fault = working
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     has_only(site, "primary")
     clients_see(site, **{"a.zip": "only"})
 
@@ -233,7 +233,7 @@ def lagging_targets(site):
     worker.stop()
     site.knarr("mv", ROOT + "a.zip", ROOT + "c.zip")
     site.write(ROOT + "b.zip", "new")
-    site.knarr("sync", "wait", "--on", "disk")
+    site.knarr("wait", "--on", "disk")
     until(lambda: not site.on_primary(), "the primary has given up its copies")
     site.stop(signal.SIGKILL)
     worker.start()

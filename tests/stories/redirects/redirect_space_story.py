@@ -48,16 +48,16 @@ def at_once(count, act):
 
 def slow_target(site):
     large, small = source(site, 5 * MIB), source(site, 60000)
-    site.knarr("sync", "limit", "store", "40M")
+    site.knarr("backup", "limit", "store", "40M")
     at_once(16, lambda number: site.knarr("put", large, "%d.mp4" % number))
-    site.knarr("sync", "pause", "store")
+    site.knarr("backup", "pause", "store")
     for number in range(DISK_MIB):
         done = site.run("put", large, "more%d.mp4" % number)
         if done.returncode:
             break
     has(done.stderr.decode(), "no space left", "wait for the backup store: the backup is paused")
     site.knarr("put", small, "small.txt")
-    site.knarr("sync", "resume", "store")
+    site.knarr("backup", "resume", "store")
     site.knarr("put", large, "again.mp4")
 
 
@@ -68,7 +68,7 @@ def small_files(site):
                 with client.open("%d-%d.mp4" % (number, part), "wb") as file:
                     file.write(b"x" * 60000)
 
-    site.knarr("sync", "limit", "store", "8M")
+    site.knarr("backup", "limit", "store", "8M")
     at_once(4, write)
 
 

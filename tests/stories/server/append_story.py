@@ -100,7 +100,7 @@ def same_size_and_time(site):
         file.write(other)
     os.utime(site.path("source/log"), ns=(0, os.stat(at(site, PRIMARY, "log")).st_mtime_ns))
     site.knarr("rm", ROOT + "log")
-    site.knarr("import", "source", ROOT[:-1], "--wait")
+    site.knarr("put", "-r", "source", ROOT[:-1], "--wait")
     append(site, "c")
     everywhere(site, other + b"c")
     same(repair(site), {})
@@ -133,7 +133,7 @@ def edit_before_replay(site):
     site.start()
     until(lambda: site.run("verify", "--repair").returncode == 0 and content_of(at(site, PRIMARY, "log")) == LOG + b"one",
           "the file is repaired")
-    aside, = json.loads(site.knarr("prune", "primary", "--json"))
+    aside, = json.loads(site.knarr("backup", "prune", "primary", "--json"))
     same(content_of(site.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one", True)
 
 
@@ -181,7 +181,7 @@ def grows_during_copy(site):
     """The rate makes the copy last for several appends, on any machine that can append."""
     begin(site)
     os.remove(at(site, "b1", "log"))
-    site.knarr("sync", "limit", "b1", "8M")
+    site.knarr("backup", "limit", "b1", "8M")
     lines = []
 
     def has_copy():
@@ -197,9 +197,9 @@ def imported(site):
         with open(site.path("source/log"), "wb") as file:
             file.write(content)
         before = written(site)
-        has(site.knarr("import", "source", ROOT[:-1], "--wait"), "1 sent")
+        has(site.knarr("put", "-r", "source", ROOT[:-1], "--wait"), "1 sent")
         everywhere(site, content)
-        has(site.knarr("import", "source", ROOT[:-1]), "0 sent")
+        has(site.knarr("put", "-r", "source", ROOT[:-1]), "0 sent")
         return written(site) - before
 
     begin(site)
@@ -221,7 +221,7 @@ def imported_after_change(site):
         source.write(LOG + b"one two")
         log.write(b"one")
     before = seq()
-    has(site.knarr("import", "source", ROOT[:-1]), "1 sent")
+    has(site.knarr("put", "-r", "source", ROOT[:-1]), "1 sent")
     same(seq() - before, 2, "no change gave the file a wrong end")
     everywhere(site, LOG + b"one two")
 
@@ -239,7 +239,7 @@ def begin_with_worker(site, **more):
 def import_log(site, content):
     with open(site.path("source/log"), "wb") as file:
         file.write(content)
-    site.knarr("import", "source", ROOT[:-1], "--wait")
+    site.knarr("put", "-r", "source", ROOT[:-1], "--wait")
     everywhere(site, content)
 
 

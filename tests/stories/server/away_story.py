@@ -33,7 +33,7 @@ def begin(site, *items, **more):
 
 
 def pull(site):
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     os.rename(site.path("usb"), site.path("bag"))
 
 
@@ -42,20 +42,20 @@ def plug_in(site):
 
 
 def wait(site, *words, code=0):
-    done = site.run("sync", "wait", *words)
+    done = site.run("wait", *words)
     said = (done.stdout + done.stderr).decode()
     same(done.returncode, code, said)
     return said
 
 
 def stays_paused(site):
-    """`sync wait` lets the backup look for its disk first."""
+    """`wait` lets the backup look for its disk first."""
     has(wait(site, "--on", "usb", code=1), "usb: paused")
 
 
 def catches_up(site, name, directory="usb"):
     until(lambda: b"default/resources/" + name.encode() in tree(site.path(directory)), "the disk gets " + name)
-    site.knarr("sync", "wait", "--on", "usb")
+    site.knarr("wait", "--on", "usb")
 
 
 def real_disk(site):
@@ -67,7 +67,7 @@ def real_disk(site):
 
 
 def eject(site):
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     subprocess.run(["umount", site.path("usb")], check=True)
 
 
@@ -90,7 +90,7 @@ def trips(site):
     site.start()
     catches_up(site, "second", "usb/knarr")
 
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     site.write("third", "x")
     same(site.stop(), 0)
     site.start()
@@ -107,10 +107,10 @@ def two_disks(site):
     begin(site, usb(site))
     pull(site)
     os.mkdir(site.path("usb"))
-    site.knarr("accept", "usb")
+    site.knarr("backup", "accept", "usb")
     catches_up(site, "old")
     for name, restarts in ("first", False), ("second", True):
-        site.knarr("sync", "pause", "usb")
+        site.knarr("backup", "pause", "usb")
         site.write(name, "x")
         if restarts:
             same(site.stop(), 0)
@@ -127,7 +127,7 @@ def while_the_machine_is_off(site):
     needs_no_worker("gives the server another boot id")
     needs_private_mounts()
     begin(site, usb(site))
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     site.write("new", "x")
     stays_paused(site)
     same(site.stop(), 0)
@@ -162,7 +162,7 @@ def after_a_recovery(site):
     stays_paused(site)
     plug_in(site)
     stays_paused(site)
-    site.knarr("sync", "resume", "usb")
+    site.knarr("backup", "resume", "usb")
     catches_up(site, "new")
 
 
@@ -176,12 +176,12 @@ def during_an_alarm(site):
     site.write("new", "x")
     expect(site, "folder_lost_files", URI)
     plug_in(site)
-    has(expect(site, "backup_paused", "usb", "is back", "alarm"), "knarr sync resume usb")
+    has(expect(site, "backup_paused", "usb", "is back", "alarm"), "knarr backup resume usb")
     same(site.stop(), 0)
     site.start()
     stays_paused(site)
     same(tree(site.path("usb")), before)
-    site.knarr("accept", URI, "--yes")
+    site.knarr("folder", "accept", URI, "--yes")
     catches_up(site, "new")
 
 
@@ -192,20 +192,20 @@ def others_have_everything(site):
     wait(site, "--on", "usb", code=1)
     site.write("new", "x")
     has(wait(site), "'usb' is away since")
-    receipt = json.loads(site.knarr("sync", "wait", "new", "--json"))
+    receipt = json.loads(site.knarr("wait", "new", "--json"))
     same([(copy["name"], copy["state"]) for copy in receipt["backups"]], [("home", "acked"), ("usb", "away")])
     has(site.knarr("drill"), "away (1)", "    usb\n")
     site.refused("drill", "usb")
     site.refused("write", "waits", "--content", "x", "--wait")
     site.refused("write", "acks", "--content", "x", "--acks", "2")
-    site.knarr("sync", "pause", "home")
+    site.knarr("backup", "pause", "home")
     site.write("newer", "x")
     wait(site, code=1)
     site.refused("drill")
     same(site.stop(), 0)
     has(site.knarr("drill"), "away (1)")
     site.start()
-    site.knarr("sync", "resume", "home")
+    site.knarr("backup", "resume", "home")
     plug_in(site)
     assert "away" not in wait(site)
     same(tree(site.path("usb")), tree(site.path("home")))
@@ -255,7 +255,7 @@ def added_again(site):
     site.knarr("rm", "old")
     site.knarr("mv", "renamed", "new")
     plug_in(site)
-    site.knarr("backup", "add", "disk", "usb", site.path("usb"))
+    site.knarr("backup", "add", "usb", site.path("usb"))
     catches_up(site, "new")
     ends_ok(site)
 
@@ -268,7 +268,7 @@ if __name__ == "__main__":
         ("without away_days, a trip ends no pause", without_away_days),
         ("the pause of a recovery never ends by itself", after_a_recovery),
         ("a disk that returns during a folder's alarm gets nothing until the alarm ends", during_an_alarm),
-        ("sync wait and drill name the disk, and succeed if other backups have every file", others_have_everything),
+        ("wait and drill name the disk, and succeed if other backups have every file", others_have_everything),
         ("the same for a disk that has left without a pause", without_a_pause),
         ("they fail if the disk is the only backup", only_backup),
         ("they fail for a file that the others exclude", lambda site: sole_copy(site, [home(site, excludes=ZIP), usb(site)])),

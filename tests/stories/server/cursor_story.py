@@ -40,7 +40,7 @@ def is_open(directory):
 
 
 def pause(site):
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     until(lambda: not is_open(site.path("b1")), "the place is closed")
 
 
@@ -49,7 +49,7 @@ def import_files(site, name, count):
     for i in range(count):
         with open(site.path(name, str(i)), "w") as file:
             file.write("%s %d" % (name, i))
-    site.knarr("import", site.path(name), ROOT + name)
+    site.knarr("put", "-r", site.path(name), ROOT + name)
 
 
 def steered(site):
@@ -73,7 +73,7 @@ def not_sent_again(site):
     wanted = tree(site.path("data/viking"))
     for name in "a", "b", "copy", "e/small", "e/large":
         os.remove(on(site, "data/viking", name))
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     assert tree(site.path("b1")) == wanted and content_of(on(site, "b1", "a")) == files["b"]
     until(lambda: not os.listdir(site.path("b1/.knarr-prior")), "the second names go")
@@ -112,7 +112,7 @@ def junk_on_the_primary(site):
         harms[harm](on(site, "data/viking", name))
     site.knarr("mv", ROOT + "moved", ROOT + "elsewhere")
     site.knarr("chmod", "600", ROOT + "same/scrambled")
-    for command in ("sync", "resume", "b1"), ("accept", "b1"):
+    for command in ("backup", "resume", "b1"), ("backup", "accept", "b1"):
         site.knarr(*command)
         until(lambda: [site.status()[key] for key in ("pending", "dead")] == [3, 3], "only the unsent versions fail")
         same(sorted(filter(None, tree(site.path("b1")).values())), sorted(good))
@@ -132,7 +132,7 @@ def rotated(site):
         site.knarr("mv", ROOT + name, ROOT + name + ".1")
         os.remove(on(site, "data/viking", name + ".1"))
     site.write(ROOT + "b", "the next log")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     until(lambda: [site.status()[key] for key in ("pending", "dead")] == [2, 2], "only the lost files fail")
     same(site.stop(), 0)
     site.start()  # looks for content to release
@@ -166,7 +166,7 @@ def restored_in_a_rename(site):
     pause(site)
     site.knarr("mv", ROOT + "a", ROOT + "b")
     site.knarr("chmod", "600", ROOT + "b")
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     put(site, "a", b"new", "--wait")
     same(len(os.listdir(site.path("b1/.knarr-prior"))), 1)
     same(site.stop(), 0)
@@ -267,7 +267,7 @@ def counted_while_down(site):
     site.start()
     import_files(site, "d", 1000)
     site.configure([{"name": "b1", "backend": "remote"}])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: site.status()["state"] == "down", "the backup is down")
     same(site.status()["pending"], len(tree(site.path("data/viking"))))
 
@@ -294,11 +294,11 @@ def two_disks(site):
         subprocess.run(["mount", "--bind", site.path(disk), site.path("usb")], check=True)
         try:
             before = site.status()["applied"]
-            site.knarr("sync", "resume", "b1")
+            site.knarr("backup", "resume", "b1")
             if is_new:
-                site.knarr("accept", "b1")
+                site.knarr("backup", "accept", "b1")
             equal(site, "usb/knarr")
-            site.knarr("sync", "pause", "b1")
+            site.knarr("backup", "pause", "b1")
             until(lambda: subprocess.run(["umount", site.path("usb")], capture_output=True).returncode == 0, "umount")
             return site.status()["applied"] - before
         finally:
@@ -311,7 +311,7 @@ def two_disks(site):
     site.start()
     import_files(site, "d", 20)
     site.in_sync()
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     until(lambda: not is_open(site.path("usb")), "the place is closed")
     os.rename(site.path("usb"), site.path("first"))
     os.mkdir(site.path("usb"))

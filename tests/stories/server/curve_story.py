@@ -17,7 +17,7 @@ SECRET = "nobody on the way may read this"
 def remote_options(site, name, port=None):
     """Return the options of a remote client with this key."""
     return ("--endpoint", "tcp://127.0.0.1:%d" % (port or site.port),
-            "--server-key", site.path("elsewhere/server"), "--key", site.path("elsewhere", name))
+            "--server-key", site.path("elsewhere/server"), "--client-key", site.path("elsewhere", name))
 
 
 def set_up(site, **knarr):
@@ -25,9 +25,9 @@ def set_up(site, **knarr):
     site.port, = free_ports(1)
     os.makedirs(site.path("keys"))
     os.makedirs(site.path("elsewhere"))
-    site.knarr("keygen", site.path("keys/server"))
+    site.knarr("access", "keygen", site.path("keys/server"))
     for name in ("laptop", "unknown"):
-        site.knarr("keygen", site.path("elsewhere", name))
+        site.knarr("access", "keygen", site.path("elsewhere", name))
     os.link(site.path("keys/server"), site.path("elsewhere/server"))
     os.link(site.path("elsewhere/laptop"), site.path("keys/laptop"))
     site.configure(knarr={"endpoint": "tcp://*:%d" % site.port, "curve_dir": site.path("keys"),
@@ -115,7 +115,7 @@ def copied(site):
     copy("laptop", "laptop.sync-conflict-1")
     same(site.knarr(*remote_options(site, "laptop"), "read", URI), SECRET)
     has(site.logged(), "keys/laptop.sync-conflict-1\"")
-    site.knarr("reload")
+    site.knarr("config", "reload")
     has(site.run("doctor").stdout.decode(), "WARN  ", "keys/laptop~ has the key of ", "keys/server.bak has")
     same(site.stop(), 0)
 
@@ -148,26 +148,26 @@ def refused_start(site):
     has(site.logged(), "others may read the secret key", "server_secret")
     os.unlink(site.path("keys/server_secret"))
     same(site.spawn().wait(), 1)
-    has(site.logged(), "no key for encrypted connections", "knarr keygen")
+    has(site.logged(), "no key for encrypted connections", "knarr access keygen")
 
 
 def keygen_replaces_nothing(site):
     file = site.path("key")
-    site.knarr("keygen", file)
+    site.knarr("access", "keygen", file)
     same(os.stat(file + "_secret").st_mode & 0o777, 0o600)
-    has(site.refused("keygen", file), "is there already")
+    has(site.refused("access", "keygen", file), "is there already")
     os.unlink(file)
-    has(site.refused("keygen", file), "is there already")
-    site.knarr("keygen", site.path("new/keys/server"))
+    has(site.refused("access", "keygen", file), "is there already")
+    site.knarr("access", "keygen", site.path("new/keys/server"))
     same(os.stat(site.path("new/keys")).st_mode & 0o777, 0o700)
-    has(site.refused("keygen", site.path("key_secret/server")), "cannot be written")  # that is a file
+    has(site.refused("access", "keygen", site.path("key_secret/server")), "cannot be written")  # that is a file
     has(site.refused("--endpoint", "tcp://127.0.0.1:9", "--server-key", file, "read", URI, code=2), "belong together")
 
 
 def no_leading_dash(site):
     """One key in 85 would begin with a dash, and be taken for an option."""
     for i in range(400):
-        site.knarr("keygen", site.path("keys", str(i)))
+        site.knarr("access", "keygen", site.path("keys", str(i)))
     same([name for name in os.listdir(site.path("keys"))
           if b'public-key = "-' in content_of(site.path("keys", name))], [])
 

@@ -193,7 +193,7 @@ def from_plain(site):
     site.in_sync()
     same(site.stop(), 0)
     configure(site, backup("sealed", site.path("sealed")))
-    start_is_refused(site, "is not encrypted, and the configuration says that it is", "run knarr encrypt")
+    start_is_refused(site, "is not encrypted, and the configuration says that it is", "run knarr key encrypt")
     os.unlink(site.path("data/viking/backend_meta.json"))
     for _ in range(2):  # without backend_meta.json, each start inspects the files
         start_is_refused(site, "is not encrypted, and the configuration says that it is")
@@ -219,11 +219,11 @@ def whole_workspace(site):
         same(site.stop(), 0)
         configure(site, *items, on=is_on, knarr={"legacy_plaintext": "allow"})
         site.start()
-        same(json.loads(site.knarr("plan", "--apply", "--json"))["status"], "moving")
+        same(json.loads(site.knarr("config", "apply", "--json"))["status"], "moving")
         site.stop(signal.SIGKILL)
         site.start()
         same(files(site), {"a": 3, "d/b": 70000, "large": 9 * MIB})
-        site.knarr("plan", "--apply", "--wait")
+        site.knarr("config", "apply", "--wait")
         for where in ("primary", "one", "two"):
             same([stored(site, where, name)[:4] == b"OVE1" for name in names], [is_on] * 3, where)
         same(site.stop(), 0)
@@ -245,7 +245,7 @@ def no_version_of_a_form(site):
         configure(site, item, knarr={"legacy_plaintext": "allow"})
         site.knarr("key", step)
         site.start()
-        site.knarr("plan", "--apply", "--wait")
+        site.knarr("config", "apply", "--wait")
         assert "retired" not in site.knarr("key", "audit")
         same(site.knarr("versions", "a"), versions)
     same(site.stop(), 0)
@@ -260,12 +260,12 @@ def rotated(site):
         put(site, name, size, "x", "--wait")
     was = {name: stored(site, "one", name) for name in sizes}
     same(site.stop(), 0)
-    has(site.run("key", "rotate", name="knarrd").stdout.decode(), "new root key", "keys/master.key")
+    has(site.run("key", "rotate").stdout.decode(), "new root key", "keys/master.key")
     site.start()
     put(site, "new", 3, "x", "--wait")
     same(files(site), {**sizes, "new": 3})
     has(site.knarr("key", "audit"), "3 files", "(retired)", "1 files", "(current)")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     assert "retired" not in site.knarr("key", "audit")
     for name in sizes:
         for where in ("primary", "one"):
@@ -302,10 +302,10 @@ def maps_rotated(site):
     same(site.knarr("key", "audit").split()[:3], ["one", "2", "files"])  # under its path, and in .knarr-kept
     until(lambda: os.path.exists(site.path("data/viking" + path)), "the map is there")
     same(site.stop(), 0)
-    same(site.run("key", "rotate", name="knarrd").returncode, 0)
+    same(site.run("key", "rotate").returncode, 0)
     site.start()
     has(site.knarr("key", "audit"), "(retired)")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     until(lambda: "retired" not in site.knarr("key", "audit"), "the redirected content has the new key")
     same(site.stop(), 0)
     same(can_decrypt(key_of(site), path, content_of(site.path("data/viking" + path))), True)
@@ -401,7 +401,7 @@ if __name__ == "__main__":
         ("a missing, wrong or world-readable key stops the start", keys_that_do_not_fit),
     ("no new key is made while a place has encrypted files", no_new_key),
         ("with legacy_plaintext, old files are encrypted at their next change", from_plain),
-        ("plan --apply encrypts and decrypts a whole workspace while the server runs", whole_workspace),
+        ("config apply encrypts and decrypts a whole workspace while the server runs", whole_workspace),
         ("a new root key replaces the old key while the server runs", rotated),
         ("encryption and a new key leave no version in the old form", no_version_of_a_form),
         ("key audit names the files that it cannot read", audit_of_unreadable_file),

@@ -56,7 +56,7 @@ def unix_sockets(site):
     configure(site)
     site.start()
     refuses_old_peers(site.path("data/.knarr/workers.sock"), site.path("data/.knarr/hub.sock"))
-    has(site.knarr("worker", "list"), "far")
+    has(site.knarr("backup", "list", "--workers"), "far")
 
 
 def local_client(site):
@@ -78,7 +78,7 @@ def tcp(keys_setting):
     def story(site):
         clients, workers = free_ports(2)
         os.mkdir(site.path("keys"))
-        site.knarr("keygen", site.path("keys/server"))
+        site.knarr("access", "keygen", site.path("keys/server"))
         configure(site, endpoint="tcp://127.0.0.1:%d" % clients, worker_endpoint="tcp://127.0.0.1:%d" % workers,
                   **{keys_setting: site.path("keys")})
         site.start()

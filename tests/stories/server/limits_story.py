@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr sync pause`, `resume` and `limit`.  A busy machine only makes a transfer slower, so times are lower bounds."""
+"""`knarr backup pause`, `resume` and `limit`.  A busy machine only makes a transfer slower, so times are lower bounds."""
 
 import os
 import signal
@@ -25,17 +25,17 @@ def begin(site, **more):
 def paused(site):
     begin(site)
     site.in_sync()
-    same(site.knarr("sync", "pause", "b1"), "b1: paused; no limit\n")
+    same(site.knarr("backup", "pause", "b1"), "b1: paused; no limit\n")
     site.stop(signal.SIGKILL)
     site.start()
     site.write(ROOT + "a", "x", "--acks", "1")
-    for words in (("write", ROOT + "b", "--content", "x", "--wait"), ("sync", "wait"), ("sync", "retry", "--wait")):
-        has(site.refused(*words), "b1: paused", "knarr sync resume b1")
+    for words in (("write", ROOT + "b", "--content", "x", "--wait"), ("wait"), ("backup", "retry", "--wait")):
+        has(site.refused(*words), "b1: paused", "knarr backup resume b1")
     site.configure([backup("b2", site.path("b2")), backup("b1", site.path("b1"))])
-    site.knarr("reload")
-    site.knarr("sync", "wait", "--on", "b2")
+    site.knarr("config", "reload")
+    site.knarr("wait", "--on", "b2")
     same((site.status("b1")["state"], tree(at(site, "b1"))), ("paused", {}))
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     same((site.status("b1")["state"], tree(at(site, "b1"))), ("idle", {b"a": b"x", b"b": b"x"}))
 
@@ -44,13 +44,13 @@ def paused_and_down(site):
     begin(site)
     site.write(ROOT + "a", "x", "--wait")
     site.in_sync()
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.stop()
     os.rename(site.path("b1"), site.path("away"))
     site.start()
     same(site.status("b1")["state"], "paused")
-    has(site.knarr("sync", "status"), "knarr sync resume b1")
-    site.knarr("sync", "resume", "b1")
+    has(site.knarr("status"), "knarr backup resume b1")
+    site.knarr("backup", "resume", "b1")
     until(lambda: site.status("b1")["state"] == "down", "the state is down")
     has(site.status("b1")["reason"], "Is the disk mounted?")
     os.rename(site.path("away"), site.path("b1"))
@@ -60,7 +60,7 @@ def paused_and_down(site):
 def rate_holds(site):
     """0.1 s of credit and the last piece are free."""
     begin(site)
-    same(site.knarr("sync", "limit", "b1", "1M"), "b1: not paused; at most 1 MiB/s\n")
+    same(site.knarr("backup", "limit", "b1", "1M"), "b1: not paused; at most 1 MiB/s\n")
     content = os.urandom(900 * KIB)
     assert seconds_of(lambda: site.knarr("put", "-", ROOT + "large", "--wait", stdin=content)) > 0.6
     same(content_of(at(site, "b1", "large")) == content, True)
@@ -76,15 +76,15 @@ def during_a_file(site):
     encryption_story.begin(site)
     content = os.urandom(4096 * KIB)
     for name in ("sealed", "plain"):
-        site.knarr("sync", "limit", name, "1K")
+        site.knarr("backup", "limit", name, "1K")
     site.knarr("put", "-", ROOT + "large", stdin=content)
-    has(site.knarr("sync", "status"), "the rate is at most 1 KiB/s")
-    site.knarr("sync", "pause", "plain")
-    site.knarr("sync", "limit", "plain", "off")
-    site.knarr("sync", "limit", "sealed", "9M")
-    site.knarr("sync", "wait", "--on", "sealed")
+    has(site.knarr("status"), "the rate is at most 1 KiB/s")
+    site.knarr("backup", "pause", "plain")
+    site.knarr("backup", "limit", "plain", "off")
+    site.knarr("backup", "limit", "sealed", "9M")
+    site.knarr("wait", "--on", "sealed")
     same(os.path.exists(at(site, "plain", "large")), False)
-    site.knarr("sync", "resume", "plain")
+    site.knarr("backup", "resume", "plain")
     site.in_sync()
     site.knarr("verify", "--content")
 
@@ -96,22 +96,22 @@ def by_time_of_day(site):
 
     site.server_environment = {"TZ": "EAST-5"}
     begin(site)
-    site.knarr("sync", "limit", "b1", "1K", "--between", hours(3, 22))
+    site.knarr("backup", "limit", "b1", "1K", "--between", hours(3, 22))
     site.knarr("put", "-", ROOT + "free", "--wait", stdin=bytes(4096 * KIB))
-    has(site.knarr("sync", "limit", "b1", "1K", "--between", hours(22, 3)), "no limit; from ", "at most 1 KiB/s")
+    has(site.knarr("backup", "limit", "b1", "1K", "--between", hours(22, 3)), "no limit; from ", "at most 1 KiB/s")
     site.knarr("put", "-", ROOT + "slow", stdin=os.urandom(4096 * KIB))
     has(site.status()["reason"], "at most 1 KiB/s")
-    same(site.knarr("sync", "limit", "b1", "--between", "never"), "b1: not paused; no limit\n")
+    same(site.knarr("backup", "limit", "b1", "--between", "never"), "b1: not paused; no limit\n")
     site.in_sync()
 
 
 def mistakes(site):
     begin(site)
-    has(site.refused("sync", "pause", "b3"), "no backup 'b3'")
+    has(site.refused("backup", "pause", "b3"), "no backup 'b3'")
     for words in (("fast",), ("0",), ("nan",), ("1X",), ("1M", "--between", "8-18"), ("1M", "--between", "8:00-25:00"),
                   ("1M", "--between", "8:00-8:00"), ("--between", "8:00-9:00")):
-        site.refused("sync", "limit", "b1", *words, code=2)
-    same(site.knarr("sync", "limit", "b1"), "b1: not paused; no limit\n")
+        site.refused("backup", "limit", "b1", *words, code=2)
+    same(site.knarr("backup", "limit", "b1"), "b1: not paused; no limit\n")
 
 
 stories = [

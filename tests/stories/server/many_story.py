@@ -61,7 +61,7 @@ def many_files(site):
         same({key: tag for key, _, tag, _ in there} == expected, True, "what is in the store")
 
         with step("compared", server):
-            moved = json.loads(site.knarr("plan", "--apply", "--wait", "--json"))
+            moved = json.loads(site.knarr("config", "apply", "--wait", "--json"))
         same(moved, {"status": "done", "moved": 0})
         same(list(service.listed(PREFIX)) == there, True, "nothing was put there again")
 
@@ -96,7 +96,7 @@ def one_large(site):
             for at in range(0, size, MIB):
                 same(client.stdout.read(MIB) == pieces.get(at, hole), True, "what is there at %d" % at)
             same((client.stdout.read(), client.wait(TIMEOUT_SECONDS)), (b"", 0))
-        metrics = json.loads(site.knarr("sync", "status", "--json"))["read_route_metrics"]
+        metrics = json.loads(site.knarr("status", "--json"))["read_route_metrics"]
         same((metrics["backup_hits"] > 0, metrics["primary_hits"]), (True, 0), metrics)
         assert peak_kb(server) < LARGE_MEMORY_KB, "%d KiB" % peak_kb(server)
 

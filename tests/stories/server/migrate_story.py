@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""plan --apply moves existing files to the places that the new rules name."""
+"""config apply moves existing files to the places that the new rules name."""
 
 import ctypes
 import json
@@ -34,11 +34,11 @@ def begin(site, *redirects, **more):
 
 def reload(site, *redirects, **more):
     configure(site, *redirects, **more)
-    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+    same(json.loads(site.knarr("config", "reload", "--json"))["status"], "done")
 
 
 def apply(site, *more):
-    return json.loads(site.knarr("plan", "--apply", "--json", *more))
+    return json.loads(site.knarr("config", "apply", "--json", *more))
 
 
 def places_have(site, **names):
@@ -77,7 +77,7 @@ def killed(site):
     begin(site)
     reload(site, ZIP)
     site.steer("two.control", "all down")
-    same(site.knarr("plan", "--apply").split(";")[0], "files and copies are moved in the background")
+    same(site.knarr("config", "apply").split(";")[0], "files and copies are moved in the background")
     same(apply(site)["status"], "moving")
     site.stop(signal.SIGKILL)
     site.start()
@@ -100,12 +100,12 @@ def damaged_on_the_next_target(site):
     """The backup "two" misses the first migration, and so still has its old copy for the second."""
     begin(site)
     rot(site.path("two/default/resources/a.zip"))
-    site.knarr("sync", "pause", "two")
+    site.knarr("backup", "pause", "two")
     reload(site, rule(extensions("zip"), "one"))
     apply(site)
     has_only(site, "primary", "c.txt", "e.tmp")
     reload(site, rule(extensions("zip"), "two"))
-    site.knarr("sync", "resume", "two")
+    site.knarr("backup", "resume", "two")
     same(apply(site, "--wait")["status"], "done")
     places_have(site, primary="c.txt e.tmp", one="c.txt e.tmp", two=" ".join(FILES), rest="c.txt e.tmp")
     until(lambda: content_count(site, "one") == 0, "the first target has let go")
@@ -115,7 +115,7 @@ def damaged_on_the_next_target(site):
 def old_copy_replaces_a_lost_target(site):
     """No fresh copy can come from a target that is gone."""
     begin(site)
-    site.knarr("sync", "pause", "two")
+    site.knarr("backup", "pause", "two")
     reload(site, rule(extensions("zip"), "one"))
     apply(site)
     has_only(site, "primary", "c.txt", "e.tmp")
@@ -123,7 +123,7 @@ def old_copy_replaces_a_lost_target(site):
     site.configure([flaky("two", site.path("two"), site.steer("two.control", ""))],
                    agfs={"redirects": [rule(extensions("zip"), "two")]})
     site.start()
-    site.knarr("sync", "resume", "two")
+    site.knarr("backup", "resume", "two")
     same(apply(site, "--wait")["status"], "done")
     places_have(site, primary="c.txt e.tmp", two=" ".join(FILES))
 
@@ -137,7 +137,7 @@ def new_backup(site):
     site.knarr("mkdir", "viking://resources/empty/below")
     site.in_sync()
     site.configure([old, new])
-    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+    same(json.loads(site.knarr("config", "reload", "--json"))["status"], "done")
     site.in_sync()
     has(site.knarr("verify"), "new: 1 file, no findings")
     same(apply(site, "--wait"), {"status": "done", "moved": 0})
@@ -162,9 +162,9 @@ def unreadable_directory(site):
     shut = site.path("data/viking/default/resources/shut")
     os.chmod(shut, 0)
     site.configure([old, new])
-    same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+    same(json.loads(site.knarr("config", "reload", "--json"))["status"], "done")
     until(lambda: {"a", "z/c"} <= set(files_in(site.path("new/default/resources"))), "all else is copied", 30)
-    has(site.refused("plan", "--apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
+    has(site.refused("config", "apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
     has(site.status("new")["reason"], "shut")
     same(site.status("old")["pending"], 0)
     same(set(files_in(site.path("old/default/resources"))), {"a", "shut/b", "z/c"})

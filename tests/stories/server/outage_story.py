@@ -49,11 +49,11 @@ def waiting_for_rights(site):
     one_flaky(site, "change fail refused permission_denied")
     site.write(A, "x")
     until(lambda: site.status()["state"] == "down", "the backup is down")
-    errors = site.refused("sync", "wait", "--timeout", "3")
+    errors = site.refused("wait", "--timeout", "3")
     # If the first write is still in the backup's log, the reason names the log first.
     same(len(re.findall("still waiting for b1: .*(?:put|mkdir) was told to fail", errors)), 1, errors)
     has(errors, "b1: failed")
-    waiting = site.start_client("sync", "wait")
+    waiting = site.start_client("wait")
     site.steer("control", "")
     same(waiting.wait(60), 0)
 
@@ -68,14 +68,14 @@ def waiting_for_an_invalid_path(site):
     """The backup refuses the name itself, so a retry cannot help."""
     one_flaky(site, "change fail refused invalid_path path=long")
     site.write(A + "long", "x")
-    has(site.refused("sync", "wait"), "b1: failed", "was told to fail")
+    has(site.refused("wait"), "b1: failed", "was told to fail")
     has(site.refused("write", A + "long", "--content", "y", "--wait"), "was told to fail")
     site.write(A, "x", "--wait")
-    site.knarr("sync", "retry")
-    has(site.refused("sync", "wait"), "b1: failed", "was told to fail")
+    site.knarr("backup", "retry")
+    has(site.refused("wait"), "b1: failed", "was told to fail")
     site.steer("control", "put slow 1000 path=long")
     site.write(A, "y", "--wait")  # no earlier refusal is on its way any more
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     site.in_sync()
 
 
@@ -83,7 +83,7 @@ def waiting_for_an_invalid_path(site):
 
 
 def check(site, code, *more):
-    line = site.knarr("sync", "status", "--check", *more, code=code)
+    line = site.knarr("status", "--check", *more, code=code)
     same(line.count("\n"), 1)
     return line
 
@@ -116,18 +116,18 @@ def not_complete_yet(site):
     site.start()
     site.write(A, "x")
     site.configure([flaky("b1", site.path("b1"), site.steer("control", "put slow 600000"))])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     expect(site, "first_copy_pending", "b1")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     check(site, 1, "--max-lag", "1h")
     site.stop(signal.SIGKILL)
     site.steer("control", "")
     site.start()
     check(site, 1)
-    site.knarr("sync", "resume", "b1")
+    site.knarr("backup", "resume", "b1")
     site.in_sync()
     check(site, 0)
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     site.write(A, "y")
     expect(site, "pause_unsafe", "b1")
     check(site, 0, "--max-lag", "1h")
@@ -139,14 +139,14 @@ def restart_at_the_last_file(site):
     site.start()
     site.write(A + "last", "x")
     site.configure([flaky("b1", site.path("b1"), site.steer("control", "put fail refused invalid_path path=last"))])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     until(lambda: site.status()["pending"] == 1 and site.status()["oldest_uri"] == A + "last", "only the file is left")
     same(site.stop(), 0)
     site.start()
     same(site.status()["pending"], 1)
     check(site, 1)
     site.steer("control", "")
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     until(lambda: site.status()["state"] == "idle", "the file arrives")
     check(site, 0)
 

@@ -65,7 +65,7 @@ def workspace_is_away(site):
     with_one_write(site, b)
     os.rename(site.path("data"), site.path("away"))
     start_is_refused(site, "is new and empty, but backup 'b' has files of a workspace (last used ",
-                     "knarr restore\n", "knarr accept primary")
+                     "knarr restore\n", "knarr backup accept primary")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(site.path("data")), [])
     same(site.logged().count("new_workspace"), 1, "of the first start only")
@@ -88,9 +88,9 @@ def begins_anew(site):
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("data"))
     start_is_refused(site, "is new and empty")
-    same(site.run("accept", "primary", name="knarrd").returncode, 0)
+    same(site.run("backup", "accept", "primary").returncode, 0)
     site.start()
-    await_down(site, "b", "belongs to the workspace at", "knarr accept b")
+    await_down(site, "b", "belongs to the workspace at", "knarr backup accept b")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
 
 
@@ -101,8 +101,8 @@ def primary_is_away(site):
     os.makedirs(site.path("data/viking/lost+found"))
     start_is_refused(site, "there is nothing at")
     shutil.copytree(site.path("away/default"), site.path("data/viking/default"))
-    start_is_refused(site, "are other files than before", "knarr accept primary")
-    same(site.run("accept", "primary", name="knarrd").returncode, 0)
+    start_is_refused(site, "are other files than before", "knarr backup accept primary")
+    same(site.run("backup", "accept", "primary").returncode, 0)
     site.start()
     same(site.knarr("read", ROOT + "a"), "one")
     assert os.path.exists(site.path("data/.knarr.old-1"))
@@ -173,7 +173,7 @@ def old_files(site):
     shutil.rmtree(site.path("data/viking"))
     os.rename(site.path("older"), site.path("data/viking"))
     start_is_refused(site, "are older than the journal", "knarr restore\n")
-    has(site.refused("accept", "primary"), "knarr restore")
+    has(site.refused("backup", "accept", "primary"), "knarr restore")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -233,7 +233,7 @@ def marker_fails(site):
         site.write(ROOT + "a", word, "--wait")
         same(site.stop(), 0)
     site.server_environment = {}
-    same(site.run("accept", "b", name="knarrd").returncode, 0)
+    same(site.run("backup", "accept", "b").returncode, 0)
     site.start()
     site.write(ROOT + "b", "two", "--wait")
     same(tree(site.path("b/default/resources")), {b"a": b"newest", b"b": b"two"})
@@ -277,8 +277,8 @@ def backup_is_away(site):
     os.mkdir(site.path("b"))
     site.start()
     site.write(ROOT + "b", "two")
-    await_down(site, "b", "backup 'b' is not found at", "knarr accept b")
-    has(site.knarr("prune", "b"), "'b' is down", "backup 'b' is not found at", "from the last scan")
+    await_down(site, "b", "backup 'b' is not found at", "knarr backup accept b")
+    has(site.knarr("backup", "prune", "b"), "'b' is down", "backup 'b' is not found at", "from the last scan")
     same(os.listdir(site.path("b")), [])
     os.rmdir(site.path("b"))
     os.rename(site.path("away"), site.path("b"))
@@ -320,7 +320,7 @@ def nothing_is_acknowledged_elsewhere(site):
 def new_disk(site):
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("b"))
-    same(site.run("accept", "b", name="knarrd").returncode, 0)
+    same(site.run("backup", "accept", "b").returncode, 0)
     site.start()
     site.in_sync()
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
@@ -333,17 +333,17 @@ def new_disk_while_it_runs(site):
     os.rename(site.path("b"), site.path("old"))
     os.mkdir(site.path("b"))
     site.write(ROOT + "b", "two")
-    await_down(site, "b", "backup 'b' is not found at", "knarr accept b")
-    site.knarr("accept", "b")
+    await_down(site, "b", "backup 'b' is not found at", "knarr backup accept b")
+    site.knarr("backup", "accept", "b")
     site.in_sync()
     same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"two"})
-    has(site.refused("accept", "nobody"), "the configuration has no backup 'nobody'")
+    has(site.refused("backup", "accept", "nobody"), "the configuration has no backup 'nobody'")
     same(content_of(site.path("old/default/resources/a")), b"one")
 
 
 def leaves_out(site, count, *names):
     until(lambda: site.status("b")["left_out"] == count, "%d files are left out" % count)
-    has(site.knarr("sync", "status", ROOT + "old"), 'older files were left out: "history": false',
+    has(site.knarr("status", ROOT + "old"), 'older files were left out: "history": false',
         'b: excluded by "history": false')
     site.in_sync()
     same(sorted(files_in(site.path("b/default/resources"))), sorted(names))
@@ -359,7 +359,7 @@ def compared_after_accept(site):
     identity = marker(site, "b").split("\n")[0]
     os.remove(site.path("data/viking/default/resources/a"))
     os.remove(site.path("b/default/resources/b"))
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     until(lambda: site.status("b")["missing"] == 1, "the backup is compared")
     site.in_sync()
     same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"one"})
@@ -377,10 +377,10 @@ def older_files_are_left_out(site):
     site.start()
     site.write(ROOT + "new", "x", "--wait")
     leaves_out(site, 2, "new")
-    has(site.knarr("sync", "status", ROOT + "new"), "b: in sync")
+    has(site.knarr("status", ROOT + "new"), "b: in sync")
     os.rename(site.path("b"), site.path("first"))
     os.mkdir(site.path("b"))
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     leaves_out(site, 3)
     site.write(ROOT + "newer", "x", "--wait")
     same(site.stop(), 0)
@@ -402,7 +402,7 @@ def filling_is_counted(site):
     control = site.steer("b.control", "put slow %d path=old" % (TIMEOUT_SECONDS * 1000))  # a failure would end the fill
     site.configure([flaky("b", site.path("b"), control)], knarr=QUICK)
     site.start()
-    until(lambda: "of 3 older files and directories are left" in site.knarr("sync", "status"), "all are counted")
+    until(lambda: "of 3 older files and directories are left" in site.knarr("status"), "all are counted")
     site.steer("b.control", "")
 
 
@@ -430,10 +430,10 @@ def beside_photos(site):
     site.write(ROOT + "a", "one")
     await_down(site, "b", "that are not knarr's")
     for when in ("without our account", "beside our account"):
-        site.knarr("accept", "b")
+        site.knarr("backup", "accept", "b")
         site.in_sync()
         same(site.status("b")["held"], 0, when)
-    has(site.knarr("prune", "b", "--yes"), "0 files are removed")
+    has(site.knarr("backup", "prune", "b", "--yes"), "0 files are removed")
     site.in_sync()
     same(tree(site.path("b")), {**theirs, **tree(site.path("data/viking"))})
 
@@ -463,7 +463,7 @@ def edit(path, content):
 
 
 def held(site, name):
-    return [file["uri"] for file in json.loads(site.knarr("prune", name, "--json"))]
+    return [file["uri"] for file in json.loads(site.knarr("backup", "prune", name, "--json"))]
 
 
 def newer_in_a_mirror(site):
@@ -484,7 +484,7 @@ def newer_in_a_mirror(site):
     until(lambda: "is newer than on the primary, and stays" in site.logged(), "the long name fails")
     same(content_of(site.path("b/default/resources", "n" * 250)), b"two")
     site.write(ROOT + "n" * 250, "three")
-    # A probe of the old version may fail after the write.  `sync wait` would then end at once.
+    # A probe of the old version may fail after the write.  `wait` would then end at once.
     until(lambda: site.status("b")["state"] == "idle", "the write replaces the newer file")
     older, *aside = held(site, "b")
     same(content_of(site.path("b") + older), b"one")
@@ -494,7 +494,7 @@ def newer_in_a_mirror(site):
     site.start()
     same(held(site, "b"), [older, *aside])
     site.in_sync()
-    has(site.knarr("prune", "b", "--yes"), "3 files are removed")
+    has(site.knarr("backup", "prune", "b", "--yes"), "3 files are removed")
     site.in_sync()
     same(tree(site.path("b")), tree(site.path("data/viking")))
 
@@ -514,7 +514,7 @@ def newer_is_set_aside(site, *names):
     for name in names:
         await_down(site, name, "it was set back")
     for name in names:
-        site.knarr("accept", name)
+        site.knarr("backup", "accept", name)
     for name in names:
         until(lambda: site.status(name)["set_aside"] > 0, "%s holds the newer version" % name)
     site.in_sync()
@@ -577,7 +577,7 @@ def set_back(site):
     shutil.rmtree(site.path("data"))
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
-    await_down(site, "b", "it was set back", "knarr restore b", "knarr accept b")
+    await_down(site, "b", "it was set back", "knarr restore b", "knarr backup accept b")
     same(site.knarr("read", ROOT + "a"), "one")
     site.write(ROOT + "c", "three")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
@@ -659,7 +659,7 @@ def another_workspace(site):
     with open(site.path("data/viking/default/resources/mine"), "w") as file:
         file.write("mine")
     site.start()
-    await_down(site, "b", "belongs to the workspace at", "knarr accept b")
+    await_down(site, "b", "belongs to the workspace at", "knarr backup accept b")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
 
 

@@ -188,7 +188,7 @@ def while_away(site):
     site.knarr("mv", ROOT + "d", ROOT + "f")
     site.knarr("rm", ROOT + "gone.zip")
     same(site.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], False)
-    has(site.knarr("sync", "status", ROOT + "grows"),
+    has(site.knarr("status", ROOT + "grows"),
         "some: excluded, still to be removed by excludes[1]: FileOverSizePolicy 1 MiB")
     site.stop(signal.SIGKILL)
     site.start()
@@ -196,7 +196,7 @@ def while_away(site):
     await_full_copy(site)
     same(names(site), ["f", "f/e", "out.txt", "shrinks"])
     same(site.entries(ROOT + "grows")[0]["excluded"][0]["in_sync"], True)
-    has(site.knarr("sync", "status", ROOT + "grows"), "some: excluded by excludes[1]")
+    has(site.knarr("status", ROOT + "grows"), "some: excluded by excludes[1]")
 
 
 def killed_at_once(site):
@@ -286,7 +286,7 @@ def excluded_everywhere(site):
                    sync_type="sync", write_ack_count=1)
     site.start()
     site.write(ROOT + "b.zip", "x")
-    has(site.knarr("explain", ROOT + "b.zip"), "waits for no backup")
+    has(site.knarr("config", "explain", ROOT + "b.zip"), "waits for no backup")
     has(site.refused("write", ROOT + "a.zip", "--content", "x", "--acks", "1"),
         "0 of 1 required backups succeeded",
         "the primary has the change as seq", "b1: excluded, excludes[0]")
@@ -318,7 +318,7 @@ def explained(site):
     site.start()
 
     def explain(uri, *more):
-        return json.loads(site.knarr("explain", ROOT + uri, *more, "--json"))
+        return json.loads(site.knarr("config", "explain", ROOT + uri, *more, "--json"))
 
     found = explain("a.txt")
     same(found["backups"], [{"name": "all", "gets": True}, {"name": "some", "gets": True},
@@ -332,13 +332,13 @@ def explained(site):
     put(site, "a.zip", 3)
     found = explain("a.zip")
     same((found["exists"], found["size"], found["path"]), (True, 3, "/default/resources/a.zip"))
-    has(site.knarr("explain", ROOT + "a.zip"), "some  excluded by excludes[0]",
+    has(site.knarr("config", "explain", ROOT + "a.zip"), "some  excluded by excludes[0]",
         "all  gets it", "reads  receives no writes", "waits for 1", "read      reads, primary")
     site.knarr("mkdir", ROOT + "d.zip")
     same([b["gets"] for b in explain("d.zip")["backups"]], [True, True, False])
-    has(site.knarr("explain", ROOT + "d.zip"), "a directory")
-    has(site.refused("explain", ROOT + ".redirect.json"), "PERMISSION_DENIED")
-    site.refused("explain", ROOT + "a.txt", "--size", "many", code=2)
+    has(site.knarr("config", "explain", ROOT + "d.zip"), "a directory")
+    has(site.refused("config", "explain", ROOT + ".redirect.json"), "PERMISSION_DENIED")
+    site.refused("config", "explain", ROOT + "a.txt", "--size", "many", code=2)
 
 
 stories = [

@@ -64,7 +64,7 @@ def by_priority(site):
     site.write(ROOT + "a", "first", "--wait")
     same(read(site, "a"), "first")
     same((hits(site, "b2"), hits(site, "b1")), (1, 0))
-    same(json.loads(site.knarr("explain", ROOT + "a", "--json"))["read"], "b2, b1, primary")
+    same(json.loads(site.knarr("config", "explain", ROOT + "a", "--json"))["read"], "b2, b1, primary")
     os.unlink(site.path("b2/default/resources/a"))
     same(read(site, "a"), "first")
     same((hits(site, "b2"), reads(site, "b2")["misses"], hits(site, "b1")), (1, 1, 1))
@@ -264,7 +264,7 @@ def any_version(site):
     """"any" is OpenViking's behaviour. "max_staleness_ms" limits the age."""
     control = site.steer("control", "")
     items = [reading(flaky("b1", site.path("b1"), control))]
-    # Allow only one failure before `sync retry`, because reads skip a backup that is down.
+    # Allow only one failure before `backup retry`, because reads skip a backup that is down.
     once = {"retry_backoff_base_ms": 600000, "retry_interval_ms": 600000}
     site.configure(items, knarr={"read_consistency": "any"}, **once)
     site.start()
@@ -276,7 +276,7 @@ def any_version(site):
     site.configure(items, knarr={"read_consistency": {"max_staleness_ms": 600000}}, **once)
     site.steer("control", "")
     site.start()
-    site.knarr("sync", "retry")
+    site.knarr("backup", "retry")
     save_cursor(site)
     site.steer("control", "change fail retry io")
     site.write(ROOT + "a", "six")
@@ -359,7 +359,7 @@ def counted(site):
             site.write(ROOT + "a", str(step))
         site.run("read", ROOT + draw.choice(["a", "b.zip", "b.zip", "none", "d"]))
         count += 1
-    status = json.loads(site.knarr("sync", "status", "--json"))
+    status = json.loads(site.knarr("status", "--json"))
     totals = status["read_route_metrics"]
     same(sum(totals.values()), count)
     turns = count

@@ -87,7 +87,7 @@ def target_is_down(site):
     same(files(site), {})
     put(site, "c.zip", 1)
     site.steer("one.control", "")
-    site.knarr("reload")
+    site.knarr("config", "reload")
     await_released(site, "c.zip")
     same(site.stop(), 0)
     same(sorted(entries_of(site)["entries"]), ["a.zip", "b.zip"])
@@ -214,7 +214,7 @@ def under_another_name(site):
     """The place is the same, and OpenViking looks for its name."""
     redirect_and_stop(site)
     replace(site.conf, content_of(site.conf).decode().replace('"one"', '"uno"'))
-    site.knarr("backup", "rename", "one", "uno", name="knarrd")
+    site.knarr("backup", "rename", "one", "uno")
     site.start()
     clients_see(site, **{"a.zip": "xxx"})
     same(site.stop(), 0)

@@ -72,7 +72,7 @@ def await_both_hold(site, count):
 
 def await_read_order(site, name, targets):
     """Wait until reads of the file go to these targets, in this order."""
-    until(lambda: json.loads(site.knarr("explain", ROOT + name, "--json"))["read"] == targets,
+    until(lambda: json.loads(site.knarr("config", "explain", ROOT + name, "--json"))["read"] == targets,
           "%s is read from %s" % (name, targets))
 
 
@@ -133,16 +133,16 @@ def counted_like_any_backup(site):
 def explained(site):
     """Before the write, and after the release. A read counts as a redirect hit."""
     redirecting(site, ZIP)
-    has(site.knarr("explain", ROOT + "a.zip"), "read      primary",
+    has(site.knarr("config", "explain", ROOT + "a.zip"), "read      primary",
         "kept      not on the primary, by redirects[0]: FileExtensionPolicy '(pdf|zip)'",
         "rest  excluded by redirects[0]")
     put(site, "a.zip", 3)
     await_released(site, "a.zip")
-    found = json.loads(site.knarr("explain", ROOT + "a.zip", "--json"))
+    found = json.loads(site.knarr("config", "explain", ROOT + "a.zip", "--json"))
     same((found["read"], found["exists"], found["size"]), ("one, two", True, 3))
-    assert "redirect" not in json.loads(site.knarr("explain", ROOT + "a.txt", "--json"))
+    assert "redirect" not in json.loads(site.knarr("config", "explain", ROOT + "a.txt", "--json"))
     site.knarr("read", ROOT + "a.zip")
-    metrics = json.loads(site.knarr("sync", "status", "--json"))["read_route_metrics"]
+    metrics = json.loads(site.knarr("status", "--json"))["read_route_metrics"]
     same((metrics["redirect_hits"], metrics["primary_hits"]), (1, 0))
 
 
@@ -209,7 +209,7 @@ def lose(site, name):
 
 def accept(site, name, *more):
     """Accept a new place for the backup. Return the error text, or "" after a success."""
-    done = site.run("backup", "accept", name, *more, name="knarrd")
+    done = site.run("backup", "accept", name, *more)
     return done.stderr.decode() if done.returncode else ""
 
 
@@ -438,7 +438,7 @@ def rules_change_under_load(site):
                    site.start_client("chmod", "6%d0" % number, ROOT + "large.zip"),
                    site.start_client("mv", ROOT + "%d.%s" % (number, ("zip", "txt")[number % 2]),
                                      ROOT + "%d.%s" % (number + 1, ("txt", "zip")[number % 2]))]
-        same(json.loads(site.knarr("reload", "--json"))["status"], "done")
+        same(json.loads(site.knarr("config", "reload", "--json"))["status"], "done")
         for client in traffic:
             same(client.communicate(timeout=TIMEOUT_SECONDS)[1], b"")
         same(content_of(site.path("got")), b"x" * 20 * MIB)
@@ -458,7 +458,7 @@ def read_over_a_reload(site):
     await_both_hold(site, 1)
     time.sleep(3.5)  # outlasts the time for which reads wait for holders after a start
     configure(site, ZIP, one="open slow 1000", two="open slow 1000", control="other")
-    clients = [site.start_client("reload")]
+    clients = [site.start_client("config", "reload")]
     while clients[0].poll() is None:
         clients.append(site.start_client("read", ROOT + "a.zip"))
         time.sleep(0.02)

@@ -28,7 +28,7 @@ def local(site, name, **more):
 def reload(site, *items, code=0, **more):
     """Write a configuration, reload, and return the command's result."""
     site.configure(list(items), **more)
-    return json.loads(site.knarr("reload", "--json", code=code))
+    return json.loads(site.knarr("config", "reload", "--json", code=code))
 
 
 def names(site, name):
@@ -83,7 +83,7 @@ def waits_go_on(site):
     clients = [site.start_client("write", ROOT + "a", "--content", "a", "--wait", "--json"),
                site.start_client("write", ROOT + "b", "--content", "b", "--acks", "2")]
     until(lambda: names(site, "b1") == ["a", "b"], "both are written")
-    clients.append(site.start_client("sync", "wait", "--on", "slow"))
+    clients.append(site.start_client("wait", "--on", "slow"))
     for _ in range(3):
         reload(site, slow, local(site, "b1"), knarr={"clients_max": random.randrange(100, 200)})
         time.sleep(0.1)
@@ -338,15 +338,15 @@ def plans(site):
                     backup("other", site.path("d")), local(site, "n")], knarr={"clients_max": 7})
     os.rename(site.conf, new)
     site.write_conf(running.decode())
-    same(json.loads(site.knarr("plan", new, "--json"))["files"], 0)
+    same(json.loads(site.knarr("config", "plan", new, "--json"))["files"], 0)
     assert not os.path.exists(site.path("data"))
     site.start()
     site.write(ROOT + "a.pdf", "12345", "--wait")
     site.write(ROOT + "d/b.txt", "123", "--wait")
     before = tree(site.directory)
-    found = json.loads(site.knarr("plan", new, "--json"))
+    found = json.loads(site.knarr("config", "plan", new, "--json"))
     same(site.stop(), 0)
-    same(json.loads(site.knarr("plan", new, "--json")), found)
+    same(json.loads(site.knarr("config", "plan", new, "--json")), found)
     same({name for name in tree(site.directory) if b"/.knarr" not in name} - set(before), set())
     some = {(b["name"], what): (b[what]["files"], b[what]["bytes"]) for b in found["backups"]
             for what in ("copy", "drop", "move") if b[what]["files"]}
@@ -354,10 +354,10 @@ def plans(site):
     same([(b["name"], b["was"], b["change"]) for b in found["backups"]],
          [("a", "a", "kept"), ("b", "b", "kept"), ("c", "c", "moved"), ("other", "d", "renamed"),
           ("n", None, "added"), ("e", "e", "removed")])
-    has(site.knarr("plan", new), "storage.agfs.knarr.clients_max: 1024 -> 7",
-        "knarrd backup rename d other", "copy 2 files, 8 bytes")
+    has(site.knarr("config", "plan", new), "storage.agfs.knarr.clients_max: 1024 -> 7",
+        "knarr backup rename d other", "copy 2 files, 8 bytes")
     site.write_conf("{}")
-    same(site.run("plan", site.path("none.conf")).returncode, 2)
+    same(site.run("config", "plan", site.path("none.conf")).returncode, 2)
 
 
 # ---- a crash ------------------------------------------------------------------------------------------

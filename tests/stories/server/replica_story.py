@@ -138,17 +138,17 @@ def sync_wait(site):
     site.start()
     site.steer("control", "change down")
     seq = str(json.loads(site.write("viking://resources/a", "a", "--json"))["seq"])
-    site.knarr("sync", "wait", seq, "--on", "b1")
-    site.knarr("sync", "wait", "viking://resources/a", "--on", "b1")
-    site.refused("sync", "wait", seq, "--timeout", "0.3")
-    site.refused("sync", "wait", "viking://resources/a", "--on", "slow", "--timeout", "0.3")
-    site.refused("sync", "wait", "--timeout", "0.3")
-    has(site.refused("sync", "wait", "--on", "nobody", "--timeout", "5"), "nobody")
+    site.knarr("wait", seq, "--on", "b1")
+    site.knarr("wait", "viking://resources/a", "--on", "b1")
+    site.refused("wait", seq, "--timeout", "0.3")
+    site.refused("wait", "viking://resources/a", "--on", "slow", "--timeout", "0.3")
+    site.refused("wait", "--timeout", "0.3")
+    has(site.refused("wait", "--on", "nobody", "--timeout", "5"), "nobody")
     # A wait for a URI ignores pending changes elsewhere.
-    site.knarr("sync", "wait", "viking://resources/elsewhere")
+    site.knarr("wait", "viking://resources/elsewhere")
     site.steer("control", "")
-    site.knarr("sync", "wait", seq)
-    site.knarr("sync", "wait", "viking://resources", "--on", "slow")
+    site.knarr("wait", seq)
+    site.knarr("wait", "viking://resources", "--on", "slow")
 
 
 def memory_of(server):
@@ -158,9 +158,9 @@ def memory_of(server):
 
 
 def die_waiting(site, count):
-    """Kill clients during `sync wait`. The stage of a killed upload vanishes when the server has noticed."""
+    """Kill clients during `wait`. The stage of a killed upload vanishes when the server has noticed."""
     stage = site.path("data/viking/.knarr-stage")
-    clients = [site.start_client("sync", "wait") for _ in range(count)]
+    clients = [site.start_client("wait") for _ in range(count)]
     clients.append(site.start_client("put", "-", "viking://resources/large"))
     clients[-1].stdin.write(os.urandom(5 << 20))
     clients[-1].stdin.flush()
@@ -180,7 +180,7 @@ def abandoned_waits(site):
         before = memory_of(server)
         die_waiting(site, 40)
         for _ in range(40):
-            site.refused("sync", "wait", "--timeout", "0.01")
+            site.refused("wait", "--timeout", "0.01")
     # The second round reuses the memory of the first round.
     assert memory_of(server) - before < 4 << 10, (before, memory_of(server))
 
@@ -265,7 +265,7 @@ def pending_on_a_new_backup(site):
     new = flaky("new", site.path("new"), site.steer("control", "all down"))
     new["operations"] = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
     site.configure([backup("b1", site.path("b1")), new])
-    site.knarr("reload")
+    site.knarr("config", "reload")
     entry = site.entries("viking://resources/d/a")[0]
     same((entry["all_synced"], [target["in_sync"] for target in entry["targets"]]), (False, [True, False]))
     site.steer("control", "")
@@ -300,11 +300,11 @@ def one_bad_path(site):
     target = site.entries("viking://resources/bad")[0]["targets"][0]
     same((target["quarantined"], target["in_sync"]), (True, False))
     has(target["reason"], "was told to fail")
-    has(site.knarr("sync", "status", "viking://resources/bad"), "b1: failing")
+    has(site.knarr("status", "viking://resources/bad"), "b1: failing")
     site.steer("control", "")
     time.sleep(0.5)
     assert b"bad" not in replica(site)  # no retry comes before the quarantine ends
-    has(site.knarr("sync", "retry", "viking://resources/bad"), "1 path is tried again")
+    has(site.knarr("backup", "retry", "viking://resources/bad"), "1 path is tried again")
     site.in_sync()
     same(replica(site)[b"bad"], b"bad")
     same(site.status()["quarantined"], 0)
@@ -315,7 +315,7 @@ def retried_for_long(site):
     site.start()
     site.steer("control", "change slow 3600000")
     site.write("viking://resources/a", "1")
-    retrying = site.start_client("sync", "retry", "--wait")
+    retrying = site.start_client("backup", "retry", "--wait")
     time.sleep(1.5)  # the command polls twice a second
     same(retrying.poll(), None)
     site.steer("control", "")
@@ -349,7 +349,7 @@ def quarantine_survives(site):
     status = site.status()
     same((status["quarantined"], status["pending"]), (1, 1))
     site.steer("control", "")
-    site.knarr("sync", "retry", "--wait")
+    site.knarr("backup", "retry", "--wait")
     same(replica(site)[b"bad"], b"bad")
 
 
@@ -392,14 +392,14 @@ def memory_is_no_ack(site):
     same(counts_of(site, "--wait"), (1, 1))
     has(site.knarr("write", "a", "--content", "x", "--wait", "--receipt"), "cached")
     has(site.refused("write", "a", "--content", "x", "--acks", "2"), "memory does not count")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     for more in ((), ("--acks", "1")):
         has(site.refused("write", "a", "--content", "y", *more), "0 of 1 required")
     os.mkdir(site.path("source"))
     site.steer("source/file", "x")
-    site.knarr("import", "source", "copy", "--acks", "0")
+    site.knarr("put", "-r", "source", "copy", "--acks", "0")
     until(lambda: site.status("cache")["pending"] == 0, "the cache has the file")
-    has(site.refused("import", "source", "copy"), "0 of 1 required")  # for the file that was there
+    has(site.refused("put", "-r", "source", "copy"), "0 of 1 required")  # for the file that was there
 
 
 def count_needs_memory(site):
@@ -503,7 +503,7 @@ stories = [
     ("--wait waits, and --timeout ends it", wait_option),
     ("a receipt has number, size, hash and backups", receipt),
     ("a receipt names the pending backups", receipt_pending),
-    ("sync wait takes a number, a URI, a backup", sync_wait),
+    ("wait takes a number, a URI, a backup", sync_wait),
     ("abandoned waits leak no memory", abandoned_waits),
     ("a dead backup costs a probe, not a failure for each file", dead_backup),
     ("a backlog drains when the backup is back, and the status is idle", drained),
@@ -513,7 +513,7 @@ stories = [
     ("an old file is not in sync on a new backup that is down", pending_on_a_new_backup),
     ("many writes to one path are one pending change", coalesced),
     ("one bad path is quarantined alone, until an operator says retry", one_bad_path),
-    ("sync retry --wait waits for a slow backup", retried_for_long),
+    ("backup retry --wait waits for a slow backup", retried_for_long),
     ("a quarantine expires into a probe", quarantine_expires),
     ("a quarantine survives a restart", quarantine_survives),
     ("a backup that hangs costs the others nothing", isolated),

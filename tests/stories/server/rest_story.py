@@ -92,7 +92,7 @@ def watcher_hears_orders(site):
                 watcher.send(msgpack.packb(request))
             return msgpack.unpackb(watcher.recv_multipart()[0])[0]
         same(next_tag("GREET", 1, "story", "", "", 1), "WELCOME")
-        for number, act in enumerate((lambda: site.start_client("sync", "wait"), lambda: site.knarr("reload")), 1):
+        for number, act in enumerate((lambda: site.start_client("wait"), lambda: site.knarr("config", "reload")), 1):
             same(next_tag("FOLDER_REPORT", number, URI, 1, 0, "", "", 0, "", 0, 1, 1, 1, 0, 0, 0, ""), "PAGE")
             act()
             same(next_tag(), "NEWS")
@@ -104,7 +104,7 @@ def monitor_wakes(site):
 
     serve(site)
     rests(site, REPORTS)
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     until(lambda: get("backups")["backups"][0]["is_paused"], "the pause is shown")
     rests(site, REPORTS)
     site.write("a", "a")

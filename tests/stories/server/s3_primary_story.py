@@ -84,8 +84,8 @@ def imported_twice(site):
         make(site, {"keys/k": b"k", "large": os.urandom(100_000)})
         os.chmod(site.path("source/keys"), 0o700)
         os.chmod(site.path("source/keys/k"), 0o600)
-        site.knarr("import", "source", ROOT + "copy")
-        has(site.knarr("import", "source", ROOT + "copy"), "0 sent")
+        site.knarr("put", "-r", "source", ROOT + "copy")
+        has(site.knarr("put", "-r", "source", ROOT + "copy"), "0 sent")
         site.knarr("get", "-r", ROOT + "copy", "got")
         same(attributes(site.path("got"), False), attributes(site.path("source"), False))
 
@@ -115,9 +115,9 @@ def unlistable_directory(site):
         site.in_sync(30)
         proxy.choose_fault = lambda method, path: DENIED if "list-type" in path and "shut" in path else None
         site.configure([old, new], agfs=primary)
-        site.knarr("reload")
+        site.knarr("config", "reload")
         until(lambda: {"a", "z/c"} <= copied(), "all else is copied", 30)
-        site.knarr("plan", "--apply", "--wait")
+        site.knarr("config", "apply", "--wait")
         proxy.choose_fault = lambda method, path: None
         site.in_sync(60)
         same(copied(), {"a", "shut/b", "z/c"})
@@ -156,10 +156,10 @@ def forecast(site):
         new = site.path("new.conf")
         shutil.copy(site.conf, new)
         site.configure([], agfs=primary)
-        same(json.loads(site.knarr("plan", new, "--json"))["files"], 0)
+        same(json.loads(site.knarr("config", "plan", new, "--json"))["files"], 0)
         site.start()
         site.write(ROOT + "a", "xxx")
-        found = json.loads(site.knarr("plan", new, "--json"))
+        found = json.loads(site.knarr("config", "plan", new, "--json"))
         same((found["files"], found["backups"][0]["copy"]), (1, {"files": 1, "bytes": 3}))
 
 
@@ -209,14 +209,14 @@ def one_server(site):
             refused = other.spawn()
             same(refused.wait(TIMEOUT_SECONDS), 1)
             has(other.logged(), "another server (%s:%s) uses" % (socket.gethostname(), site.path("data")))
-            has(other.refused("accept", "primary"), "another server")
+            has(other.refused("backup", "accept", "primary"), "another server")
             same(site.knarr("read", ROOT + "a"), "x")
             site.stop(signal.SIGKILL)
             same(seconds_of(site.start) < SILENT_SECONDS, True)
             site.stop(signal.SIGKILL)
             same(other.spawn().wait(TIMEOUT_SECONDS), 1)
-            has(other.logged(), "knarr accept primary")
-            same(SILENT_SECONDS <= seconds_of(lambda: other.knarr("accept", "primary")), True)
+            has(other.logged(), "knarr backup accept primary")
+            same(SILENT_SECONDS <= seconds_of(lambda: other.knarr("backup", "accept", "primary")), True)
             other.start()
             other.stop(signal.SIGKILL)
             other.wrapper = ["unshare", "--uts", "sh", "-c", 'hostname elsewhere && exec "$@"', "sh"]
@@ -248,7 +248,7 @@ def frozen(site, successor_stays=True):
             proxy.choose_fault = freeze
             site.start_client("rm", ROOT + "a")
             until(lambda: proxy.failed, "the server is frozen")
-            other.knarr("accept", "primary")
+            other.knarr("backup", "accept", "primary")
             other.start()
             other.write(ROOT + "a", "newer")
             if not successor_stays:
@@ -277,7 +277,7 @@ def not_renewed(site):
         has(site.refused("write", ROOT + "a", "--content", "x"), "the lease of the primary is not renewed")
         # After a denial, one read of the marker tells whether the keys are at fault.
         same([request for request in proxy.count() if not re.search(r"\.knarr-lease|^GET .*\.knarr-place$", request)], [])
-        site.knarr("sync", "status")
+        site.knarr("status")
         proxy.choose_fault = lambda method, path: None
         until(lambda: site.run("write", ROOT + "a", "--content", "x").returncode == 0, "the server goes on")
 
@@ -296,7 +296,7 @@ def half_moved(site):
         for name, content in {**olds, **{name + ".new": "new text" for name in olds}}.items():
             replace(site.path("tree", name), content)
             os.utime(site.path("tree", name), (1700000000, 1700000000))
-        site.knarr("import", "tree", "tree", "--wait")
+        site.knarr("put", "-r", "tree", "tree", "--wait")
         proxy.choose_fault = lambda method, path: execute_and_fail if method == "DELETE" and path.endswith(".new") else None
         for name in olds:
             site.refused("mv", "tree/%s.new" % name, "tree/" + name)

@@ -608,14 +608,14 @@ def interchange(site, service):
     for key, text in {**dict.fromkeys(state, "{}"), "default/resources/a": "theirs",
                       "default/resources/.redirect.json": '{"entries":{"b":{"targets":["b1"]}}}'}.items():
         same(service.ask("PUT", "/knarr/openviking/" + key, body=text.encode())[0], 200)
-    has(site.refused("export"), "Start knarr")
+    has(site.refused("openviking", "export"), "Start knarr")
     site.start()
     site.in_sync()
     same(content_of(site.path("b1/default/resources/a")), b"theirs")
     assert content_of(site.path("b1/default/resources/b")) == large
     same(site.stop(), 0)
     same([service.ask("GET", "/knarr/openviking/" + key)[0] for key in state], [404] * 3)
-    site.knarr("export")
+    site.knarr("openviking", "export")
 
 
 KILLS = 12

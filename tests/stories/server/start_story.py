@@ -224,13 +224,13 @@ def rename_mistakes(site):
                        (("b", "c"), b"the configuration has no backup 'c'"),
                        (("b", "primary"), b"the configuration has no backup 'primary'"),
                        (("b", "b"), b"there is a backup 'b' already")):
-        done = site.run("backup", "rename", *words, name="knarrd")
+        done = site.run("backup", "rename", *words)
         same((done.returncode, why in done.stderr), (1, True), done.stderr)
-    same(site.run("backup", "rename", "b", name="knarrd").returncode, 2)
-    same(site.run("accept", name="knarrd").returncode, 2)
-    same(site.run("backup", "accept", "nobody", name="knarrd").returncode, 1)
+    same(site.run("backup", "rename", "b").returncode, 2)
+    same(site.run("backup", "accept").returncode, 2)
+    same(site.run("backup", "accept", "nobody").returncode, 1)
     site.start()
-    done = site.run("backup", "accept", "b", name="knarrd")
+    done = site.run("backup", "accept", "b")
     same((done.returncode, b"another process (pid" in done.stderr), (1, True), done.stderr)
 
 
@@ -240,12 +240,12 @@ def rename_mistakes(site):
 def no_such_command(site):
     """Status 2, and the commands of the group.  The help of a group is no error."""
     site.configure()
-    has(site.refused("sync", code=2), "knarr sync status", "knarr sync wait")
-    has(site.knarr("help", "sync"), "sync status", "sync wait")
+    has(site.refused("sync", code=2), "knarr status", "knarr wait")
+    has(site.knarr("help", "sync"), "status", "wait")
     for words in (("snyc",), ("help", "snyc")):
         has(site.refused(*words, code=2), "'snyc' is not a command", "--help")
-    has(site.knarr("help"), "sync retry")
-    has(site.knarr("help", "sync", "retry"), "Usage: knarr sync retry")
+    has(site.knarr("help"), "backup retry")
+    has(site.knarr("help", "backup", "retry"), "Usage: knarr backup retry")
 
 
 def server_help(site):
@@ -406,8 +406,8 @@ def without_backups(site):
     site.start()
     site.write("viking://resources/a", "alone", "--wait")
     same(site.knarr("read", "viking://resources/a"), "alone")
-    has(site.knarr("sync", "status"), "there is no backup")
-    same(json.loads(site.knarr("sync", "status", "--json"))["backups"], [])
+    has(site.knarr("status"), "there is no backup")
+    same(json.loads(site.knarr("status", "--json"))["backups"], [])
     site.in_sync()
     site.stop(signal.SIGKILL)
     site.start()

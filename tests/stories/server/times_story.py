@@ -66,7 +66,7 @@ def existing(site):
     create(site, PRIMARY)
     site.configure()
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     verify_and_restore(site, "b1")
 
 

@@ -102,16 +102,16 @@ def rotated(site):
     configure(site, vault)
     site.start()
     put(site, "a", 3, "x", "--wait")
-    has(site.run("key", "rotate", name="knarrd").stdout.decode(), "new root key", "Vault at " + vault.url)
+    has(site.run("key", "rotate").stdout.decode(), "new root key", "Vault at " + vault.url)
     was, now = vault.secrets[SECRET]
     same(now["knarr_retired"], [was["encrypted_root_key"]])
     assert root_of(vault, now["encrypted_root_key"]) != root_of(vault, was["encrypted_root_key"])
-    has(site.knarr("reload", code=1), "encryption.key")  # it takes a restart
+    has(site.knarr("config", "reload", code=1), "encryption.key")  # it takes a restart
     same(site.stop(), 0)
     site.start()
     same(site.knarr("read", ROOT + "a"), "xxx")
     has(site.knarr("key", "audit"), "1 files", "(retired)")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     assert "retired" not in site.knarr("key", "audit")
     same(decrypt(root_of(vault, now["encrypted_root_key"]), "/default/resources/a", stored(site, "one", "a")), b"xxx")
     same(site.stop(), 0)
@@ -125,7 +125,7 @@ def token_stays_secret(site):
     site.start()
     vault.stop()
     put(site, "a", 3, "x", "--wait")
-    has(site.knarr("reload", code=2), vault.url)
+    has(site.knarr("config", "reload", code=2), vault.url)
     same(site.knarr("read", ROOT + "a"), "xxx")
     finds_nothing(site, "data", what=vault.token)
     with open(site.path("log")) as log:

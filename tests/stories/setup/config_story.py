@@ -41,18 +41,18 @@ def disk(site):
     os.rename(site.conf, site.path("real.conf"))
     os.symlink(site.path("real.conf"), site.conf)
     os.chmod(site.conf, 0o640)
-    has(warnings(site, "backup", "add", "disk", "early", "early"), "no server is running")
+    has(warnings(site, "backup", "add", "early", "early"), "no server is running")
     site.start()
     site.write("a", "a")
-    has(site.knarr("backup", "add", "disk", "usb", '$HOME "x"'), "30 days")
-    site.knarr("sync", "wait")
+    has(site.knarr("backup", "add", "usb", '$HOME "x"'), "30 days")
+    site.knarr("wait")
     for name, directory in ("early", "early"), ("usb", '$HOME "x"'):
         site.knarr("backup", "remove", name)
         same(content_of(site.path(directory, "default/resources/a")), b"a")
     has(site.knarr("status"), "there is no backup")
     same((content_of(site.conf), os.path.islink(site.conf), os.stat(site.conf).st_mode & 0o777), (before, True, 0o640))
-    site.knarr("backup", "add", "disk", "early", "early")
-    has(site.refused("backup", "add", "disk", "usb", "another"), "cannot use the backup yet", "knarr accept usb")
+    site.knarr("backup", "add", "early", "early")
+    has(site.refused("backup", "add", "usb", "another"), "cannot use the backup yet", "knarr backup accept usb")
 
 
 def wrong_places(site):
@@ -63,16 +63,16 @@ def wrong_places(site):
     open(site.path("photos/a.jpg"), "w").close()
     for name, directory, reason in (("b1", "new", "exists"), ("x", "photos", "has files"), ("x", "data/viking/x", "inside"),
                                     ("x", "b1", "b1"), ("primary", "new", "reserved"), ("x", "photos/a.jpg", "a.jpg")):
-        has(unchanged(site, "backup", "add", "disk", name, directory), reason)
+        has(unchanged(site, "backup", "add", name, directory), reason)
     for more in (), ("--lost",):
         has(unchanged(site, "backup", "remove", "b2", *more), "no backup 'b2'")
     same(site.stop(), 0)
     shutil.copytree(site.path("data/viking"), site.path("twin"))
-    has(unchanged(site, "backup", "add", "disk", "x", "twin"), "is the primary")
+    has(unchanged(site, "backup", "add", "x", "twin"), "is the primary")
     shutil.rmtree(site.path("data"))
     site.configure([])
     site.start()
-    has(unchanged(site, "backup", "add", "disk", "b1", "b1"), "another server")
+    has(unchanged(site, "backup", "add", "b1", "b1"), "another server")
 
 
 def same_disk(site):
@@ -80,7 +80,7 @@ def same_disk(site):
     site.start()
     with tempfile.TemporaryDirectory(dir="/var/tmp" if site.directory.startswith("/dev/shm") else "/dev/shm") as other:
         for name, directory in ("far", other), ("near", "near"):
-            for words in ("backup", "add", "disk", name, directory), ("reload",):
+            for words in ("backup", "add", name, directory), ("config", "reload",):
                 same(warnings(site, *words).count(SAME_DISK), int(name == "near"), words[0])
             site.in_sync()
             same(site.knarr("status").count(SAME_DISK), int(name == "near"))
@@ -95,7 +95,7 @@ def with_sudo(site):
     os.chmod(site.conf, 0o640)
     os.mkdir(site.path("mnt"))
     site.start()
-    words = "backup", "add", "disk", "usb", "mnt/usb/knarr"
+    words = "backup", "add", "usb", "mnt/usb/knarr"
     has(site.run(*words, **site.as_user).stderr.decode(), "with sudo")
     same(site.run(*words, umask=0o077).returncode, 0)
     site.write("a", "a", "--acks", "1")
@@ -109,7 +109,7 @@ def at_once(site):
     refused = site.start_client("config", "set", "knarr.envelope", "v1")
     same([command.wait() for command in (*commands, refused)], [0] * 6 + [1])
     same(sorted(item["name"] for item in json.loads(content_of(site.conf))["storage"]["agfs"]["backups"]["items"]), list("abcdef"))
-    has(site.knarr("reload"), "nothing is different")
+    has(site.knarr("config", "reload"), "nothing is different")
 
 
 def settings(site):
@@ -133,29 +133,29 @@ def settings(site):
 def advice(site):
     site.configure()
     site.start()
-    has(warnings(site, "config", "set", "backup.b1.excludes[]", '{"type": "FilePathPolicy", "paths": ["s3://a-b"]}'), "plan --apply")
+    has(warnings(site, "config", "set", "backup.b1.excludes[]", '{"type": "FilePathPolicy", "paths": ["s3://a-b"]}'), "config apply")
     site.configure()
-    has(warnings(site, "reload"), "plan --apply")
+    has(warnings(site, "config", "reload"), "config apply")
     os.chmod(site.conf, 0o644)
     output = warnings(site, "config", "set", "knarr.notify_url", "http://127.0.0.1:1/token")
-    same(("every user" in output, "plan --apply" in output, "/token" in output + site.logged()), (True, False, False), output)
-    site.knarr("sync", "pause", "b1")
+    same(("every user" in output, "config apply" in output, "/token" in output + site.logged()), (True, False, False), output)
+    site.knarr("backup", "pause", "b1")
     site.knarr("backup", "remove", "b1")
-    has(site.refused("backup", "add", "disk", "b1", "b1"), "knarr sync resume b1")
+    has(site.refused("backup", "add", "b1", "b1"), "knarr backup resume b1")
     shutil.copy(site.conf, site.path("copy.conf"))
     for conf in "copy.conf", "ov.conf":
-        same("saw no change" in warnings(site, "--config", conf, "backup", "add", "disk", "b2", "b2"), conf == "copy.conf")
+        same("saw no change" in warnings(site, "--config", conf, "backup", "add", "b2", "b2"), conf == "copy.conf")
 
 
 def region(site):
     packaged(site)
     site.start()
     with socket.create_server(("", 0)) as taken:
-        words = "backup", "add", "region", "eu", "--port", str(taken.getsockname()[1])
+        words = "backup", "add", "eu", "--worker", "--port", str(taken.getsockname()[1])
         has(unchanged(site, *words), "is as before")
     has(unchanged(site, *words, "--host", "a b", code=2), "address")
     line = site.knarr(*words, "--host", "localhost").strip()
-    has(site.knarr("backup", "add", "region", "us", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
+    has(site.knarr("backup", "add", "us", "--worker", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
     assert line.startswith("knarr1:eu@") and "\n" not in line, line
 
 
@@ -164,7 +164,7 @@ def redirected(site, *targets):
                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": targets}]})
     site.start()
     site.write("a.zip", "zip", "--wait")
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
     site.knarr(*shlex.split(unchanged(site, "backup", "remove", "one").split(": knarr ")[-1]))
 
@@ -177,7 +177,7 @@ def only_holder(site):
         has(unchanged(site, *words), "1 redirected file")
     site.knarr("backup", "remove", "two")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.knarr("backup", "remove", "one")
     same(site.knarr("read", "a.zip"), "zip")
 
@@ -192,10 +192,10 @@ def two_holders(site):
 
 def other_holder_is_gone(site):
     redirected(site, "one", "two")
-    site.knarr("sync", "pause", "two")
+    site.knarr("backup", "pause", "two")
     has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "down or paused")
     os.rename(site.path("two"), site.path("gone"))
-    site.knarr("sync", "resume", "two")
+    site.knarr("backup", "resume", "two")
     until(lambda: site.status("two")["state"] == "down", "the disk is missed")
     has(unchanged(site, "backup", "remove", "one"), "1 redirected file", "down or paused")
     site.knarr("backup", "remove", "two")
@@ -206,12 +206,12 @@ def other_holder_is_gone(site):
 def lost_holder(site):
     redirected(site, "one")
     site.configure([backup("rest", site.path("rest"))])
-    has(site.refused("reload"), "knarr backup remove one --lost")
+    has(site.refused("config", "reload"), "knarr backup remove one --lost")
     same(site.knarr("read", "a.zip"), "zip")
     site.knarr("backup", "remove", "one", "--lost")
     has(site.refused("read", "a.zip"), "kept by one")
     has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
-    site.knarr("backup", "add", "disk", "one", "one")
+    site.knarr("backup", "add", "one", "one")
     until(lambda: site.run("read", "a.zip").stdout == b"zip", "the file is back")
     until(lambda: site.run("status", "--check").returncode == 0, "all is well")
 
@@ -229,7 +229,7 @@ def start_without_holder(site):
 
 def worker_as_holder(site):
     site.configure([], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("keys")})
-    line = site.knarr("backup", "add", "region", "eu").strip()
+    line = site.knarr("backup", "add", "eu", "--worker").strip()
     site.start()
     site.knarr("join", line, "--dir", "eu", "--config", site.path("eu.conf"), name="knarr-worker")
     with subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
@@ -239,7 +239,7 @@ def worker_as_holder(site):
             site.write("a.zip", "zip", "--wait")
             until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
             site.knarr("config", "unset", "storage.agfs.redirects")
-            site.knarr("backup", "add", "region", "us")
+            site.knarr("backup", "add", "us", "--worker")
             has(unchanged(site, "backup", "remove", "eu"), "1 redirected file")
         finally:
             worker.terminate()

@@ -59,25 +59,25 @@ def running(site):
     site.write(ROOT + "gone", "old", "--wait")
     before = moment(site)
     site.knarr("rm", ROOT + "gone", "--wait")
-    has(site.knarr("encrypt"), site.path(".openviking/master.key"), "knarr drill --key COPY", "b1: all files are encrypted",
+    has(site.knarr("key", "encrypt"), site.path(".openviking/master.key"), "knarr drill --key COPY", "b1: all files are encrypted",
         "b1: 1 kept version is not encrypted", "open: stays plain", "cache: is in memory", DONE)
     has(content_of(site.conf).decode(), "// a comment", "$HOME/open", '"legacy_plaintext": "refuse"')
     same(site.servers[0].poll(), None)
     is_encrypted(site, "b1")
     same(site.knarr("cat", "gone", "--at", before), "old")
     starts = site.logged().count("journal_read")
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     same(site.logged().count("journal_read"), starts, "a second run restarts nothing")
 
 
 def paused(site):
     site.configure()
     fill(site)
-    site.knarr("sync", "pause", "b1")
-    has(site.knarr("encrypt", code=1), "primary: all files are encrypted", "b1: not finished: the backup is paused")
+    site.knarr("backup", "pause", "b1")
+    has(site.knarr("key", "encrypt", code=1), "primary: all files are encrypted", "b1: not finished: the backup is paused")
     same(settings(site), (True, "allow"))
-    site.knarr("sync", "resume", "b1")
-    has(site.knarr("encrypt"), DONE)
+    site.knarr("backup", "resume", "b1")
+    has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b1")
 
 
@@ -85,7 +85,7 @@ def stopped(site):
     site.configure()
     fill(site)
     same(site.stop(), 0)
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     same(settings(site), (True, "refuse"))
     site.start()
     is_encrypted(site, "b1")
@@ -95,14 +95,14 @@ def no_failing_restart(site):
     site.configure()
     fill(site)
     site.configure(knarr={"envelope": "v1"})
-    has(site.refused("encrypt"), "envelope", "First restart the server", "is as before")
+    has(site.refused("key", "encrypt"), "envelope", "First restart the server", "is as before")
     same(settings(site), (False, None))
     site.configure()
     replace(site.path("data/viking/default/resources/foreign"), "plain")
-    has(site.refused("encrypt", "--force"), "some is not", "not finished")
+    has(site.refused("key", "encrypt", "--force"), "some is not", "not finished")
     same(settings(site), (True, "allow"))
-    site.knarr("adopt")
-    has(site.knarr("encrypt"), DONE)
+    site.knarr("verify", "--adopt")
+    has(site.knarr("key", "encrypt"), DONE)
 
 
 def follow_advice(site, output, **variables):
@@ -110,7 +110,7 @@ def follow_advice(site, output, **variables):
     for command in re.findall(r"(?m)^  .*?: ((?:knarr|knarr-worker|rclone) .*)$", output):
         done = subprocess.run(command, shell=True, capture_output=True, text=True, cwd=site.directory,
                               env={**site.environment(), **variables})
-        assert done.returncode == 0 or command.endswith("knarr encrypt"), (command, done.stdout, done.stderr)
+        assert done.returncode == 0 or command.endswith("knarr key encrypt"), (command, done.stdout, done.stderr)
 
 
 def prune_at_once(site):
@@ -120,7 +120,7 @@ def prune_at_once(site):
     Worker(site, backup=backup("far", site.path("far"), keep_days=30))
     site.write(ROOT + "a", SECRET, "--wait")
     site.in_sync()
-    follow_advice(site, site.knarr("encrypt"))
+    follow_advice(site, site.knarr("key", "encrypt"))
     finds_nothing(site, "data", "far")
 
 
@@ -143,25 +143,25 @@ def leftovers(site):
     site.steer("b1/default/resources/edited", SECRET)
     site.knarr("verify", "--repair")
     site.knarr("backup", "remove", "gone")
-    output = site.knarr("encrypt", "--force", code=1)  # the server would refuse b1, and so its prune
+    output = site.knarr("key", "encrypt", "--force", code=1)  # the server would refuse b1, and so its prune
     has(output, "primary: 1 plain file is set aside", "b1: 1 plain file is set aside", "unfinished S3 uploads", "erase them yourself: gone")
     follow_advice(site, output)
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     finds_nothing(site, "data", "b1", "far", "open")
-    assert not re.search("kept version|set aside|uploads", site.knarr("encrypt"))
+    assert not re.search("kept version|set aside|uploads", site.knarr("key", "encrypt"))
     site.knarr("verify", "--content")
 
 
 def rotation(site):
     site.configure()
-    has(site.knarr("encrypt"), DONE)  # the server has never run
+    has(site.knarr("key", "encrypt"), DONE)  # the server has never run
     fill(site)
     assert "kit" not in site.knarr("key", "audit")
     has(site.knarr("key", "rotate"), "The new root key is in", "still opens its recovery kit", DONE)
     has(site.knarr("key", "audit"), "b1: has the recovery kit of an earlier key", "root_api_key")
     assert "retired" not in site.knarr("key", "audit")
     is_encrypted(site, "b1")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     done = site.run("key", "rotate")
     same((done.returncode, b"still have the old key" in done.stderr), (0, True))
     site.knarr("key", "audit", code=1)
@@ -172,14 +172,14 @@ def drill_with_absent_disks(site):
         return site.knarr("drill", "--key", shutil.copy(site.path(".openviking/master.key"), site.path("stick")), code=code)
 
     site.configure([backup(name, site.path(name)) for name in ("b", "usb", "here")])
-    site.knarr("encrypt")
+    site.knarr("key", "encrypt")
     fill(site)
     os.mkdir(site.path("second"))
     swap_disks(site, "first", "second")
-    site.knarr("accept", "b")
+    site.knarr("backup", "accept", "b")
     site.in_sync()
     has(drill(0), "your copy of the root key is right")
-    site.knarr("sync", "pause", "usb")
+    site.knarr("backup", "pause", "usb")
     os.rename(site.path("usb"), site.path("drawer"))
     site.knarr("key", "rotate")
     for is_running in True, False:
@@ -191,7 +191,7 @@ def drill_with_absent_disks(site):
             same(site.stop(), 0)
     os.rename(site.path("drawer"), site.path("usb"))
     site.start()
-    site.knarr("sync", "resume", "usb")
+    site.knarr("backup", "resume", "usb")
     swap_disks(site, "second", "first")
     site.in_sync()
     has(drill(0), "your copy of the root key is right")
@@ -210,8 +210,8 @@ def every_place(site, bucket, _):
     fill(site)
     site.write(ROOT + "moved.zip", SECRET, "--wait")
     await_released(site, "moved.zip")
-    has(site.knarr("encrypt"), "b1: 1 kept version is not encrypted", "store: all files are encrypted", "far: all files are encrypted", DONE)
-    site.knarr("prune", "b1", "--versions-before", moment(site), "--yes")
+    has(site.knarr("key", "encrypt"), "b1: 1 kept version is not encrypted", "store: all files are encrypted", "far: all files are encrypted", DONE)
+    site.knarr("backup", "prune", "b1", "--versions-before", moment(site), "--yes")
     replace(site.path("folder/later"), SECRET)
     is_encrypted(site, "b1", "far")
     same([site.knarr("read", ROOT + name) for name in ("moved.zip", "folder/watched", "folder/later")], 3 * [SECRET])
@@ -222,7 +222,7 @@ def every_place(site, bucket, _):
 def clients_go_on(site, write):
     site.configure()
     fill(site)
-    command, names = site.start_client("encrypt"), []
+    command, names = site.start_client("key", "encrypt"), []
     while command.poll() is None:
         names.append("new%d" % (len(names) % 20))
         write(site, names[-1], SECRET)
@@ -240,14 +240,14 @@ def interrupted(site):
     site.configure()
     fill(site)
     for starts in 2, 3:
-        command = site.start_client("encrypt")
+        command = site.start_client("key", "encrypt")
         until(lambda: site.logged().count("journal_read") >= starts, "the server has restarted")
         command.send_signal(signal.SIGINT)
         command.wait()
-        until(lambda: site.run("ping").returncode == 0, "the server answers")
+        until(lambda: site.run("health").returncode == 0, "the server answers")
     site.stop(signal.SIGKILL)
     site.start()
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b1")
 
 
@@ -255,7 +255,7 @@ def edited_by_hand(site):
     site.configure()
     fill(site)
     site.write_conf(json.dumps({**json.loads(content_of(site.conf)), "encryption": {"enabled": True}}))
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b1")
 
 
@@ -264,10 +264,10 @@ def two_disks(site):
     fill(site)
     os.mkdir(site.path("second"))
     swap_disks(site, "first", "second")
-    site.knarr("accept", "b")
-    has(site.knarr("encrypt", code=1), "another disk of this backup is away, and may be unencrypted")
+    site.knarr("backup", "accept", "b")
+    has(site.knarr("key", "encrypt", code=1), "another disk of this backup is away, and may be unencrypted")
     swap_disks(site, "second", "first")
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b", "second")
 
 
@@ -277,13 +277,13 @@ def forced(site):
     same(site.stop(), 0)
     os.rename(site.path("b1"), site.path("drawer"))
     site.start()
-    has(site.knarr("encrypt", code=1), "b1: not finished")
-    site.knarr("encrypt", "--force")
-    site.knarr("encrypt", code=1)
+    has(site.knarr("key", "encrypt", code=1), "b1: not finished")
+    site.knarr("key", "encrypt", "--force")
+    site.knarr("key", "encrypt", code=1)
     same(settings(site), (True, "refuse"))
     os.rename(site.path("drawer"), site.path("b1"))
-    until(lambda: "run knarr encrypt" in site.status()["reason"], "the status names the command")
-    has(site.knarr("encrypt"), DONE)
+    until(lambda: "run knarr key encrypt" in site.status()["reason"], "the status names the command")
+    has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b1")
 
 
@@ -291,14 +291,14 @@ def prune_after_force(site):
     site.configure()
     fill(site)
     replace(site.path("b1/default/resources/unknown"), SECRET)
-    has(site.knarr("encrypt", "--force", code=1), "knarr prune b1 --yes")
-    site.knarr("sync", "pause", "b1")
-    site.knarr("encrypt", "--force")
-    site.knarr("sync", "resume", "b1")
-    until(lambda: "run knarr encrypt" in site.status()["reason"], "the server refuses the half-converted backup")
-    has(site.refused("prune", "b1", "--yes"), "run knarr encrypt")
-    follow_advice(site, site.knarr("encrypt", "--force", code=1))
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt", "--force", code=1), "knarr backup prune b1 --yes")
+    site.knarr("backup", "pause", "b1")
+    site.knarr("key", "encrypt", "--force")
+    site.knarr("backup", "resume", "b1")
+    until(lambda: "run knarr key encrypt" in site.status()["reason"], "the server refuses the half-converted backup")
+    has(site.refused("backup", "prune", "b1", "--yes"), "run knarr key encrypt")
+    follow_advice(site, site.knarr("key", "encrypt", "--force", code=1))
+    has(site.knarr("key", "encrypt"), DONE)
     finds_nothing(site, "data", "b1")
 
 
@@ -307,13 +307,13 @@ def other_users(site):
     site.run_as_nobody()
     site.configure()
     fill(site)
-    site.knarr("encrypt")
+    site.knarr("key", "encrypt")
     for path in ".", ".openviking", "data", "data/.knarr", "data/.knarr/knarr.sock":
         os.chmod(site.path(path), 0o777)
     os.chmod(site.path(".openviking"), 0o700)
-    has(site.run("encrypt", user=65533, group=65533).stderr.decode(), "only root and the server's user")
+    has(site.run("key", "encrypt", user=65533, group=65533).stderr.decode(), "only root and the server's user")
     same(site.stop(), 0)
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     same(subprocess.run(["find", "data", "b1", ".openviking", "-user", "root"], cwd=site.directory, capture_output=True).stdout, b"")
 
 
@@ -321,7 +321,7 @@ def helpers_are_replaced(site):
     site.configure(knarr={"openviking_workspace": site.path("openviking")})
     server = site.start()
     same(len(children(server)), 1)
-    has(site.knarr("encrypt"), DONE)
+    has(site.knarr("key", "encrypt"), DONE)
     same(len(children(server)), 1)
 
 
@@ -331,7 +331,7 @@ def with_vault(site):
     encryption = {"provider": "vault", "vault": {"address": vault.url, "token": vault.token, "kv_version": 2}}
     site.write_conf(json.dumps({**json.loads(content_of(site.conf)), "encryption": encryption}))
     fill(site)
-    has(site.knarr("encrypt"), "The root key is in Vault", DONE)
+    has(site.knarr("key", "encrypt"), "The root key is in Vault", DONE)
     has(site.knarr("key", "rotate"), DONE)
     is_encrypted(site, "b1")
 

@@ -43,7 +43,7 @@ def bucket(site):
 def added(site):
     with Swift() as service:
         def add(bucket, secret):
-            done = site.run("backup", "add", "s3", "cloud", bucket, "--s3-endpoint", service.url, "--access-key", service.key,
+            done = site.run("backup", "add", "cloud", "s3://" + bucket, "--s3-endpoint", service.url, "--access-key", service.key,
                             stdin=secret.encode() + b"\n")
             assert secret.encode() not in done.stdout + done.stderr
             return done.returncode, (done.stdout + done.stderr).decode()
@@ -62,7 +62,7 @@ def added(site):
 
 
 stories = [("init checks the bucket first, and shows no secret", bucket),
-           ("backup add s3 checks the bucket first, and shows no secret", added)]
+           ("backup add checks s3://the bucket first, and shows no secret", added)]
 
 if __name__ == "__main__":
     main(stories)

@@ -57,7 +57,7 @@ def with_questions(site):
     same(tree(site.path("photos")), {b"a.jpg": b"mine"})
     before = site.knarr("versions", "hello.txt").split()[0]
     site.knarr("rm", "hello.txt", "--wait")
-    has(site.knarr("sync", "status"), "5 B of versions, kept for 30 days")
+    has(site.knarr("status"), "5 B of versions, kept for 30 days")
     has(site.knarr("restore", "--at", before), "restored 1 file")
 
 

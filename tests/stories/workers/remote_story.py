@@ -235,9 +235,9 @@ def moved_and_replaced(site):
     same(worker.stop(), 0)
     os.rename(site.path("far"), site.path("lost"))
     worker = Worker(site)
-    site.knarr("backup", "accept", "far", name="knarrd")
+    site.knarr("backup", "accept", "far")
     site.start()
-    site.knarr("plan", "--apply", "--wait")
+    site.knarr("config", "apply", "--wait")
     site.in_sync()
     equal(site)
 
@@ -360,7 +360,7 @@ def lying(site):
     injector = Injector(site)
     worker = Worker(site, injector.endpoint)
     site.write(ROOT + "a", "1", "--wait")
-    site.knarr("sync", "pause", "b1")
+    site.knarr("backup", "pause", "b1")
     before = memory_of(server)
     injector.lies = [false_progress, pull, ask_again, command] * 1000
     put(site, "large", MIB, "x")
@@ -543,9 +543,9 @@ def known_by_its_key(site):
     site.configure([FAR, {"name": "near", "backend": "remote"}],
                    knarr={"worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": site.path("keys")})
     for name in ("far-key", "near-key", "intruder"):
-        site.knarr("keygen", site.path(name))
-    site.knarr("worker", "allow", "far", site.path("far-key"))
-    site.knarr("worker", "allow", "near", site.path("near-key"))
+        site.knarr("access", "keygen", site.path(name))
+    site.knarr("backup", "allow", "far", site.path("far-key"))
+    site.knarr("backup", "allow", "near", site.path("near-key"))
     site.start()
     site.write(ROOT + "a", "1")
 
@@ -562,12 +562,12 @@ def known_by_its_key(site):
     same(gets_auth_failure(site, "tcp://127.0.0.1:%d" % port, "intruder"), False)
     worker = dial("far-key")
     until(lambda: site.status("far")["pending"] == 0, "the backup is in sync")
-    site.knarr("worker", "revoke", "far")
+    site.knarr("backup", "revoke", "far")
     until(lambda: "its key was revoked" in site.logged(), "the server noticed")
     site.write(ROOT + "a", "2")
     until(lambda: site.status("far")["state"] == "down", "the worker is refused")
     same(content_of(site.path("far/default/resources/a")), b"1")
-    site.knarr("worker", "allow", "far", "--", public_key(site, "far-key"))
+    site.knarr("backup", "allow", "far", "--", public_key(site, "far-key"))
     until(lambda: site.status("far")["pending"] == 0, "the backup is in sync again")
     same(content_of(site.path("far/default/resources/a")), b"2")
 
@@ -577,9 +577,9 @@ def one_key(site):
     port, = free_ports(1)
     site.configure([FAR, {"name": "near", "backend": "remote"}],
                    knarr={"worker_endpoint": "tcp://*:%d" % port, "worker_curve_dir": site.path("keys")})
-    site.knarr("keygen", site.path("key"))
-    site.knarr("worker", "allow", "far", site.path("key"))
-    has(site.run("worker", "allow", "near", site.path("key")).stderr.decode(), "keys/far", "keys/near")
+    site.knarr("access", "keygen", site.path("key"))
+    site.knarr("backup", "allow", "far", site.path("key"))
+    has(site.run("backup", "allow", "near", site.path("key")).stderr.decode(), "keys/far", "keys/near")
     site.start()
     for name in ("near", "far"):
         Worker(site, "tcp://127.0.0.1:%d" % port, name, key=site.path("key"),
@@ -589,11 +589,11 @@ def one_key(site):
     until(lambda: site.status("near")["state"] == "down", "the other is down")
     has(site.status("near")["reason"], "keys/near holds the same key as ", "keys/far, so only 'far' has it")
     same(os.path.exists(site.path("near/default")), False)
-    site.knarr("reload")
+    site.knarr("config", "reload")
     has(site.run("doctor").stdout.decode(), "keys/near has the key of ")
-    site.knarr("keygen", site.path("other"))
-    site.knarr("worker", "revoke", "near")
-    site.knarr("worker", "allow", "near", site.path("other"))
+    site.knarr("access", "keygen", site.path("other"))
+    site.knarr("backup", "revoke", "near")
+    site.knarr("backup", "allow", "near", site.path("other"))
     Worker(site, "tcp://127.0.0.1:%d" % port, "near", key=site.path("other"),
            server_key=site.path("keys/server"), backup=backup("near", site.path("near")))
     site.in_sync()
@@ -601,30 +601,30 @@ def one_key(site):
 
 def several_keys(site):
     def listed(*more):
-        return [(row["backup"], row["key"]) for row in json.loads(site.knarr("worker", "list", *more, "--json"))]
+        return [(row["backup"], row["key"]) for row in json.loads(site.knarr("backup", "list", "--workers", *more, "--json"))]
 
     site.configure([FAR], knarr={"worker_endpoint": "tcp://*:1935", "worker_curve_dir": site.path("keys")})
     same(listed(), [])
     keys = []
     for name in ("one", "other", "third"):
-        site.knarr("keygen", site.path(name))
+        site.knarr("access", "keygen", site.path(name))
         for _ in range(2):  # the second call changes nothing
-            site.knarr("worker", "allow", "far", site.path(name))
+            site.knarr("backup", "allow", "far", site.path(name))
         keys.append(("far", public_key(site, name)))
         same(listed("far"), keys)
     dashed = next(key for key, _ in iter(zmq.curve_keypair, None) if key[:1] == b"-").decode()  # knarr makes none
-    site.knarr("worker", "allow", "far", "--", dashed)
+    site.knarr("backup", "allow", "far", "--", dashed)
     same(listed("far"), [*keys, ("far", dashed)])
-    site.knarr("worker", "revoke", "far", "--", dashed)
-    site.knarr("worker", "allow", "near", site.path("one"))
+    site.knarr("backup", "revoke", "far", "--", dashed)
+    site.knarr("backup", "allow", "near", site.path("one"))
     same(listed("near"), [("near", keys[0][1])])
-    site.knarr("worker", "revoke", "far", keys[1][1])
+    site.knarr("backup", "revoke", "far", keys[1][1])
     same(listed("far"), [keys[0], keys[2]])
-    has(site.refused("worker", "revoke", "far", site.path("other")), "far has no such key")
-    has(site.knarr("worker", "list"), keys[0][1] + "  far\n", keys[0][1] + "  near\n", keys[2][1] + "  far\n")
-    site.knarr("worker", "revoke", "far")
+    has(site.refused("backup", "revoke", "far", site.path("other")), "far has no such key")
+    has(site.knarr("backup", "list", "--workers"), keys[0][1] + "  far\n", keys[0][1] + "  near\n", keys[2][1] + "  far\n")
+    site.knarr("backup", "revoke", "far")
     same(listed(), [("near", keys[0][1])])
-    has(site.refused("worker", "allow", "far..2", site.path("one"), code=2), "is not a name of a backup")
+    has(site.refused("backup", "allow", "far..2", site.path("one"), code=2), "is not a name of a backup")
 
 
 def both_have_keys(site):
@@ -635,8 +635,8 @@ def both_have_keys(site):
         "endpoint": "tcp://*:%d" % clients_port, "curve_dir": site.path("clients")})
     os.mkdir(site.path("clients"))
     for name in ("clients/server", "clients/laptop", "far-key"):
-        site.knarr("keygen", site.path(name))
-    site.knarr("worker", "allow", "far", site.path("far-key"))
+        site.knarr("access", "keygen", site.path(name))
+    site.knarr("backup", "allow", "far", site.path("far-key"))
     site.start()
     Worker(site, "tcp://127.0.0.1:%d" % port, key=site.path("far-key"), server_key=site.path("workers/server"))
     site.write(ROOT + "a", "1", "--wait")
@@ -644,7 +644,7 @@ def both_have_keys(site):
 
     def away(key):
         return ("--endpoint", "tcp://127.0.0.1:%d" % clients_port, "--server-key", site.path("clients/server"),
-                "--key", site.path(key), "read", ROOT + "a")
+                "--client-key", site.path(key), "read", ROOT + "a")
 
     same(site.knarr(*away("clients/laptop")), "1")
     has(site.refused(*away("far-key")), "does not know our key")
@@ -661,8 +661,8 @@ def in_two_regions(story):
         with Regions("home", "far") as net:
             site.configure([FAR], knarr={"worker_endpoint": "tcp://[::]:%d" % PORT,
                                          "worker_curve_dir": site.path("keys")})
-            site.knarr("keygen", site.path("far-key"))
-            site.knarr("worker", "allow", "far", site.path("far-key"))
+            site.knarr("access", "keygen", site.path("far-key"))
+            site.knarr("backup", "allow", "far", site.path("far-key"))
             with net.inside("home"):
                 site.start()
             story(site, net)
@@ -802,7 +802,7 @@ def full_region(site, net):
         until(lambda: "no space" in site.status("far")["reason"].lower(), "the status shows the failure")
         disk.remount("size=%d" % (32 * MIB))
         disk.empty()
-        site.knarr("sync", "retry", "--wait")
+        site.knarr("backup", "retry", "--wait")
         equal(site)
         end(site)
 
