@@ -86,7 +86,7 @@ api_start(struct gateway *self, const struct knarr_identity *identity)
     self->temp_files = temp_files_new();
     self->monitor = monitor_start(self->conf, identity, self->jobs);
     peer_start(self->conf, self->listener);
-    staging_recover(self);
+    staging_replay(self);
 }
 
 enum outcome

@@ -529,7 +529,7 @@ inspect_and_apply(struct job *job, struct report *report)
 static enum outcome
 change_path(struct job *job, struct report *report)
 {
-    enum outcome outcome = prior_recover_version(job, report);
+    enum outcome outcome = prior_find_version(job, report);
 
     if (outcome == DONE)
         outcome = target_secure_old(job, report);

@@ -515,7 +515,7 @@ enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
 void prior_note_aside(struct job *, const struct verification *);
 void prior_note_right(struct job *); /* the old file has the content in another form */
 /* Before a further attempt: a crash may have lost the item of the version in a versioned bucket. */
-enum outcome prior_recover_version(struct job *, struct report *);
+enum outcome prior_find_version(struct job *, struct report *);
 enum outcome prior_fetch(struct job *, struct report *); /* the row's content, from the server */
 /* The same without a flush: put the small old copy into job->prior instead. */
 enum outcome prior_keep_for_log(struct job *, struct report *);

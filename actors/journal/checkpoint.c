@@ -57,7 +57,7 @@ is_log_long(const struct journal *self)
 static bool
 is_due(const struct journal *self)
 {
-    if (self->dirty_ms == 0 || self->is_checkpointing || self->recovery || changes_await_sync(self))
+    if (self->dirty_ms == 0 || self->is_checkpointing || self->replay || changes_await_sync(self))
         return false;
     return is_awaited(self) || is_log_long(self) || changes_log_is_full(self) ||
         clock_ms() >= self->dirty_ms + self->conf->settings.checkpoint_interval_ms;
@@ -88,7 +88,7 @@ on_finish(void *arg, struct envelope *envelope)
 void
 checkpoint_consider(struct journal *self)
 {
-    const bool is_saved = self->dirty_ms == 0 && !self->is_checkpointing && !self->recovery;
+    const bool is_saved = self->dirty_ms == 0 && !self->is_checkpointing && !self->replay;
     const bool has_work =
         changes_await_record(self) || primary_has_steps(self) || recalls_are_running(self);
 
@@ -103,7 +103,7 @@ checkpoint_consider(struct journal *self)
         return;
     if (is_due(self))
         checkpoint_begin(self, NULL);
-    else if (self->dirty_ms > 0 && !self->is_checkpointing && !self->recovery)
+    else if (self->dirty_ms > 0 && !self->is_checkpointing && !self->replay)
         host_wake_at(self->host, self->dirty_ms + self->conf->settings.checkpoint_interval_ms);
 }
 
@@ -114,7 +114,7 @@ complete(struct journal *self, struct report *report)
     enum outcome outcome;
 
     assert(self->checkpoint_seq <= self->pending_seq && self->pending_seq < self->next_seq);
-    assert(self->recovery || self->pending_seq <= journal_done_seq(self)); /* all applied */
+    assert(self->replay || self->pending_seq <= journal_done_seq(self)); /* all applied */
     feeds_save(self);
     node_save(self);
     holders_save(self);

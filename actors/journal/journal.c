@@ -14,9 +14,9 @@
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
-#include "actors/journal/recovery/recovery.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
+#include "actors/journal/replay/replay.h"
 #include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
@@ -126,7 +126,7 @@ journal_close(void *arg)
     assemblies_cancel(self);
     primary_close(self);
 
-    recovery_close(self);
+    replay_close(self);
     checkpoint_close(self);
     reload_close(self);
     journal_health_close(self);
@@ -170,8 +170,8 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     reload_open(self, a->describe, a->context);
     checkpoint_open(self);
     folders_follow_conf(self);
-    host_wake_at(host, 0); /* for the steps of the recovery */
-    if (recovery_open(self, a, report) == DONE)
+    host_wake_at(host, 0); /* for the steps of the replay */
+    if (replay_open(self, a, report) == DONE)
         return DONE;
     journal_close(self);
     return REFUSED;

@@ -27,13 +27,13 @@
  *                                                rows ──▶ OFFER to the backups
  *
  * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
- * an ABORT record is made durable before the client gets the error. So recovery never repeats the
+ * an ABORT record is made durable before the client gets the error. So a replay never repeats the
  * change. Records are needed until a checkpoint has flushed the primary and committed the
  * catalog.
  *
  * Applying a record again is harmless. A record describes a state, not an action, and its content
  * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,
- * which carries no content. All earlier changes are made durable before such a rename. Recovery
+ * which carries no content. All earlier changes are made durable before such a rename. A replay
  * begins with the last directory rename, and repeats the rename only if the directory still has its
  * old name.
  *
@@ -42,7 +42,7 @@
  * checks.
  *
  *     journal.c      the table of messages, and the order of the work in each turn
- *     recovery/      a start: repeats changes, and imports unknown files
+ *     replay/        a start: repeats changes, and imports unknown files
  *     checkpoint.c   flushes the primary, commits the catalog, releases old records
  *     reload.c       changes to the next configuration
  *     health/        the status, and the facts for the verdict
@@ -151,7 +151,7 @@ uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 enum outcome journal_accept_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
-/* Have the next start scan the primary (actors/journal/recovery/rebuild.c). The caller commits. */
+/* Have the next start scan the primary (actors/journal/replay/rebuild.c). The caller commits. */
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 

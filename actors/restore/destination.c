@@ -10,7 +10,7 @@
  *     a file that no row knows            stays, and is named; with --whole, is set aside
  *     nothing, and the file is redirected the content is verified, and stays on its backup
  *
- * The next start scans the primary, and hides the rows without a file (journal/recovery/rebuild.c).
+ * The next start scans the primary, and hides the rows without a file (journal/replay/rebuild.c).
  */
 #include "actors/restore/restore_internal.h"
 

@@ -18,7 +18,7 @@ request_set_attributes(struct request *r, struct view text)
 }
 
 /*
- * Refuse if the primary cannot store attributes. The check precedes the journal, because recovery
+ * Refuse if the primary cannot store attributes. The check precedes the journal, because a replay
  * must be able to repeat every record.
  */
 static enum outcome

@@ -103,7 +103,7 @@ has_no_attributes(struct request *r)
 }
 
 /*
- * Return true if the new bytes may be added to the file itself, without a copy. Recovery repeats
+ * Return true if the new bytes may be added to the file itself, without a copy. A replay repeats
  * such an append, so the journal must lead to the head of the file. A recall has no record. An
  * append must also drop the attributes.
  */
@@ -113,9 +113,9 @@ appends_in_place(struct request *r, uint64_t head)
     const struct router *self = r->router;
     const bool extends_large_file = head == r->old.size && !is_small(r, head);
     const bool is_plain_tail = r->size > 0 && r->size <= TAIL_BYTES_MAX && r->mode == r->old.mode;
-    const bool is_recoverable = !self->conf->redirects && !self->has_recalled;
+    const bool is_replayable = !self->conf->redirects && !self->has_recalled;
 
-    return extends_large_file && is_plain_tail && is_recoverable &&
+    return extends_large_file && is_plain_tail && is_replayable &&
         (self->primary_kind->traits & EXTENDS) && has_no_attributes(r) &&
         !path_is_in_uploads(view_of(r->path)); /* the bytes of a part may lie elsewhere */
 }
@@ -436,7 +436,7 @@ target_takes_directory(const struct request *r, struct report *report)
 }
 
 /*
- * Commit the RENAME of a file. The record carries the file's content, so recovery does not need to
+ * Commit the RENAME of a file. The record carries the file's content, so a replay does not need to
  * find the file.
  */
 static void
@@ -474,7 +474,7 @@ granted_move(struct request *r)
     if (outcome == DONE)
         outcome = (from.is_directory ? target_takes_directory : target_takes_file)(r, &report);
     r->old = from;
-    if (!from.is_directory) /* recovery writes the file again */
+    if (!from.is_directory) /* a replay writes the file again */
         request_set_attributes(r, attributes_view(&attributes));
     if (outcome != DONE)
         request_answer(r, outcome, &report);

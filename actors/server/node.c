@@ -4,7 +4,7 @@
  *     a start ──▶ standby ──elected──▶ stop, exec ──▶ leader ──resigns──▶ stop, exec ──▶ standby
  *
  * A process has one role, so no state of the last role survives. The pid stays. Every node starts
- * as a standby, so only a node that has recovered its journal can be elected.
+ * as a standby, so only a node that has replayed its journal can be elected.
  */
 #include "actors/server/server.h"
 

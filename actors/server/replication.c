@@ -160,7 +160,7 @@ start_journal(struct server *s, struct report *report)
 }
 
 static enum outcome
-await_recovery(struct server *s, struct report *report)
+await_replay(struct server *s, struct report *report)
 {
     enum outcome outcome = DONE;
     bool is_serving = false;
@@ -172,13 +172,13 @@ await_recovery(struct server *s, struct report *report)
         if (envelope && envelope_message(envelope)->tag == SERVING) {
             const struct message_serving *m = &envelope_message(envelope)->serving;
 
-            LOG(INFO, "recovered", "seq=%" PRIu64 " redone=%" PRIu64 " pending=%" PRIu64, m->seq,
+            LOG(INFO, "replayed", "seq=%" PRIu64 " redone=%" PRIu64 " pending=%" PRIu64, m->seq,
                 m->redone, m->pending);
             is_serving = true;
         }
         envelope_close(&envelope);
         if (outcome == DONE && !is_serving && s->is_stopping)
-            outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "stopped while recovering");
+            outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "stopped during the replay");
     }
     return outcome;
 }
@@ -194,7 +194,7 @@ replication_start(struct server *s, struct report *report)
     outcome = s->verifier ? replication_start_backups(s, report) : REFUSED;
     if (outcome == DONE)
         outcome = start_journal(s, report);
-    return outcome == DONE ? await_recovery(s, report) : outcome;
+    return outcome == DONE ? await_replay(s, report) : outcome;
 }
 
 /* ---- a reload --------------------------------------------------------------------------- */

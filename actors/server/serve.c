@@ -27,7 +27,7 @@
 
 /*
  * Limits for a stop: in total, for the last checkpoint, and for late actors.  After a timeout, the
- * next start recovers the rest from the journal.
+ * next start replays the rest from the journal.
  */
 enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
 enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */

@@ -122,7 +122,7 @@ void server_drill(struct server *, struct envelope *);
 
 /* replication.c */
 enum outcome replication_start_backups(struct server *, struct report *); /* in the empty slots */
-/* Start the actors, and wait for the journal's recovery. After a failure, started actors stay. */
+/* Start the actors, and wait for the journal's replay. After a failure, started actors stay. */
 enum outcome replication_start(struct server *, struct report *);
 /*
  * Stop the actors of backups that `conf->next` does not continue, change to that configuration, and

@@ -7,7 +7,7 @@
  *
  * The copy is for every unusual file: a file with another name, which must keep its content; a file
  * with another mode; a file that this user may not write or date. Names among the stages do not
- * count. Recovery publishes a stage again and then repeats the later appends.
+ * count. A replay publishes a stage again and then repeats the later appends.
  *
  * The head is never written. A crash may leave a part of the tail, and repeating the change repairs
  * the tail. After an error the old end is restored and synced, because a refused change is not
@@ -251,7 +251,7 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
 }
 
 /*
- * Give the primary's file the mode of the change. Recovery may find the mode of a later CHMOD, and
+ * Give the primary's file the mode of the change. A replay may find the mode of a later CHMOD, and
  * repeats that CHMOD afterwards. That mode may forbid reading, and a copy may not fit on the disk.
  * After a failure here, the copy is tried.
  */

@@ -18,7 +18,7 @@
  *     3  A slot file with a second name is finished, and never changes.
  *
  * The bytes and the claim are durable before the stub gets its path. So the only state in memory is
- * the list of the assemblies in progress, and a crash needs no recovery. But no log can bring the
+ * the list of the assemblies in progress, and a crash needs no replay. But no log can bring the
  * bytes back, so the caller must never repeat an earlier removal of the directory.
  */
 #include "backends/local/local_internal.h"

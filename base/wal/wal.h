@@ -11,7 +11,7 @@
  * end (a torn tail). Damage before whole records of later commits is never a torn tail: wal_open
  * reports DAMAGED.
  *
- * The top of base/wal/wal.c describes the layout, the rules for valid records, and the recovery
+ * The top of base/wal/wal.c describes the layout, the rules for valid records, and the replay
  * after a crash at each step.
  */
 

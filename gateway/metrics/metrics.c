@@ -92,7 +92,7 @@ static const struct {
         "Writes whose content is still arriving at the server." },
     { "configured_ns", "knarr_config_reload_success_timestamp_seconds", "", "gauge", 1e-9, NULL,
         "When the server read the configuration in use, since the epoch." },
-    { "recovery_ns", "knarr_recovery_seconds", "", "gauge", 1e-9, NULL,
+    { "replay_ns", "knarr_replay_seconds", "", "gauge", 1e-9, NULL,
         "Time that the journal needed for its last start." },
     { "answers_within", "knarr_request_seconds", "_bucket", "histogram", 1, "operation",
         "From the arrival of a request at the server to its answer." },

@@ -265,7 +265,7 @@ staging_move(struct request *request, const char *from, const char *to, struct k
 
 /* ---- after a gateway was killed ---------------------------------------------------------- */
 
-struct recovery {
+struct replay {
     struct job job;
     struct gateway *gateway;
     int directory;
@@ -305,7 +305,7 @@ finish_intent(struct gateway *gateway, const char *const texts[INTENT_TEXTS])
     staging.replaced = memory_copy(texts[4], strlen(texts[4]));
     is_finished = finish(knarr, &staging);
     session_return(gateway->sessions, &knarr, texts[0], texts[1]);
-    LOG(INFO, "http_recovered", "uri=%s done=%d", log_quote(staging.target), is_finished);
+    LOG(INFO, "http_replayed", "uri=%s done=%d", log_quote(staging.target), is_finished);
     staging_fini(&staging);
     return is_finished;
 }
@@ -315,7 +315,7 @@ finish_intent(struct gateway *gateway, const char *const texts[INTENT_TEXTS])
  * intent, or NULL.
  */
 static void
-recover_intent(struct recovery *self, const char *name, const char *uri)
+replay_intent(struct replay *self, const char *name, const char *uri)
 {
     const int fd = nofollow_open(self->directory, name, O_RDONLY | O_CREAT | O_CLOEXEC);
     struct knarr_file intent = { .uri = uri, .length = INTENT_BYTES_MAX };
@@ -348,13 +348,13 @@ static bool
 on_shared_intent(void *self, const struct knarr_entry *entry)
 {
     if (view_begins(view_of(entry->name), INTENT_PREFIX))
-        recover_intent(self, entry->name, entry->uri);
+        replay_intent(self, entry->name, entry->uri);
     return true;
 }
 
 /* Finish a cluster's intents.  Repeat until this node leads and takes changes. */
 static void
-recover_shared(struct recovery *self)
+replay_shared(struct replay *self)
 {
     for (struct knarr_result result; !self->is_done; poll(NULL, 0, RETRY_MS)) {
         self->is_done = true;
@@ -368,9 +368,9 @@ recover_shared(struct recovery *self)
 }
 
 static void
-run_recovery(struct job *job)
+run_replay(struct job *job)
 {
-    struct recovery *self = (struct recovery *) job;
+    struct replay *self = (struct replay *) job;
     const int directory = self->directory = open_uploads(self->gateway);
     const char *name;
     unsigned char type;
@@ -378,12 +378,12 @@ run_recovery(struct job *job)
     int more = 0;
 
     if (self->gateway->conf->cluster.name)
-        recover_shared(self);
+        replay_shared(self);
     while (directory >= 0 && (more = disk->list(directory, &stream, &name, &type)) > 0)
         if (strncmp(name, INTENT_PREFIX, strlen(INTENT_PREFIX)) == 0)
-            recover_intent(self, name, NULL);
+            replay_intent(self, name, NULL);
     if (more < 0) /* the other intents wait for the next start */
-        LOG(WARN, "http_not_recovered", "reason=%s", log_quote(strerror(errno)));
+        LOG(WARN, "http_not_replayed", "reason=%s", log_quote(strerror(errno)));
     disk->list_end(&stream);
     if (directory >= 0)
         disk->close(directory);
@@ -391,11 +391,11 @@ run_recovery(struct job *job)
 }
 
 void
-staging_recover(struct gateway *gateway)
+staging_replay(struct gateway *gateway)
 {
-    struct recovery *recovery = memory_new(sizeof *recovery);
+    struct replay *replay = memory_new(sizeof *replay);
 
-    recovery->job.run = run_recovery;
-    recovery->gateway = gateway;
-    jobs_add(gateway->jobs, &recovery->job);
+    replay->job.run = run_replay;
+    replay->gateway = gateway;
+    jobs_add(gateway->jobs, &replay->job);
 }

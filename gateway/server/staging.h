@@ -47,7 +47,7 @@ enum knarr_outcome staging_move(struct request *, const char *from, const char *
     struct knarr_result *);
 
 /* Start a job that finishes the work of killed gateways. */
-void staging_recover(struct gateway *);
+void staging_replay(struct gateway *);
 
 enum staging_cleanup {
     CLEANUP_LATER,    /* a lookup has failed */

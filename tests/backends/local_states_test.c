@@ -2,7 +2,7 @@
  * Test every state of a place after a power cut, for all workloads of two changes and some
  * workloads of three. The power is cut before each sync and after each change, with every subset of
  * the unsynced changes on the disk. Then a start replays the journal like
- * actors/journal/recovery/recovery.c, and the place must look as without the cut. The recovery is
+ * actors/journal/replay/replay.c, and the place must look as without the cut. The replay is
  * also cut once.
  *
  * KNARR_TEST_STEPS=3 runs all workloads of three changes.
@@ -194,9 +194,9 @@ start_again(void)
     again.kind->close(&again.backend);
 }
 
-/* Cut the recovery: every second change of the recovery reaches the disk. */
+/* Cut the replay: every second change of the replay reaches the disk. */
 static void
-cut_recovery(void)
+cut_replay(void)
 {
     struct sim *const saved = sim_save();
 
@@ -205,7 +205,7 @@ cut_recovery(void)
     if (sim_cut(UINT64_C(0x5555555555555555)))
         start_again();
     sim_back(saved);
-    sim_before_sync(cut_recovery);
+    sim_before_sync(cut_replay);
     free(saved);
 }
 
@@ -226,7 +226,7 @@ cut_here(void)
     const bool is_large = sim_pending() > SUBSETS_BITS;
     const uint64_t subsets = UINT64_C(1) << (is_large ? SUBSETS_BITS : sim_pending());
 
-    sim_before_sync(cut_recovery);
+    sim_before_sync(cut_replay);
     sim_forget();
     samples += is_large;
     for (uint64_t i = 0; i < subsets; i++) {
@@ -389,7 +389,7 @@ a_start_repairs_the_primary_after_any_power_cut(void)
 }
 
 static void
-a_backup_recovers_from_any_power_cut_without_torn_flushed_files(void)
+a_backup_survives_any_power_cut_without_torn_flushed_files(void)
 {
     is_backup = true;
     run_everything();
@@ -399,8 +399,8 @@ a_backup_recovers_from_any_power_cut_without_torn_flushed_files(void)
 static const struct test tests[] = {
     { "a start repairs the primary after any power cut",
         a_start_repairs_the_primary_after_any_power_cut },
-    { "a backup recovers from any power cut without torn flushed files",
-        a_backup_recovers_from_any_power_cut_without_torn_flushed_files },
+    { "a backup survives any power cut without torn flushed files",
+        a_backup_survives_any_power_cut_without_torn_flushed_files },
 };
 
 TEST_MAIN(tests)

@@ -414,7 +414,7 @@ class Lane:
 
     # ---- the end -----------------------------------------------------------------------
 
-    def recover_and_sync(self, may_be_torn=False):
+    def restart_and_sync(self, may_be_torn=False):
         """Start a server without faults, and wait until all backups are in sync."""
         if not self.start():
             raise Broken("the server does not start again: %s" % self.log_tail())

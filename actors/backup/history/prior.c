@@ -309,7 +309,7 @@ keep_content(struct job *job, const struct item *old, struct report *report)
 }
 
 enum outcome
-prior_recover_version(struct job *job, struct report *report)
+prior_find_version(struct job *job, struct report *report)
 {
     const struct backup *self = job->backup;
     const bool may_be_replaced = job->old.copy.exists && job->old.row.state != ITEM_APPLIED;

@@ -62,7 +62,7 @@ has_moved(struct step *step)
 
 /*
  * Return true for a new file in a directory that has a row. A bucket then needs no lookup of the
- * directory. In a recovery, the primary is ahead of the rows.
+ * directory. In a replay, the primary is ahead of the rows.
  */
 static bool
 is_new_in_known_directory(struct journal *self, const struct op *op)
@@ -71,7 +71,7 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
     char *parent;
     bool is_known;
 
-    if (op->kind != PUT || self->recovery || primary_is_atomic(self))
+    if (op->kind != PUT || self->replay || primary_is_atomic(self))
         return false;
     if (catalog_row_get(self->catalog, op->path, &row) || row.is_uncertain)
         return false;
@@ -83,7 +83,7 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
 }
 
 /*
- * Pass the change to the primary's backend. A stage is published by a link, which recovery can
+ * Pass the change to the primary's backend. A stage is published by a link, which a replay can
  * repeat.
  */
 static enum outcome

@@ -29,7 +29,7 @@ bool changes_lack_space(const struct journal *);         /* for new content, at 
 bool changes_log_is_full(const struct journal *);        /* no space for the next segment */
 uint64_t changes_disk_failed_ms(const struct journal *); /* the primary's last failure; or 0 */
 const struct durations *changes_sync_times(const struct journal *);
-/* Keep a stage until a checkpoint has its change. Recovery needs the stage until then. */
+/* Keep a stage until a checkpoint has its change. A replay needs the stage until then. */
 void changes_keep_stage(struct journal *, const struct op *);
 void changes_drop_stages(struct journal *); /* after a checkpoint */
 /* Make a checkpoint due and return true, if a change up to this seq still has its stage. */
@@ -69,7 +69,7 @@ enum outcome group_log_acknowledged(struct journal *, struct message_acknowledge
 bool changes_can_wait_for_space(const struct journal *, const struct report *);
 
 /* apply.c */
-enum outcome op_apply(struct journal *, struct step *); /* a `run`; recovery uses it, too */
+enum outcome op_apply(struct journal *, struct step *); /* a `run`; the replay uses it, too */
 /*
  * Apply the rename of a file as a removal and a write. The op has the content, wherever the file
  * is.

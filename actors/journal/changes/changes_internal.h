@@ -19,7 +19,7 @@ struct changes {
     struct fibers stage_jobs;
     struct assembly *ahead; /* see assemblies.h */
     struct fibers assembly_jobs;
-    uint64_t uploads_removed_seq; /* recovery may replay this removal, which deletes all slots */
+    uint64_t uploads_removed_seq; /* a replay may repeat this removal, which deletes all slots */
 
     uint64_t full_until_ms;  /* the next attempt after no space for a segment; 0: not full */
     bool lacks_space;        /* for new content, when the group began */

@@ -3,7 +3,7 @@
  *
  * The router has checked the change against the rows. But another program may have touched the
  * primary, and a backend removes whatever is in the way of a change. So the change is examined
- * before its record, because recovery repeats every record without a check.
+ * before its record, because a replay repeats every record without a check.
  *
  *     the primary has                                      result
  *     ---------------------------------------------------  -----------------------------------

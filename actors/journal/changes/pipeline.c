@@ -61,7 +61,7 @@ log_change(struct journal *self, struct op *op)
 
 /*
  * Return true if the log has grown too much during the checkpoint, so new changes must wait. A
- * flush also waits for other programs' data, and a recovery keeps all later records in memory.
+ * flush also waits for other programs' data, and a replay keeps all later records in memory.
  */
 static bool
 checkpoint_is_overdue(const struct journal *self)
@@ -302,7 +302,7 @@ primary_done(struct journal *self, struct op *op)
 }
 
 /*
- * Abort a change that the primary has refused. The client gets its answer only when recovery can no
+ * Abort a change that the primary has refused. The client gets its answer only when a replay can no
  * longer repeat the change.
  */
 static void

@@ -114,7 +114,7 @@ return_to_cluster(struct journal *self)
 }
 
 void
-node_recovered(struct journal *self)
+node_replayed(struct journal *self)
 {
     const bool was_alone = catalog_number(self->catalog, NODE_ALONE) != 0;
 
@@ -465,7 +465,7 @@ node_work(struct journal *self)
 {
     struct node *node = self->node;
 
-    if ((!self->leader && !self->standby) || self->recovery || self->is_broken)
+    if ((!self->leader && !self->standby) || self->replay || self->is_broken)
         return UINT64_MAX;
     settings_work(self);
     (self->leader ? leader_work : standby_work)(self, clock_ms() >= node->beat_ms);

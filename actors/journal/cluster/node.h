@@ -29,8 +29,8 @@
 #include "base/health/assess.h"
 
 /* node.c */
-enum outcome node_open(struct journal *, bool is_forced, struct report *); /* before the recovery */
-void node_recovered(struct journal *); /* before the first checkpoint */
+enum outcome node_open(struct journal *, bool is_forced, struct report *); /* before the replay */
+void node_replayed(struct journal *); /* before the first checkpoint */
 void node_close(struct journal *);
 uint64_t node_work(struct journal *); /* returns the next due time */
 void node_save(struct journal *);     /* before a checkpoint commits */

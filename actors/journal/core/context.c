@@ -37,7 +37,7 @@ journal_commit_soon(struct journal *self)
 bool
 journal_is_serving(const struct journal *self)
 {
-    return !self->recovery && !self->is_broken && !self->is_finishing;
+    return !self->replay && !self->is_broken && !self->is_finishing;
 }
 
 bool

@@ -70,7 +70,7 @@ struct journal {
     struct journal_health *health;
     struct reload *reload;
     struct checkpoint *checkpoint;
-    struct recovery *recovery; /* NULL after the start */
+    struct replay *replay; /* NULL after the start */
 };
 
 /* Refuse all further changes, and ask the supervisor to end the server. */
@@ -79,7 +79,7 @@ void journal_break(struct journal *, const struct report *);
 void journal_touch(struct journal *);
 /* Make a checkpoint due now. No row is completed before its end (rows/inspection.c). */
 void journal_commit_soon(struct journal *);
-/* Return true if background work may begin: the journal does not recover, stop or fail. */
+/* Return true if background work may begin: the journal does not replay, stop or fail. */
 bool journal_is_serving(const struct journal *);
 bool journal_has_less_space(const struct journal *, uint64_t bytes); /* on the log's disk */
 /* Return the size of new segments: the setting, or less on a small or nearly full disk. */

@@ -174,7 +174,7 @@ struct standby_file_facts {
 
 bool decide_standby_sets_aside(struct standby_file_facts f);
 
-/* ---- an import: recovery/import_maps.c ----------------------------------------------- */
+/* ---- an import: replay/import_maps.c ------------------------------------------------- */
 
 /* One entry of a map. The former place is OpenViking's own directory for a backup. */
 struct import_facts {

@@ -39,7 +39,7 @@ struct op {
     char *path, *to, *stage;
     uint64_t size, mtime_ns, targets, acks, timeout_ms;
     bool is_directory, only_if_empty; /* as in COMMIT */
-    uint64_t directory_version; /* lets recovery recognise the directory of a RENAME; 0: not read */
+    uint64_t directory_version; /* lets a replay recognise the directory of a RENAME; 0: not read */
     uint64_t content_id;        /* as in COMMIT */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */

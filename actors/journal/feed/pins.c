@@ -147,7 +147,7 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
 void
 pins_keep(struct journal *self, struct step *step)
 {
-    for (unsigned b = 0; b < self->backup_count && !self->recovery; b++) {
+    for (unsigned b = 0; b < self->backup_count && !self->replay; b++) {
         if (is_present(self, b))
             self->feeds->at[b].record.whole_ns = clock_wall_ns();
         if (self->feeds->at[b].session.pinned == 0 ||

@@ -28,7 +28,7 @@ status_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
     if (knows_begin && (!feed->session.is_open || backlog->hides_change || is_clock_set_back))
         return 1 + clock_ms() - feed->behind_ms;
     if (is_clock_set_back)
-        return 1 + (clock_ns() - self->health->recovery_began_ns) / 1000000;
+        return 1 + (clock_ns() - self->health->replay_began_ns) / 1000000;
     return 1 + (now_ns - backlog->oldest_ns) / 1000000;
 }
 

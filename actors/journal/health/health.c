@@ -10,7 +10,7 @@ journal_health_open(struct journal *self, const int *primary_directory)
 {
     self->health = memory_new(sizeof *self->health);
     self->health->primary_directory = primary_directory;
-    self->health->recovery_began_ns = clock_ns();
+    self->health->replay_began_ns = clock_ns();
 }
 
 void
@@ -22,9 +22,9 @@ journal_health_close(struct journal *self)
 }
 
 void
-metrics_note_recovered(struct journal *self)
+metrics_note_replayed(struct journal *self)
 {
-    self->health->recovery_ns = clock_ns() - self->health->recovery_began_ns;
+    self->health->replay_ns = clock_ns() - self->health->replay_began_ns;
 }
 
 void

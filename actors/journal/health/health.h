@@ -24,7 +24,7 @@ void journal_health_close(struct journal *);
 void folders_follow_conf(struct journal *); /* at a start, and with each new configuration */
 /* Return since when a watched folder lags, for OFFERED: a time, FOLDER_NEVER_CURRENT, or 0. */
 uint64_t folders_lag_ns(const struct journal *);
-void metrics_note_recovered(struct journal *);
+void metrics_note_replayed(struct journal *);
 void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */
 

@@ -26,7 +26,7 @@ struct journal_health {
     } snapshots;
     const int *primary_directory; /* as in journal_args */
     uint64_t silent_etcd;         /* as in ETCD_STATE */
-    uint64_t recovery_began_ns, recovery_ns;
+    uint64_t replay_began_ns, replay_ns;
     struct durations checkpoint_times;
 };
 

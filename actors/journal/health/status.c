@@ -314,7 +314,7 @@ on_measure_journal(void *arg, struct envelope *envelope)
     for (struct view rest = { packed.at, packed.length }; message_next(&rest, &counter);)
         pack(&p, &counter);
     bytes_free(&packed);
-    pack_counter(&p, "recovery_ns", "", self->health->recovery_ns);
+    pack_counter(&p, "replay_ns", "", self->health->replay_ns);
     pack_counter(&p, "files", "", catalog_totals(self->catalog).files);
     pack_counter(&p, "file_bytes", "", catalog_totals(self->catalog).bytes);
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));

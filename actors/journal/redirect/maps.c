@@ -3,13 +3,13 @@
  *
  * Each checkpoint writes the maps of the directories in which a released file came or went since
  * the last checkpoint. The maps become durable with the checkpoint, so they agree with the catalog.
- * Recovery finds later changes again in the journal. A map moves with a renamed directory.
+ * A replay finds later changes again in the journal. A map moves with a renamed directory.
  *
  * A map cannot contain names that are not UTF-8. Only the catalog has these names.
  *
  * knarr never reads the maps that it writes. The catalog records which of them are out of date or
  * could not be written, so that the next start writes them. A frozen map is OpenViking's, and stays
- * as it is until an import has found all its files (recovery/import_maps.c).
+ * as it is until an import has found all its files (replay/import_maps.c).
  */
 
 #include "actors/journal/redirect/redirect_internal.h"

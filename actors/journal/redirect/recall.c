@@ -160,7 +160,7 @@ recalls_resume(struct journal *self)
 }
 
 /*
- * Start a recall, or let the recall wait for the end of the checkpoint. Recovery takes the content
+ * Start a recall, or let the recall wait for the end of the checkpoint. A replay takes the content
  * away again for each record after the checkpoint. So the checkpoint in progress must not catch a
  * recall that follows such a record.
  */

@@ -72,7 +72,7 @@ note_released(struct journal *self, const struct op *op)
     redirected_put(self,
         &(struct catalog_redirected){ .path = op->path,
             .content_id = op->content_id,
-            .holders = is_known && !self->recovery ? known.holders : body_view(&op->body),
+            .holders = is_known && !self->replay ? known.holders : body_view(&op->body),
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,

@@ -12,7 +12,7 @@
  * Only a write brings a new hash. So a rename of a damaged file does not make the damage right.
  *
  * Every change stamps the row of its path with its seq, and changes of overlapping paths end in
- * order. So recovery sees from that row whether the last checkpoint has caught a change.
+ * order. So a replay sees from that row whether the last checkpoint has caught a change.
  */
 
 #include "actors/journal/rows/rows.h"

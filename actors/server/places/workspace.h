@@ -7,7 +7,7 @@
  *     lock       a flock by the server, or by a command that changes the catalog;
  *                contains the pid
  *     reserve.N  blocks and inodes for a start on a full disk: for the sockets, and for the
- *                temporary files of recovery
+ *                temporary files of a replay
  *     journal/   catalog.db   knarr.sock
  */
 

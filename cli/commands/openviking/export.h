@@ -12,7 +12,7 @@
  *     OpenViking can read every file (export_files.c)
  *
  * The server moves and converts files (`knarr config apply`).  The export never opens a backup.
- * After an export, the next start imports the files again (actors/journal/recovery/import.c).
+ * After an export, the next start imports the files again (actors/journal/replay/import.c).
  */
 
 #include "backends/openviking/metafile.h"

@@ -48,8 +48,8 @@ struct notifier {
     struct trend trend;
     struct incident *incidents;
     enum lasting_verdict reported;
-    bool owes_recovery; /* the last message was a fault */
-    char *flag_file;    /* exists while `owes_recovery`, for the next start */
+    bool owes_all_clear; /* the last message was a fault */
+    char *flag_file;     /* exists while `owes_all_clear`, for the next start */
     uint64_t repeat_ms, retry_ms, backoff_ms;
     uint64_t failing_ms; /* since when all messages have failed; or 0 */
     bool is_known_well;  /* the server knows that no message fails */
@@ -152,13 +152,13 @@ static void
 record_sent(struct notifier *self)
 {
     report_well(self);
-    self->owes_recovery = self->trend.verdict == NOT_WELL;
-    if (self->owes_recovery)
+    self->owes_all_clear = self->trend.verdict == NOT_WELL;
+    if (self->owes_all_clear)
         close(open(self->flag_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     else
         unlink(self->flag_file);
     if (self->reported != self->trend.verdict)
-        LOG(INFO, "notified", "verdict=%s", self->owes_recovery ? "not_well" : "well");
+        LOG(INFO, "notified", "verdict=%s", self->owes_all_clear ? "not_well" : "well");
     self->reported = self->trend.verdict;
     for (struct incident *incident = self->incidents; incident; incident = incident->next)
         incident->is_reported |= incident->is_present;
@@ -170,7 +170,7 @@ static void
 send_verdict(struct notifier *self, const char *text)
 {
     const enum notification good_kind =
-        self->owes_recovery ? NOTIFICATION_RECOVERY : NOTIFICATION_PING;
+        self->owes_all_clear ? NOTIFICATION_ALL_CLEAR : NOTIFICATION_PING;
     struct report report;
 
     if (post_notification(self->conf, self->trend.verdict == WELL ? good_kind : NOTIFICATION_FAULT,
@@ -196,14 +196,14 @@ is_message_due(const struct notifier *self, bool is_well)
 
 /*
  * Record a verdict, and send a message if due. A standby reports only the lack of a leader, and the
- * recovery from that lack.
+ * end of that lack.
  */
 static void
 on_verdict(struct notifier *self, const struct health *health)
 {
     const bool is_well = health_is_ok(health);
-    const bool is_own =
-        !self->is_standby || (is_well ? self->owes_recovery : health_has(health, HEALTH_NO_LEADER));
+    const bool is_own = !self->is_standby ||
+        (is_well ? self->owes_all_clear : health_has(health, HEALTH_NO_LEADER));
     char *summary, *text;
 
     trend_add(&self->trend, is_well || !is_own);
@@ -246,7 +246,7 @@ notifier_run(const struct conf *conf, pid_t server, bool is_standby, struct repo
     prctl(PR_SET_DUMPABLE, 0);            /* the configuration may have keys */
     signal(SIGCHLD, SIG_IGN);             /* the checks leave no zombies */
     self.flag_file = memory_print("%s/.knarr/notified-fault", conf->workspace);
-    self.owes_recovery = access(self.flag_file, F_OK) == 0;
+    self.owes_all_clear = access(self.flag_file, F_OK) == 0;
     for (;;) {
         struct health health = ask_verdict(conf);
 

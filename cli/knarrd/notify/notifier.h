@@ -1,8 +1,8 @@
 #ifndef CLI_KNARRD_NOTIFY_NOTIFIER_H
 #define CLI_KNARRD_NOTIFY_NOTIFIER_H
 /*
- * notifier - sends the verdict to `notify_url`, for each new problem, after a recovery, and at
- * intervals.
+ * notifier - sends the verdict to `notify_url`, for each new problem, after the last one has ended,
+ * and at intervals.
  *
  *     the server ──starts──▶ notifier ──runs──▶ knarr status --check
  *                                └──POST──▶ notify_url

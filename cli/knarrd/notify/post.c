@@ -20,7 +20,7 @@ static const struct {
 } forms[] = {
     [NOTIFICATION_PING] = { "", "all is well", "Priority: min" },
     [NOTIFICATION_FAULT] = { "/fail", "not well", "Priority: high" },
-    [NOTIFICATION_RECOVERY] = { "", "well again", "Priority: default" },
+    [NOTIFICATION_ALL_CLEAR] = { "", "well again", "Priority: default" },
     [NOTIFICATION_TEST] = { "/log", "test", "Priority: default" },
 };
 

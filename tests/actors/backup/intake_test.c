@@ -1,4 +1,4 @@
-/* The log in a backup's place: its content after a crash, and the recovery at the next open. */
+/* The log in a backup's place: its content after a crash, and the replay at the next open. */
 
 #include "actors/backup/intake/intake_internal.h"
 

@@ -363,7 +363,7 @@ a_checkpoint_has_the_maps_of_all_its_changes(void)
     journal_end();
 }
 
-/* Else recovery would remove the content again, after its holders have dropped the content. */
+/* Else a replay would remove the content again, after its holders have dropped the content. */
 static void
 a_recall_waits_for_a_checkpoint_that_began_before_the_release(void)
 {

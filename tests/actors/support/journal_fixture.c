@@ -135,7 +135,7 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
 static void
 await_serving(void)
 {
-    gate_pass(gate_flush());  /* the checkpoint that ends recovery */
+    gate_pass(gate_flush());  /* the checkpoint that ends the replay */
     gate_pass(gate_change()); /* uncommitted stages are removed before new stages come */
     check(journal_receive(to_supervisor)->tag == SERVING);
 }

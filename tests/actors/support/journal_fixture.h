@@ -22,7 +22,7 @@ void journal_begin(void);
 void journal_begin_with(const struct journal_backup *, unsigned count, unsigned concurrency);
 void journal_start(void); /* start again on the existing files */
 void journal_start_with(const struct journal_backup *, unsigned count, unsigned concurrency);
-void journal_open(void); /* likewise, but return during recovery */
+void journal_open(void); /* likewise, but return during the replay */
 /* A reload, until the router is told.  Returns the serial number of the first backup. */
 uint64_t journal_reload(const struct journal_backup *, unsigned count);
 /* The same in two steps, before and after the flush of its checkpoint. */

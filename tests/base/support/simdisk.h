@@ -20,7 +20,7 @@
  *     saved = sim_save();
  *     for (kept = 0; kept >> sim_pending() == 0; kept++, sim_back(saved))
  *         if (sim_cut(kept))
- *             check the recovery
+ *             check the replay
  */
 
 #include "base/disk.h"

@@ -58,7 +58,7 @@ rows_check(const struct snapshot *primary)
     if (catalog_open(&catalog, "/d0/data/.knarr", &report) != DONE ||
         catalog_use_keys(catalog, keys, keys != NULL, &report) != DONE) {
         world_fail("rows", "%s", report.text);
-    } else if (journal_has_stopped_cleanly(catalog)) { /* else only a recovery completes the rows */
+    } else if (journal_has_stopped_cleanly(catalog)) { /* else only a replay completes the rows */
         catalog_rows(catalog, "/", "", SIZE_MAX, check_row, &paths);
         for (size_t i = 0; i < paths.count; i++)
             check_path(catalog, keys, &paths.at[i]);

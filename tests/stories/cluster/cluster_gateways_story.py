@@ -139,7 +139,7 @@ def unfinished_work(rig):
     s3.expect(200, "POST", "/photos/large", upload, "<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % (first + send_part(2)))
     assert s3.expect(200, "GET", "/photos/large").body == b"".join(parts)
     until(lambda: not leftovers(leader), "the half copy, its note and the parts are gone")
-    has(rig.log(leader), "http_recovered")
+    has(rig.log(leader), "http_replayed")
     Gateway(rig, leader, "http").expect(204, "MOVE", DAV + "tree/1", Destination=DAV + "tree/2")
     same(leftovers(leader), [])
     s3.expect(204, "DELETE", "/photos/absent")

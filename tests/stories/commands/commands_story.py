@@ -182,7 +182,7 @@ stories = [
     ("every client command has the expected exit status", serving),
     ("commands without a server have the expected exit status", alone),
     ("every command of knarrd has the expected exit status", server_words),
-    ("a recovered server with a waiting client stops cleanly", server_is_killed),
+    ("a restarted server with a waiting client stops cleanly", server_is_killed),
 ]
 
 if __name__ == "__main__":

@@ -217,7 +217,7 @@ def broken(site):
 
 if __name__ == "__main__":
     main([
-        ("ntfy gets a quiet ping, a loud fault, and the recovery after a restart", ntfy),
+        ("ntfy gets a quiet ping, a loud fault, and the all-clear after a restart", ntfy),
         ("Healthchecks gets no success during a fault", healthchecks),
         ("a short fault sends nothing, and a flickering fault sends one message", flickers),
         ("a failed POST is repeated, and a hung URL holds up nothing", bad_receiver),

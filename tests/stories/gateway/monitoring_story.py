@@ -199,7 +199,7 @@ def durations(site):
     name = 'knarr_request_seconds_%s{operation="WRITE"%s}'
     found = metrics_with(site, lambda samples: name % ("count", "") in samples, "the write")
     same((found[name % ("count", "")], found[name % ("bucket", ',le="+Inf"')], found[name % ("sum", "")] > 0), (1, 1, True))
-    same(found["knarr_recovery_seconds"] > 0, True)
+    same(found["knarr_replay_seconds"] > 0, True)
     for name in ("knarr_journal_fsync_seconds", "knarr_checkpoint_seconds"):
         buckets = [value for key, value in found.items() if key.startswith(name + "_bucket{le=")]
         same((buckets, buckets[-1], buckets[-1] > 0), (sorted(buckets), found[name + "_count"], True), name)

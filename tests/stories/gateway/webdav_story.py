@@ -114,7 +114,7 @@ def half_copy(site):
     same(on_primary(site, "copy"), on_primary(site, "many"))
 
 
-def recovery(site):
+def replay(site):
     """A row for each step at which a gateway may be killed during a replacement."""
     rows = (  # source, replaced and target exist: what is at the target afterwards, and what else is there
         ("partial", "s--", None, ""), ("partial", "sr-", "r", ""), ("partial", "-rt", "t", ""),
@@ -261,7 +261,7 @@ stories = [
     ("a name with an escape stays as it is", escapes),
     ("a long listing comes whole", long_listing),
     ("a copy that is interrupted leaves no half target", half_copy),
-    ("the next gateway finishes the replacement of a killed gateway", recovery),
+    ("the next gateway finishes the replacement of a killed gateway", replay),
     ("a copy or a move does not reach a forbidden target", forbidden_targets),
     ("a change with a condition spares a newer file", conditions),
     ("a condition is checked for the right file, or refused", other_conditions),

@@ -312,7 +312,7 @@ if __name__ == "__main__":
         ("a wrong ASSEMBLE is refused, and harms no upload", wrong_requests),
         ("unequal, repeated and omitted parts give the right object", irregular),
         ("unequal parts do not fill the disk", full_disk),
-        ("a recovery removes no later part", repeated_removal),
+        ("a replay removes no later part", repeated_removal),
         ("a late part never changes the object", late_part),
         ("an upload goes on after a refused Complete", refused_completion),
         ("a damaged part is named, and can be sent again", damaged),

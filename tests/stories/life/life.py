@@ -16,7 +16,7 @@ class Life:
         self.paused = set()
         self.full = set()  # backups
         self.uploads = {}  # the open uploads in parts, by path
-        self.remedies = set()  # the words of each command that a fault justifies; see recovery.py
+        self.remedies = set()  # the words of each command that a fault justifies; see healing.py
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.is_rearranged = False  # backups or rules have changed since all backups were last complete

@@ -19,11 +19,11 @@ import stat
 import checks
 import folder
 import past
-import recovery
+import healing
 from installation import CACHE, NO_VERSIONS, poll
 from model import RULES, Files, Mark, is_within
 from race import Race, Write
-from recovery import recover, recover_and_apply_plan, restart
+from healing import heal, heal_and_apply_config, restart
 from support import content_of, until
 from upload import Upload
 
@@ -51,14 +51,14 @@ def begin(life, names, form, *extras):
     life.model.is_encrypted = form == "encrypted"
     life.real.create(names, life.model.is_encrypted, "images" in extras and life.allows_images, "s3" in extras)
     write(life, "note", "5")
-    recover(life)
+    heal(life)
 
 
 def end(life):
-    recover(life)
+    heal(life)
     checks.backups_restore_the_model(life)
     if life.needs_plan:
-        recover_and_apply_plan(life)
+        heal_and_apply_config(life)
         checks.backups_restore_the_model(life)
     checks.verify_finds_nothing(life)
     checks.copies_follow_the_rules(life)
@@ -299,7 +299,7 @@ def pause(life, name):
 
 def resume(life, name):
     require(name in life.paused & life.model.backups)
-    recovery.resume(life, name)
+    healing.resume(life, name)
 
 
 def remove_backup(life, name):
@@ -333,9 +333,9 @@ def add_backup(life, name):
     real = life.real
     require(name not in life.model.backups)
     if name in real.detached:
-        recovery.attach(life, name)
+        healing.attach(life, name)
     if name in life.full:
-        recovery.free(life, name)
+        healing.free(life, name)
     if name not in real.buckets and name not in real.disks:
         real.add_disk(name)
     if real.is_local(name):
@@ -349,7 +349,7 @@ def add_backup(life, name):
         kill_worker(life)
     life.model.backups.add(name)
     if has_missed_encryption(life, name):
-        recovery.end_outages(life)
+        healing.end_outages(life)
         finish_encryption(life)
         life.marks = []  # at those times, the backup's rows had no MAC
 
@@ -376,7 +376,7 @@ def apply_plan(life):
     if life.has_outage() or life.has_damage:
         life.real.run("config", "apply")
     else:
-        recover_and_apply_plan(life)
+        heal_and_apply_config(life)
 
 
 def new_key(life):
@@ -393,13 +393,13 @@ def new_key(life):
 
 def encrypt(life):
     """The same with one command, and to the end. The server then refuses the plain versions of earlier marks."""
-    recover(life)
+    heal(life)
     if life.model.is_encrypted:
         life.real.run("key", "rotate")
     finish_encryption(life)
     life.model.is_encrypted, life.needs_plan = True, False
     life.marks = [earlier for earlier in life.marks if earlier.model.is_encrypted and not life.has_done("new_key")]
-    recover(life)
+    heal(life)
 
 
 def repair(life):
@@ -426,7 +426,7 @@ def mark(life):
 
     may_be_blocked = life.has_damage or life.has_done("redirect")
     if may_be_blocked or not life.available():
-        recover(life)
+        heal(life)
     poll(have_caught_up, "the available backups catch up")
     mark_at_once(life, life.available())
 
@@ -436,7 +436,7 @@ def undo(life, number):
     require(life.marks)
     earlier = life.marks[int(number) % len(life.marks)]
     require(all(stat.S_IFMT(mode) == stat.S_IFMT(earlier.modes.get(path, mode)) for path, mode in life.real.modes().items()))
-    recover(life)
+    heal(life)
     past.restore_in_place(life, earlier)
 
 
@@ -486,7 +486,7 @@ def detach(life, name):
 
 def attach(life, name):
     require(name in life.real.detached)
-    recovery.attach(life, name)
+    healing.attach(life, name)
 
 
 def pull(life, name):
@@ -502,7 +502,7 @@ def fill(life, name, free_blocks):
 
 def free(life, name):
     require(name in life.full)
-    recovery.free(life, name)
+    healing.free(life, name)
 
 
 def fill_primary(life, free_blocks, ending):
@@ -527,11 +527,11 @@ def places_of(model, path):
 def replace_disk(life, name):
     model, real = life.model, life.real
     require(name in model.backups - real.buckets.keys() and all(places_of(model, path) != {name} for path in model.files))
-    recover_and_apply_plan(life)
+    heal_and_apply_config(life)
     real.detach(name)
     with real.frozen():  # the server still writes through its open directory
         real.disks[name].replace()
-    recovery.attach(life, name)
+    healing.attach(life, name)
     write(life, "note", "6")
     poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
     code, text = real.run("backup", "accept", name)
@@ -557,7 +557,7 @@ def damage(life, place, path, how):
     """Damages one of at least two copies."""
     require(life.model.files.get(path) and places_of(life.model, path) > {place})
     require(place not in life.real.buckets or (how == "delete" and not life.model.is_redirected(path)))
-    recover_and_apply_plan(life)
+    heal_and_apply_config(life)
     if how == "flip":
         flip_last_bit(life.real.stored_path(place, path))
     else:
@@ -573,7 +573,7 @@ def damage(life, place, path, how):
 def prepare_loss(life, timing):
     require(not life.model.excluded_everywhere() and not (timing == "racing" and life.has_done("exclude")))
     if timing == "settled" or life.has_damage or life.is_rearranged or life.has_done("exclude"):
-        recover(life)
+        heal(life)
     else:  # changes may vanish without a trace
         life.marks = [earlier for earlier in life.marks if earlier.witnesses]
     life.uploads.clear()  # only the primary has their parts
@@ -588,7 +588,7 @@ def lose(life, part, timing, command, is_whole=False):
         race.note_states(keeps_acknowledged=not is_whole)
     is_lagging = bool(race) or any(files != life.model.files for files in life.recent)
     for name in sorted(real.detached):
-        recovery.attach(life, name)
+        healing.attach(life, name)
     real.erase(LOST_DIRECTORIES[part])
     code, text = command()
     if code != 0 and not is_lagging:
@@ -596,7 +596,7 @@ def lose(life, part, timing, command, is_whole=False):
     real.start()
     life.paused -= {name for name, state in real.states().items() if state != "paused"}  # a pause is in the workspace
     if life.has_done("redirect"):  # reads need the targets
-        recovery.end_outages(life)
+        healing.end_outages(life)
         poll(lambda: set(real.states().values()) <= {"idle", "stalled"}, "all backups answer")
     found = real.files()
     checks.loss_is_within_the_lag(life, found)
@@ -612,7 +612,7 @@ def restore(life, part, timing):
 
 def restore_whole(life, timing):
     if life.has_done("fill"):  # a full backup gives up its whole point
-        recover(life)
+        heal(life)
     lose(life, "all", timing, lambda: life.real.run("restore", "--whole"), is_whole=True)
 
 
@@ -629,21 +629,21 @@ def promote(life, name, timing):
 
 
 def lose_catalog(life):
-    recover(life)
+    heal(life)
     life.real.stop()
     shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
     code, text = life.real.run("restore")
     if code != 0:
         life.fail("complete restore fails", text)
     life.real.start()
-    recover(life)
+    heal(life)
 
 
 def lose_in_outage(life, name, part):
     """Loses a part of the workspace while a backup is detached. The backup returns after the start, and no file is lost."""
     real = life.real
     require(life.model.backups > {name} and not life.model.excluded_everywhere())
-    recover(life)
+    heal(life)
     real.stop()
     real.detach(name)
     real.erase(LOST_DIRECTORIES[part])
@@ -652,11 +652,11 @@ def lose_in_outage(life, name, part):
     real.start()
     write(life, "note", "7")
     if re.search(r"^missing \(", text, re.M):  # only the detached backup has these files, so the operator repeats the command
-        recovery.end_outages(life)
+        healing.end_outages(life)
         real.stop()
         real.run("restore")
         real.start()
-    recover(life)
+    heal(life)
 
 
 # ---- the table -------------------------------------------------------------------------------

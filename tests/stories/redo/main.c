@@ -1,6 +1,6 @@
 /*
- * redo_place - runs only the recovery of a backup after a crash (actors/backup/intake/intake.h). No server
- * sends the missing changes.
+ * redo_place - runs only the replay of a backup after a crash (actors/backup/intake/intake.h). No
+ * server sends the missing changes.
  *
  *     redo_place DIRECTORY...
  */

@@ -375,7 +375,7 @@ def killed_in_a_reload(site):
             lane.server.send_signal(signal.SIGHUP)
             time.sleep(0.004 * number)
             lane.kill()
-        lane.recover_and_sync()
+        lane.restart_and_sync()
         lane.kill(signal.SIGTERM, "stop")
         same(lane.check()[1], [])
     finally:

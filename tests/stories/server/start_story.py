@@ -273,7 +273,7 @@ def clean_start(site):
     def starts():
         return [dict(word.split("=", 1) for word in line.split() if "=" in word)
                 for line in content_of(site.log.name).decode().splitlines()
-                if " recovered " in line]
+                if " replayed " in line]
 
     site.configure(knarr={"checkpoint_interval_ms": 3600000})
     for how, redone in ((signal.SIGKILL, "0"), (signal.SIGTERM, "21"), (None, "0")):

@@ -18,7 +18,7 @@
  * The listing takes about a second for a million cached files.
  */
 
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/replay/replay_internal.h"
 
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"

@@ -3,7 +3,7 @@
  * and read the log.
  */
 
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/replay/replay_internal.h"
 
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/core/decide.h"
@@ -122,7 +122,7 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
             .epoch = (uint32_t) epoch,
             .never_recycles = must_not_recycle(self),
         },
-        recovery_read, self, &found, report);
+        replay_read, self, &found, report);
 
     if (outcome != DONE)
         return outcome;
@@ -195,13 +195,13 @@ give_up_row(void *catalog, const struct catalog_row *row)
 }
 
 enum outcome
-recovery_open(struct journal *self, const struct journal_args *args, struct report *report)
+replay_open(struct journal *self, const struct journal_args *args, struct report *report)
 {
     enum outcome outcome;
     uint64_t epoch;
 
     self->directory_fd = -1;
-    self->recovery = memory_new(sizeof *self->recovery);
+    self->replay = memory_new(sizeof *self->replay);
     outcome = open_directory(self, args->directory, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
@@ -226,5 +226,5 @@ recovery_open(struct journal *self, const struct journal_args *args, struct repo
     migrate_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */
         outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
-    return outcome == DONE ? recovery_begin(self, report) : outcome;
+    return outcome == DONE ? replay_begin(self, report) : outcome;
 }

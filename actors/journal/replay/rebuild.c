@@ -1,7 +1,7 @@
 /*
  * rebuild - gives a row to each path of the primary that no recorded change explains.
  *
- * The scan runs at the end of a recovery, before the first client, and reads no content.
+ * The scan runs at the end of a replay, before the first client, and reads no content.
  * inspection.c adds the hashes later. A row without a file always stays: the file is missing, not
  * removed.
  *
@@ -11,7 +11,7 @@
  *     a restore                                     gets a new row
  */
 
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/replay/replay_internal.h"
 
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"

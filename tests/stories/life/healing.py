@@ -1,4 +1,4 @@
-"""recovery - undo all faults, as an operator would. Then `status --check` must end with 0.
+"""healing - undo all faults, as an operator would. Then `status --check` must end with 0.
 
 Only damage justifies a remedy, and so does a restore that has reported lost files. The operator runs it only if the status names it.
 Every other fault must heal by itself. So a false alarm fails the test, and so does a problem without a working remedy.
@@ -77,7 +77,7 @@ def end_outages(life):
         resume(life, name)
 
 
-def recover(life):
+def heal(life):
     """Afterwards all backups are complete, and clients see the model's files."""
     if life.has_outage():
         checks.ok_means_protected(life)
@@ -93,10 +93,10 @@ def recover(life):
     life.recent = [Files(life.model.files)]
 
 
-def recover_and_apply_plan(life):
+def heal_and_apply_config(life):
     """Afterwards each file also has the places and the key that the settings name."""
-    recover(life)
+    heal(life)
     if life.needs_plan:
         life.real.knarr("config", "apply", "--wait")
         life.needs_plan = False
-        recover(life)
+        heal(life)

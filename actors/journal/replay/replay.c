@@ -1,5 +1,5 @@
 /*
- * recovery - at a start, replay the records in the journal.
+ * replay - at a start, repeat the changes that are recorded in the journal.
  *
  * A PROMISE is the record of a change. A stage is a temporary file with the content of a large
  * change.
@@ -21,11 +21,11 @@
  * Each change after the checkpoint gets its rows again, at new positions. So every backup looks at
  * these paths again, and the log needs no record about a backup.
  *
- * Recovery ends with a flush of all repeated changes and a checkpoint. After a crash during
- * recovery, the next start simply recovers again.
+ * The replay ends with a flush of all repeated changes and a checkpoint. After a crash during
+ * the replay, the next start simply begins again.
  */
 
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/replay/replay_internal.h"
 
 #include "actors/backup/transfer/partials.h"
 #include "actors/encryption/form.h"
@@ -63,11 +63,11 @@ struct logged_change { /* a change found in the journal */
 /* ---- reading -------------------------------------------------------------------- */
 
 static struct logged_change *
-find(struct recovery *recovery, uint64_t seq)
+find(struct replay *replay, uint64_t seq)
 {
     struct logged_change *logged;
 
-    HASH_FIND(hh, recovery->found, &seq, sizeof seq, logged);
+    HASH_FIND(hh, replay->found, &seq, sizeof seq, logged);
     return logged;
 }
 
@@ -79,9 +79,9 @@ logged_free(struct logged_change *logged)
 }
 
 static void
-forget(struct recovery *recovery, struct logged_change *logged)
+forget(struct replay *replay, struct logged_change *logged)
 {
-    HASH_DEL(recovery->found, logged);
+    HASH_DEL(replay->found, logged);
     logged_free(logged);
 }
 
@@ -89,7 +89,7 @@ static enum outcome
 read_promise(struct journal *self, const struct wal_record *record, const struct message *m,
     struct view body, struct report *report)
 {
-    struct recovery *recovery = self->recovery;
+    struct replay *replay = self->replay;
     struct logged_change *logged;
 
     if (m->promise.kind > RELEASE || path_flaw(m->promise.path) ||
@@ -102,14 +102,14 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     logged = memory_new(sizeof *logged);
     logged->op = op_of_promise(self, &m->promise, record->seq, body);
     logged->seq = record->seq;
-    HASH_ADD(hh, recovery->found, seq, sizeof logged->seq, logged);
+    HASH_ADD(hh, replay->found, seq, sizeof logged->seq, logged);
     if (logged->op->kind == RELEASE)
         redirects_mark_used(self);
     return DONE;
 }
 
 enum outcome
-recovery_read(void *context, const struct wal_record *record, struct report *report)
+replay_read(void *context, const struct wal_record *record, struct report *report)
 {
     struct journal *self = context;
     struct view data = record->data;
@@ -124,7 +124,7 @@ recovery_read(void *context, const struct wal_record *record, struct report *rep
     switch ((enum record_type) record->type) {
     case RECORD_PROMISE: return read_promise(self, record, &message, data, report);
     case RECORD_ABORT:
-        logged = find(self->recovery, message.abort.seq);
+        logged = find(self->replay, message.abort.seq);
         if (logged)
             logged->is_aborted = true;
         return DONE;
@@ -173,7 +173,7 @@ note_all_again(struct journal *self)
     const uint64_t position = catalog_head(self->catalog);
     bool has_refusals = false;
 
-    for (struct logged_change *logged = self->recovery->found; logged; logged = logged->hh.next) {
+    for (struct logged_change *logged = self->replay->found; logged; logged = logged->hh.next) {
         const struct op *op = logged->op;
 
         if (logged->is_aborted) {
@@ -211,30 +211,30 @@ on_repeated(struct journal *self, struct step *step)
     const bool may_find_nothing = op && (op->kind == CHMOD || op->kind == RENAME || op->is_tail);
     struct report report;
 
-    self->recovery->redone++;
+    self->replay->redone++;
     if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
         return;
     report_set(&report, step->outcome, step->report.cause,
         "cannot apply change %" PRIu64 " to the primary again, so nothing is served (nothing is "
         "lost: fix this and start again): %s",
-        op ? op->seq : self->recovery->begin_seq - 1, step->report.text);
+        op ? op->seq : self->replay->begin_seq - 1, step->report.text);
     journal_break(self, &report);
 }
 
 /*
- * Find the first change to repeat. Recovery begins with the last RENAME of a directory: all earlier
+ * Find the first change to repeat. A replay begins with the last RENAME of a directory: all earlier
  * changes were flushed.
  */
 static enum outcome
 find_begin(struct journal *self, struct report *report)
 {
-    struct recovery *recovery = self->recovery;
+    struct replay *replay = self->replay;
     struct logged_change *rename = NULL;
     enum outcome outcome;
     struct entry old;
     bool is_unmoved;
 
-    for (struct logged_change *logged = recovery->found; logged; logged = logged->hh.next)
+    for (struct logged_change *logged = replay->found; logged; logged = logged->hh.next)
         if (op_renames_directory(logged->op) && !logged->is_aborted)
             rename = logged;
     if (!rename)
@@ -242,7 +242,7 @@ find_begin(struct journal *self, struct report *report)
     outcome = lookup_on_primary(self, rename->op->path, &old, report);
     is_unmoved =
         outcome == DONE && old.is_directory && old.version == rename->op->directory_version;
-    recovery->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    replay->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
     /* In a bucket, the last object with the old name may remain and would appear in listings. */
     if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
         primary_start(self,
@@ -296,9 +296,9 @@ is_taken(struct taken *all, struct view path)
  * stage has the whole content.
  */
 static void
-find_void_appends(struct recovery *recovery)
+find_void_appends(struct replay *replay)
 {
-    struct logged_change *logged = recovery->found, *last = NULL;
+    struct logged_change *logged = replay->found, *last = NULL;
     struct taken *all = NULL, *taken, *next;
 
     for (; logged; logged = logged->hh.next)
@@ -334,16 +334,16 @@ send_serving(struct journal *self, struct step *step)
         session_restart(self, b);
     }
     assert(self->checkpoint_seq == self->pending_seq);
-    metrics_note_recovered(self);
+    metrics_note_replayed(self);
     host_post(self->host, "supervisor",
         &(struct message){
             .tag = SERVING,
             .serving = { .seq = self->next_seq - 1,
-                .redone = self->recovery->redone,
+                .redone = self->replay->redone,
                 .pending = pending },
         },
         NULL);
-    recovery_close(self);
+    replay_close(self);
 }
 
 /*
@@ -371,7 +371,7 @@ end_replay(struct journal *self, struct step *step)
         return;
     outcome = rebuild_rows(self, &report);
     macs_follow_settings(self);
-    node_recovered(self);
+    node_replayed(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)
         outcome = feed_load(self, b, &report);
     if (outcome == DONE && feeds_retire_others(self, &report) == DONE)
@@ -383,18 +383,18 @@ end_replay(struct journal *self, struct step *step)
 static void
 apply_all_again(struct journal *self)
 {
-    struct recovery *recovery = self->recovery;
+    struct replay *replay = self->replay;
     struct logged_change *logged;
 
-    find_void_appends(recovery);
-    for (logged = recovery->found; logged; logged = logged->hh.next)
-        if (logged->seq >= recovery->begin_seq && !logged->is_aborted && !logged->is_void)
+    find_void_appends(replay);
+    for (logged = replay->found; logged; logged = logged->hh.next)
+        if (logged->seq >= replay->begin_seq && !logged->is_aborted && !logged->is_void)
             apply_again(self, logged->op);
     primary_start(self, (struct step){ .ended = end_replay });
 }
 
 enum outcome
-recovery_begin(struct journal *self, struct report *report)
+replay_begin(struct journal *self, struct report *report)
 {
     enum outcome outcome = find_begin(self, report);
 
@@ -406,18 +406,18 @@ recovery_begin(struct journal *self, struct report *report)
 }
 
 void
-recovery_close(struct journal *self)
+replay_close(struct journal *self)
 {
     struct logged_change *logged, *next;
 
-    if (!self->recovery)
+    if (!self->replay)
         return;
-    HASH_ITER(hh, self->recovery->found, logged, next)
+    HASH_ITER(hh, self->replay->found, logged, next)
     {
-        forget(self->recovery, logged);
+        forget(self->replay, logged);
     }
-    free(self->recovery);
-    self->recovery = NULL;
+    free(self->replay);
+    self->replay = NULL;
 }
 
 /* ---- for a restore ------------------------------------------------------------------- */
@@ -470,13 +470,13 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
     inspection_open(self);
     redirects_open(self);
     redirects_mark_used(self);
-    self->recovery = memory_new(sizeof *self->recovery);
+    self->replay = memory_new(sizeof *self->replay);
     rows_load(self);
     if (log >= 0) {
-        outcome = wal_read(log, recovery_read, self, &(struct wal_found){ 0 }, report);
+        outcome = wal_read(log, replay_read, self, &(struct wal_found){ 0 }, report);
         disk->close(log);
     }
-    for (struct logged_change *logged = self->recovery->found; logged; logged = logged->hh.next) {
+    for (struct logged_change *logged = self->replay->found; logged; logged = logged->hh.next) {
         const struct op *op = logged->op;
 
         if (!logged->is_aborted && !rows_have(self, op)) {
@@ -490,7 +490,7 @@ journal_salvage(const struct conf *conf, const char *directory, struct catalog *
     redirects_close(self);
     inspection_close(self);
     findings_close(self);
-    recovery_close(self);
+    replay_close(self);
     free(self);
     free(path);
     return outcome;

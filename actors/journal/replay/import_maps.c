@@ -26,7 +26,7 @@
  * A map has no sizes, times or attributes. These values come from the first target that answers.
  */
 
-#include "actors/journal/recovery/recovery_internal.h"
+#include "actors/journal/replay/replay_internal.h"
 
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"

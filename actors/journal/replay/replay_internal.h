@@ -1,25 +1,25 @@
-#ifndef ACTORS_JOURNAL_RECOVERY_RECOVERY_INTERNAL_H
-#define ACTORS_JOURNAL_RECOVERY_RECOVERY_INTERNAL_H
+#ifndef ACTORS_JOURNAL_REPLAY_REPLAY_INTERNAL_H
+#define ACTORS_JOURNAL_REPLAY_REPLAY_INTERNAL_H
 
 /*
- * recovery_internal - the state of a recovery.
+ * replay_internal - the state of a replay.
  */
 
-#include "actors/journal/recovery/recovery.h"
+#include "actors/journal/replay/replay.h"
 #include "backends/openviking/metafile.h"
 
 struct logged_change;
 
-struct recovery {
+struct replay {
     struct logged_change *found; /* PROMISE records, in seq order */
     uint64_t begin_seq;          /* the first change to repeat on the primary */
     uint64_t redone;
 };
 
 /* A wal_open visitor that keeps a record. The context is the journal. */
-enum outcome recovery_read(void *context, const struct wal_record *, struct report *);
+enum outcome replay_read(void *context, const struct wal_record *, struct report *);
 /* After all records are read: repeat the changes in the rows and on the primary. */
-enum outcome recovery_begin(struct journal *, struct report *);
+enum outcome replay_begin(struct journal *, struct report *);
 
 /* After the repeated changes: scan the primary, if a scan is expected. */
 enum outcome rebuild_rows(struct journal *, struct report *);

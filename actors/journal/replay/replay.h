@@ -1,0 +1,20 @@
+#ifndef ACTORS_JOURNAL_REPLAY_REPLAY_H
+#define ACTORS_JOURNAL_REPLAY_REPLAY_H
+
+/*
+ * replay - a start, from the files on the disk to SERVING.
+ *
+ *     start.c           takes a new epoch, and reads the log
+ *     import.c          imports files that the catalog does not know
+ *     import_maps.c     imports OpenViking's redirected files
+ *     replay.c          repeats the changes after the last checkpoint
+ *     rebuild.c         gives rows to files that no change explains
+ */
+
+#include "actors/journal/core/context.h"
+
+/* Begin the replay. Its further steps run in the turns of the actor. */
+enum outcome replay_open(struct journal *, const struct journal_args *, struct report *);
+void replay_close(struct journal *);
+
+#endif
