@@ -422,14 +422,14 @@ struct knarr_backup_status {
     uint64_t left_out;  /* older than the backup, and excluded by "history": false */
     uint64_t faults;    /* open findings, without the files that are set aside */
 
-    uint64_t probe_ms;       /* while "down": time until the next attempt */
-    uint64_t whole_ms;       /* age of the last whole point; 0: the present; UINT64_MAX: none */
-    const char *gap;         /* why the backup lacks older files: "is not filled yet"; or "" */
-    bool is_paused;          /* also in the states "down" and "away" */
-    uint64_t scanned_s;      /* the end of the last full scan; or 0 */
-    uint64_t keep_days;      /* of old versions; 0: none are kept, or not counted yet */
-    uint64_t versions_bytes; /* of these versions */
-    uint64_t set_keep_days;  /* the setting; only a prune lowers keep_days to this value */
+    uint64_t probe_ms;          /* while "down": time until the next attempt */
+    uint64_t recovery_point_ms; /* its age; 0: it is the present state; UINT64_MAX: none */
+    const char *gap;            /* why the backup lacks older files: "is not filled yet"; or "" */
+    bool is_paused;             /* also in the states "down" and "away" */
+    uint64_t scanned_s;         /* the end of the last full scan; or 0 */
+    uint64_t keep_days;         /* of old versions; 0: none are kept, or not counted yet */
+    uint64_t versions_bytes;    /* of these versions */
+    uint64_t set_keep_days;     /* the setting; only a prune lowers keep_days to this value */
     struct knarr_version_sum {
         const char *uri;
         uint64_t bytes;

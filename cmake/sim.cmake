@@ -7,7 +7,7 @@ target_link_libraries(knarr-sim PRIVATE knarr_history knarr_server)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/parts.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=redirected_check) # tests/sim/checks/releases.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point) # tests/sim/past/ledger.c
-target_link_options(knarr-sim PRIVATE -Wl,--wrap=whole_note_saved) # tests/sim/checks/points.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/checks/points.c
 
 function(simulation name part)
   set(test ${KNARR_TEST_PREFIX}sim/${name})

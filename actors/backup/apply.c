@@ -141,7 +141,7 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
 
 /*
  * Remove a directory, because a file needs the path. Copies from before a restore may be in the way,
- * and cannot wait for the next whole point, which needs that file.
+ * and cannot wait for the next recovery point, which needs that file.
  */
 static enum outcome
 give_up_directory(struct job *job, struct report *report)
@@ -475,7 +475,7 @@ apply_tombstone(struct job *job, struct inspection *here, struct report *report)
     if (outcome == DONE)
         outcome = remove_path(job, is_no_directory(job, &here->occupant), report);
     /* During the first pass, the row of a directory may still come. The scan after it tidies up. */
-    if (outcome == DONE && job->item.row.kind == NO_ROW && job->backup->whole.is_reached)
+    if (outcome == DONE && job->item.row.kind == NO_ROW && job->backup->point.is_reached)
         task_remove_empty_parents(job);
     return outcome;
 }
@@ -585,7 +585,7 @@ apply_is_simple(struct job *job)
     const struct message_item *row = &job->item.row;
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
-    const bool may_change_past = row->seq <= job->backup->whole.saved.whole_seq;
+    const bool may_change_past = row->seq <= job->backup->point.saved.recovery_seq;
     struct inspection here = { .occupant.kind = NOT_LOOKED_UP };
     struct report ignored;
 

@@ -133,8 +133,8 @@ end_session(struct backup *self)
     prefixes_forget(&self->prefixes, NULL);
     bytes_free(&self->rounds.results);
     self->rounds = (struct rounds){ .fibers = self->rounds.fibers };
-    bytes_free(&self->whole.moments);
-    self->whole = (struct whole){ .newest_seq = 0 };
+    bytes_free(&self->point.moments);
+    self->point = (struct recovery_point){ .newest_seq = 0 };
     free(self->retries.probed);
     self->retries = (struct retries){ .probed = NULL };
     self->index_faults += self->manifest.index && catalog_is_broken(self->manifest.index, &ignored);
@@ -264,7 +264,7 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
                 .series = head->series,
                 .since = head->since,
                 .cursor = head->cursor,
-                .whole_seq = head->whole_seq } },
+                .recovery_seq = head->recovery_seq } },
         NULL);
     return DONE;
 }
@@ -377,8 +377,8 @@ on_feed(void *arg, struct envelope *envelope)
     if (self->phase != OPENING || m->session != self->session || m->series == 0)
         return;
     record_begin(self, m);
-    self->whole.saved = *head; /* the whole point of the last session stays */
-    self->whole.saved.series = m->series;
+    self->point.saved = *head; /* the recovery point of the last session stays */
+    self->point.saved.series = m->series;
     expiry_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;
@@ -411,7 +411,7 @@ static void
 sweep_partials(struct backup *self)
 {
     partials_sweep(&self->jobs.partials, backup_place(self, NULL),
-        (struct sweep_facts){ .is_place_full = self->whole.lacks_room || self->rounds.is_full,
+        (struct sweep_facts){ .is_place_full = self->point.lacks_room || self->rounds.is_full,
             .has_caught_up = self->rounds.cursor.complete.position > 0,
             .has_failed_paths = self->retries.due_ms != UINT64_MAX });
 }

@@ -22,7 +22,8 @@
  *     4. Content stays in the place while a pending row needs the content.                moved.c
  *
  * A cursor is no state of the primary, because the rows are not in the order of the changes. So the
- * place also keeps its last whole point (whole.c), with the files that have changed since (prior.c).
+ * place also keeps its last recovery point (recovery_point.c), with the files that have changed
+ * since (prior.c).
  *
  * The actor has no key and no rule: rows and content arrive in the form that the place stores. So
  * the same actor runs in the server and in knarr-worker.

@@ -3,25 +3,25 @@
 /*
  * backup_internal - the state of a backup, shared by
  *
- *     backup.c       the actor: a session begins and ends
- *     claim.c        the marker: is this place ours?
- *     presence.c     has the disk of a paused backup left, or returned?
- *     kit.c          stores the recovery kit
- *     jobs.c         the rows under way, and their order
- *     rounds.c       segment, flush, PROGRESS
- *     inspect.c      learns what lies at the path of a row
- *     apply.c        makes one path equal to its row
- *     decide.c       destroy, keep or set aside? Pure functions, without this state
- *     content.c      verifies, reuses and writes files
- *     transfer/      content from the server. A standby uses this part, too
- *     moved.c        content that a renamed file still needs
- *     whole.c        whole points
- *     history/       earlier rows and content, until a whole point has passed them and their term is over
- *     retries.c      failed paths
- *     redirect/      the content of redirected files
- *     tasks.c        prunes
- *     backup_scan.c  compares the place with the manifest
- *     access.c       reads and listings for the server
+ *     backup.c          the actor: a session begins and ends
+ *     claim.c           the marker: is this place ours?
+ *     presence.c        has the disk of a paused backup left, or returned?
+ *     kit.c             stores the recovery kit
+ *     jobs.c            the rows under way, and their order
+ *     rounds.c          segment, flush, PROGRESS
+ *     inspect.c         learns what lies at the path of a row
+ *     apply.c           makes one path equal to its row
+ *     decide.c          destroy, keep or set aside? Pure functions, without this state
+ *     content.c         verifies, reuses and writes files
+ *     transfer/         content from the server. A standby uses this part, too
+ *     moved.c           content that a renamed file still needs
+ *     recovery_point.c  recovery points
+ *     history/          earlier rows and content, until they expire
+ *     retries.c         failed paths
+ *     redirect/         the content of redirected files
+ *     tasks.c           prunes
+ *     backup_scan.c     compares the place with the manifest
+ *     access.c          reads and listings for the server
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/decide.h"
@@ -151,9 +151,9 @@ struct moment {
     uint64_t position, mac, folder_ns; /* as in OFFERED */
 };
 
-struct whole {
-    struct bytes moments;  /* that may become whole points, the oldest first */
-    struct moment reached; /* the whole point in the head, if this session has reached it */
+struct recovery_point {
+    struct bytes moments;  /* that may become recovery points, the oldest first */
+    struct moment reached; /* the recovery point in the head, if this session has reached it */
     struct moment first;   /* the first complete moment of a history without a point */
     struct moment offered, announced; /* the last moment; the last with only announced rows */
     uint64_t newest_seq;              /* of all offered rows */
@@ -162,8 +162,8 @@ struct whole {
     uint64_t pinned_seq;              /* of the last OFFERED with `pins` */
     uint64_t snapshot_arrival;        /* of the first list of OpenViking's snapshot; or 0 */
     struct message_segment saved;     /* the last durable head */
-    bool is_reached, is_saved;        /* a whole point of this session: in the head; durable */
-    bool lacks_room;                  /* since the last whole point */
+    bool is_reached, is_saved;        /* a recovery point of this session: in the head; durable */
+    bool lacks_room;                  /* since the last recovery point */
 };
 
 struct expiry {
@@ -264,7 +264,7 @@ struct backup {
 
     struct jobs jobs;
     struct rounds rounds;
-    struct whole whole;
+    struct recovery_point point;
     struct expiry expiry;
     struct pulls pulls;
     struct retries retries;
@@ -313,7 +313,7 @@ backup_is_volatile(const struct backup *self)
     return !backup_has(self, IS_PERSISTENT);
 }
 
-/* False for a term of zero: a version then ends as soon as a whole point has passed it. */
+/* False for a term of zero: a version then ends as soon as a recovery point has passed it. */
 static inline bool
 backup_keeps_versions(const struct backup *self)
 {
@@ -458,27 +458,28 @@ enum outcome moved_unblock(struct job *, enum outcome, struct report *);
 enum outcome moved_protect(struct job *, struct report *); /* before the old copy is destroyed */
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
-/* whole.c */
-void whole_note_offered(struct backup *, const struct message_offered *);
-void whole_note_change(struct backup *, const struct message_item *); /* when a row is dated */
+/* recovery_point.c */
+void point_note_offered(struct backup *, const struct message_offered *);
+void point_note_change(struct backup *, const struct message_item *); /* when a row is dated */
 /* Call when a row is announced. */
 /*
- * True if the row is part of the whole point, and the present series has not brought it yet. If the
- * catalog has no such path, a client has removed it after that point, while the backup was away.
+ * True if the row is part of the recovery point, and the present series has not brought it yet. If
+ * the catalog has no such path, a client has removed it after that point, while the backup was
+ * away.
  */
-bool whole_has_unconfirmed(const struct backup *, const struct message_item *);
-void whole_note_row(struct backup *, const struct item *old, const struct item *new);
-bool whole_may_skip(const struct backup *, const struct item *old, const struct item *new);
-void whole_note_skipped(struct backup *, const struct item *old, const struct item *new);
-void whole_advance(struct backup *); /* in the head, for the next segment */
-/* The head after all jobs, if the place is whole then. */
-bool whole_after_jobs(struct backup *, struct message_segment *);
-bool whole_has_news(const struct backup *);
-void whole_note_saved(struct backup *);                     /* the head is durable */
-bool whole_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
-void whole_note_full(struct backup *);
-void whole_give_up(struct backup *);      /* a prior goes too early */
-void whole_drop_moments(struct backup *); /* only a later state can become a whole point */
+bool point_has_unconfirmed(const struct backup *, const struct message_item *);
+void point_note_row(struct backup *, const struct item *old, const struct item *new);
+bool point_may_skip(const struct backup *, const struct item *old, const struct item *new);
+void point_note_skipped(struct backup *, const struct item *old, const struct item *new);
+void point_advance(struct backup *); /* in the head, for the next segment */
+/* The head after all jobs, if the place has a recovery point then. */
+bool point_after_jobs(struct backup *, struct message_segment *);
+bool point_has_news(const struct backup *);
+void point_note_saved(struct backup *);                     /* the head is durable */
+bool point_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
+void point_note_full(struct backup *);
+void point_give_up(struct backup *);      /* a prior goes too early */
+void point_drop_moments(struct backup *); /* only a later state can become the point */
 
 /* history/record.c */
 void record_begin(struct backup *,
@@ -499,7 +500,7 @@ void record_new_form(struct job *);
 bool record_resembles_old_row(const struct job *, const struct entry *);
 /* Give a file whose item is lost the hash and the chain of the old row that fits. */
 void record_recognize(struct job *, const struct entry *, struct copy *found);
-void record_point(struct backup *); /* put the whole point in force; all rows must be announced */
+void record_point(struct backup *); /* put the recovery point in force; needs all rows announced */
 
 /* history/answers.c */
 bool answers_must_wait(const struct backup *);
@@ -524,8 +525,8 @@ enum outcome prior_keep_extra_file(struct job *, const struct item *, struct rep
 /* True if every old row with the content of the old copy would find that content as a head. */
 bool prior_allows_extension(struct job *);
 /*
- * Make a recorded internal file a prior, in place. The file goes when a whole point has passed the
- * change `until`, and no old row needs the content. A file of an earlier series is then set
+ * Make a recorded internal file a prior, in place. The file goes when a recovery point has passed
+ * the change `until`, and no old row needs the content. A file of an earlier series is then set
  * aside. Call job_await_index() first.
  */
 void prior_retire(struct backup *, const struct item *file, uint64_t until);
@@ -535,7 +536,7 @@ enum outcome priors_adopt_unlisted(struct job *,
 /* history/expiry.c */
 /* Read the item into job->old, when no other job uses its file. False: no item, or cancelled. */
 bool expiry_await_item(struct job *, const char *path);
-/* Remove content, unless a present file or the whole point may need that content. */
+/* Remove content, unless a present file or the recovery point may need that content. */
 bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place would have thinned them. */

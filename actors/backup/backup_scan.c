@@ -64,7 +64,7 @@ static bool
 is_retiring_leftovers(struct backup *self)
 {
     const bool expects_point =
-        self->whole.is_reached || !manifest_has_below(&self->manifest, ITEMS_FAILED, "/");
+        self->point.is_reached || !manifest_has_below(&self->manifest, ITEMS_FAILED, "/");
 
     return (self->manifest.head.series_arrival > 0 && expects_point) || self->retries.asked > 0 ||
         catalog_items_due_ms(self->manifest.index) <= clock_ms();

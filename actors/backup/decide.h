@@ -87,7 +87,7 @@ struct moved_facts {
     bool has_arrived;       /* the place has the content under the new name */
     bool may_be_wanted;     /* by an unfinished row, or by a row that is not offered yet */
     bool can_wait;          /* the row is a tombstone, and the file blocks no other file */
-    bool is_recent_rename;  /* no whole point has passed the rename */
+    bool is_recent_rename;  /* no recovery point has passed the rename */
     bool may_have_extended; /* the copy's head may be an earlier version */
 };
 
@@ -148,7 +148,7 @@ bool decide_trusts_versioning(const struct lifecycle *, uint64_t keep_days);
 
 struct prior_facts {
     bool is_wanted; /* an unfinished row has the hash */
-    bool is_passed; /* a whole point has the successor */
+    bool is_passed; /* a recovery point has the successor */
     bool is_moved;  /* kept by MOVED_KEEP */
     bool is_of_old_series;
     bool is_place_full;

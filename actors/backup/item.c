@@ -175,7 +175,7 @@ row_holds_in_place(const struct message_item *row)
     return row->kind == PUT && row->holds && view_equal(row->content_path, row->path);
 }
 
-/* ---- whole points -------------------------------------------------------------------------- */
+/* ---- recovery points ----------------------------------------------------------------------- */
 
 bool
 item_is_prior(const struct item *self)
@@ -191,17 +191,18 @@ item_origin(const struct item *self)
 }
 
 /*
- * Return true for the series of the whole point, the present one, and those between them. A backup
- * may begin several series before it reaches its next point, and each of them confirms some rows of
- * the old point.
+ * Return true for the series of the recovery point, the present one, and those between them. A
+ * backup may begin several series before it reaches its next point, and each of them confirms some
+ * rows of the old point.
  */
 static bool
-is_since_whole_point(uint64_t series, const struct message_segment *head)
+is_since_recovery_point(uint64_t series, const struct message_segment *head)
 {
-    const uint64_t passes = (series - head->whole_series) % (1 << PASS_BITS);
+    const uint64_t passes = (series - head->recovery_series) % (1 << PASS_BITS);
 
-    return series == head->series || series == head->whole_series ||
-        (head->whole_ns > 0 && passes < (head->series - head->whole_series) % (1 << PASS_BITS));
+    return series == head->series || series == head->recovery_series ||
+        (head->recovery_ns > 0 &&
+            passes < (head->series - head->recovery_series) % (1 << PASS_BITS));
 }
 
 bool
@@ -212,17 +213,17 @@ item_is_valid_row(const struct item *self, const struct message_segment *head)
     const bool is_under_way = row->state == ITEM_ANNOUNCED && row->series == 0;
 
     return row->kind != NO_ROW && !is_only_history &&
-        (is_under_way || head->series == 0 || is_since_whole_point(row->series, head));
+        (is_under_way || head->series == 0 || is_since_recovery_point(row->series, head));
 }
 
 bool
-item_is_in_whole(const struct item *self, const struct message_segment *head)
+item_is_in_recovery_point(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
     const bool was_current =
-        row->seq <= head->whole_seq && (row->until == 0 || head->whole_seq < row->until);
+        row->seq <= head->recovery_seq && (row->until == 0 || head->recovery_seq < row->until);
 
-    return head->whole_ns > 0 && item_is_valid_row(self, head) && row->kind != REMOVE &&
+    return head->recovery_ns > 0 && item_is_valid_row(self, head) && row->kind != REMOVE &&
         was_current;
 }
 
@@ -232,7 +233,7 @@ item_is_past(const struct item *self, const struct message_segment *head)
     const struct message_item *row = &self->row;
     const bool has_ended = row->end_arrival > 0 && row->end_arrival <= head->point_arrival;
 
-    return row->kind != NO_ROW && has_ended && !item_is_in_whole(self, head);
+    return row->kind != NO_ROW && has_ended && !item_is_in_recovery_point(self, head);
 }
 
 /*

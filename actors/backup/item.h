@@ -61,8 +61,8 @@ bool item_is_prior(const struct item *);
 struct view item_origin(const struct item *);
 /* False for an item that only describes a file, such as a row of an earlier series. */
 bool item_is_valid_row(const struct item *, const struct message_segment *head);
-/* True for the files and directories of the last whole point, also for excluded files. */
-bool item_is_in_whole(const struct item *, const struct message_segment *head);
+/* True for the files and directories of the last recovery point, also for excluded files. */
+bool item_is_in_recovery_point(const struct item *, const struct message_segment *head);
 /* True for a kept row or tombstone that has ended before the last point. */
 bool item_is_past(const struct item *, const struct message_segment *head);
 /*

@@ -269,7 +269,7 @@ on_offered(void *arg, struct envelope *envelope)
 
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
-    whole_note_offered(self, m);
+    point_note_offered(self, m);
     jobs->read.position = m->position;
     if (m->is_last && !jobs->has_all) { /* rows may have waited for this moment */
         self->retries.solved_causes |= UINT64_C(1) << CAUSE_NONE;
@@ -316,9 +316,9 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     self->manifest.has_secrets |= outcome == DONE && is_encrypting(&self->args.backend.encrypted) &&
         copy_is_plain(&job->old.copy);
     if (item_is_lacking(&job->old))
-        whole_note_skipped(self, &job->old, item);
+        point_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
-        whole_note_full(self);
+        point_note_full(self);
     if (outcome == DONE)
         record_new_form(job);
     target_note_result(job, outcome);
@@ -360,7 +360,7 @@ may_supersede(const struct job *old, const struct job *new)
         old->item.row.kind == PUT && new->item.row.kind == PUT && !new->item.row.excluded;
 
     return old->state < JOB_RUNNING && is_overwrite &&
-        whole_may_skip(old->backup, &old->item, &new->item);
+        point_may_skip(old->backup, &old->item, &new->item);
 }
 
 /* Skip the old row. The new row inherits its turn, so the cursor waits for the new row. */
@@ -370,7 +370,7 @@ supersede(struct job *old, struct job *new)
     struct jobs *jobs = &old->backup->jobs;
 
     assert(old->state < JOB_RUNNING);
-    whole_note_skipped(old->backup, &old->item, &new->item);
+    point_note_skipped(old->backup, &old->item, &new->item);
     new->floor = old->floor;
     new->offer.awaited |= old->offer.awaited;
     new->offer.checks |= old->offer.checks;
@@ -385,7 +385,7 @@ supersede(struct job *old, struct job *new)
 
 /*
  * Put the row into the next segment, and skip an older row of the path that has not begun. A
- * repeated row may be part of the whole point, so even a skipped row becomes a prior.
+ * repeated row may be part of the recovery point, so even a skipped row becomes a prior.
  */
 static void
 announce(struct job *job)
@@ -401,7 +401,7 @@ announce(struct job *job)
         manifest_get(&self->manifest, job->item.path, &job->old);
     record_keep_proof(job, old);
     HASH_ADD_KEYPTR(hh, self->jobs.by_path, job->item.path, job->item.row.path.length, job);
-    whole_note_row(self, old, &job->item);
+    point_note_row(self, old, &job->item);
     target_announce(job, old);
     record_succession(job, old);
     if (!is_announced)
@@ -413,7 +413,7 @@ announce(struct job *job)
 void
 jobs_announce(struct backup *self)
 {
-    self->whole.announced = self->whole.offered;
+    self->point.announced = self->point.offered;
     while (self->jobs.unannounced) {
         if (self->jobs.unannounced->run == apply_row)
             announce(self->jobs.unannounced);

@@ -276,7 +276,7 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     if (ends_sweep)
         head.segment.first = self->sweep.first;
     else if (self->has_gap)
-        head.segment.series = head.segment.whole_ns = 0;
+        head.segment.series = head.segment.recovery_ns = 0;
     message_append(&head, &file);
     bytes_add(&file, bytes_view(&self->ready));
     content_hash_of(bytes_view(&file), checksum);
@@ -540,7 +540,7 @@ skip_archived(struct manifest *self, struct blocking place, struct segment *segm
             replay(self, segment);
         self->head.number = number;
     }
-    self->head.series = self->head.whole_ns = 0;
+    self->head.series = self->head.recovery_ns = 0;
     return outcome;
 }
 
@@ -604,7 +604,7 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
             numbers.length / sizeof(uint64_t), report);
     if (outcome == DONE && self->has_gap) {
         LOG(WARN, "manifest_damaged", "segments=%zu", numbers.length / sizeof(uint64_t));
-        self->head.series = self->head.whole_ns = 0;
+        self->head.series = self->head.recovery_ns = 0;
     }
     bytes_free(&numbers);
     return outcome;
@@ -628,12 +628,12 @@ replay_redone(struct manifest *self, struct view items)
     if (logged.segment.arrival > self->head.arrival)
         self->head.arrival = logged.segment.arrival;
     if (logged.segment.series != self->head.series ||
-        logged.segment.whole_seq < self->head.whole_seq)
+        logged.segment.recovery_seq < self->head.recovery_seq)
         return;
-    self->head.whole_seq = logged.segment.whole_seq;
-    self->head.whole_ns = logged.segment.whole_ns;
-    self->head.whole_series = logged.segment.whole_series;
-    self->head.whole_mac = logged.segment.whole_mac;
+    self->head.recovery_seq = logged.segment.recovery_seq;
+    self->head.recovery_ns = logged.segment.recovery_ns;
+    self->head.recovery_series = logged.segment.recovery_series;
+    self->head.recovery_mac = logged.segment.recovery_mac;
     self->head.folder_ns = logged.segment.folder_ns;
 }
 

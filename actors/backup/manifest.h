@@ -37,7 +37,7 @@ struct intake;
 
 struct manifest {
     struct catalog *index; /* NULL: closed */
-    /* Of the last segment. The owner sets the series, the cursor and the whole point. */
+    /* Of the last segment. The owner sets the series, the cursor and the recovery point. */
     struct message_segment head;
     bool has_segments;
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
@@ -85,7 +85,7 @@ enum outcome manifest_open(struct manifest *, struct blocking, const char *direc
  *
  *     1. The sync of segment 24 fails. The kernel drops the write, but still shows the bytes.
  *     2. The next session reads segment 24, and adds segment 25.
- *     3. After a power cut, the manifest has a gap, and no whole point.
+ *     3. After a power cut, the manifest has a gap, and no recovery point.
  */
 enum outcome manifest_renew_head(struct manifest *, struct blocking, uint64_t seq, struct report *);
 /* Return the keep_days in the last segments, without an index; 0 also after a failure. */

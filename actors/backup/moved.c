@@ -122,7 +122,7 @@ collect_facts(const struct job *job)
 
     facts.may_be_wanted = !facts.has_arrived && may_be_needed(job, &job->old.copy);
     facts.can_wait = facts.may_be_wanted && job->item.row.kind == REMOVE && !is_in_the_way(job);
-    facts.is_recent_rename = job->offer.moved && !whole_has_passed(self, job->item.row.seq);
+    facts.is_recent_rename = job->offer.moved && !point_has_passed(self, job->item.row.seq);
     facts.may_have_extended = job->old.copy.chain > 0;
     return facts;
 }

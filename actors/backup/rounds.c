@@ -13,9 +13,9 @@
  * Small rows take a shorter way on a disk that has no other work, if they are few or a client waits
  * for them. Instead of their round, the rows go into the log with their content (intake.h), and are
  * applied and reported without a flush. The next round empties the log. Every other row needs a
- * round first, so the rules of the log hold. A logged group leads from one whole point to the next.
- * Any of its rows may fail, so the log also has the old rows and the old content, and a group changes
- * each file only once.
+ * round first, so the rules of the log hold. A logged group leads from one recovery point to the
+ * next. Any of its rows may fail, so the log also has the old rows and the old content, and a group
+ * changes each file only once.
  *
  * If the place has no space for a segment, the round goes on without it, so that removals can free
  * space; apply.c lets no row succeed meanwhile. Logged rows are acknowledged already, which is why
@@ -94,11 +94,11 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .complete = cursor->complete.position,
                 .complete_seq = cursor->complete.seq,
                 .complete_ms = cursor->complete.at_ms,
-                .whole_seq = self->whole.saved.whole_seq,
-                .whole_ns = self->whole.saved.whole_ns,
+                .recovery_seq = self->point.saved.recovery_seq,
+                .recovery_ns = self->point.saved.recovery_ns,
                 .has_newer =
-                    has_logged_changes(self) || (!self->rounds.is_full && whole_has_news(self)),
-                .was_full = self->whole.lacks_room } },
+                    has_logged_changes(self) || (!self->rounds.is_full && point_has_news(self)),
+                .was_full = self->point.lacks_room } },
         &body);
     bytes_free(&largest);
 }
@@ -145,7 +145,7 @@ seal_jobs(struct backup *self)
     return results;
 }
 
-/* Free the jobs that are now durable, and advance the cursor and the whole point. */
+/* Free the jobs that are now durable, and advance the cursor and the recovery point. */
 static void
 end_sealed(struct backup *self)
 {
@@ -160,7 +160,7 @@ end_sealed(struct backup *self)
     for (oldest = self->jobs.all; oldest && oldest->run != apply_row;)
         oldest = oldest->newer;
     self->rounds.cursor = oldest ? oldest->floor : self->jobs.read;
-    whole_advance(self);
+    point_advance(self);
 }
 
 static void
@@ -185,7 +185,7 @@ announce_again(struct backup *self)
 static bool
 has_news(const struct backup *self)
 {
-    return manifest_has_news(&self->manifest) || whole_has_news(self) ||
+    return manifest_has_news(&self->manifest) || point_has_news(self) ||
         self->rounds.saved != self->rounds.cursor.position;
 }
 
@@ -207,7 +207,8 @@ bucket_segment_due_ms(const struct backup *self)
 static uint64_t
 segment_due_ms(const struct backup *self)
 {
-    const bool is_first_point = self->whole.saved.whole_ns == 0 && self->manifest.head.whole_ns > 0;
+    const bool is_first_point =
+        self->point.saved.recovery_ns == 0 && self->manifest.head.recovery_ns > 0;
     const struct rounds *rounds = &self->rounds;
 
     if (!has_news(self) && !self->manifest.is_news.fresh)
@@ -232,7 +233,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     }
     if (manifest_begin_sweep(&self->manifest, !self->jobs.all) || rounds->is_saving)
         announce_again(self);
-    whole_advance(self);
+    point_advance(self);
     jobs_announce(self);
     record_point(self);
     outcome = claim_add_run(self, backup_place(self, fiber), report);
@@ -242,7 +243,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
     if (rounds->is_full)
-        whole_note_full(self);
+        point_note_full(self);
     if (outcome == DONE)
         manifest_sweep(&self->manifest, !self->jobs.all && rounds->is_quiet);
     return rounds->is_full ? DONE : outcome;
@@ -269,7 +270,7 @@ flush(struct backup *self, struct fiber *fiber, struct report *report)
     self->rounds.flush_ms = clock_ms() - began_ms;
     if (outcome == DONE && self->intake)
         outcome = intake_flushed(self->intake, report);
-    if (outcome == DONE && self->whole.lacks_room)
+    if (outcome == DONE && self->point.lacks_room)
         give_up_log(self);
     return outcome == DONE && catalog_is_broken(self->manifest.index, report) ? RETRY : outcome;
 }
@@ -334,7 +335,7 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         self->outages = 0;
     if (writes && !rounds->is_full) {
         rounds->saved = head->cursor;
-        whole_note_saved(self);
+        point_note_saved(self);
     }
     self->down.text[0] = '\0';
     end_sealed(self);
@@ -487,7 +488,7 @@ log_and_apply(struct backup *self)
 {
     const uint64_t began_ms = clock_ms();
     struct message_segment head;
-    enum outcome outcome = whole_after_jobs(self, &head) ? DONE : RETRY;
+    enum outcome outcome = point_after_jobs(self, &head) ? DONE : RETRY;
     struct report report;
     struct bytes results;
 
@@ -508,7 +509,7 @@ log_and_apply(struct backup *self)
     end_sealed(self);
     if (!self->jobs.unannounced) {
         record_point(self);
-        whole_note_saved(self);
+        point_note_saved(self);
     }
     report_results(self, &results);
     self->manifest.head.cursor = self->rounds.cursor.position;

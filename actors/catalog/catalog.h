@@ -85,7 +85,7 @@ struct catalog_item {
     const char *path;
     uint64_t content, seq;             /* of the copy */
     uint64_t wanted, due_ms, position; /* of a failed path */
-    uint64_t lack;                     /* of a failed path that delays a whole point: 1 + its seq */
+    uint64_t lack;                     /* 1 + seq, if the path delays a recovery point */
     enum cause cause;
     struct view origin; /* of an old row; else empty */
     uint64_t arrival;   /* of an old row */

@@ -117,7 +117,7 @@ mac_fits_plain_time(struct keys *keys, uint64_t until_ns, uint64_t mac)
     return false;
 }
 
-/* ---- whole points -------------------------------------------------------------------------- */
+/* ---- recovery points ----------------------------------------------------------------------- */
 
 static uint64_t
 share_of(struct keys *keys, unsigned root, struct view path, uint64_t seq)
@@ -209,8 +209,8 @@ mac_fits_point(struct keys *keys, const struct message_segment *head,
     const struct point_files *files)
 {
     for (unsigned root = 0; root < keys_count(keys); root++)
-        if (point_mac(keys, root, head->whole_seq, head->whole_ns, digest_of(keys, root, files)) ==
-            head->whole_mac)
+        if (point_mac(keys, root, head->recovery_seq, head->recovery_ns,
+                digest_of(keys, root, files)) == head->recovery_mac)
             return true;
     return false;
 }

@@ -1,11 +1,11 @@
 #ifndef ACTORS_ENCRYPTION_MAC_H
 #define ACTORS_ENCRYPTION_MAC_H
 /*
- * mac - shows that a row or a whole point in a manifest comes from the server.
+ * mac - shows that a row or a recovery point in a manifest comes from the server.
  *
  * After the loss of the catalog, the manifests say what the files are. With encryption, the server
  * gives each row a MAC, so a backup cannot add or change a file. But a backup could still omit a
- * row, or keep an old row. So the MAC of a whole point covers the set of its files:
+ * row, or keep an old row. So the MAC of a recovery point covers the set of its files:
  *
  *     a file's share   = HMAC(path, seq)                   never leaves the server
  *     the set's digest = XOR of all shares                 the catalog keeps this up to date
@@ -40,14 +40,14 @@ bool mac_fits_row(struct keys *, const struct message_item *);
 uint64_t mac_of_plain_time(struct keys *, uint64_t until_ns);
 bool mac_fits_plain_time(struct keys *, uint64_t until_ns, uint64_t mac);
 
-/* The files of a whole point, which a manifest may list more than once. */
+/* The files of a recovery point, which a manifest may list more than once. */
 struct point_files {
     struct bytes packed;
 };
 
 void point_files_add(struct point_files *, struct view path, uint64_t seq);
 void point_files_fini(struct point_files *);
-/* Return true if any root key has made the MAC of the head's whole point for exactly these files. */
+/* Return true if the recovery point's MAC covers exactly these files, under any root key. */
 bool mac_fits_point(struct keys *, const struct message_segment *head, const struct point_files *);
 
 #endif

@@ -226,8 +226,8 @@ merge_views(const struct past_rows *all, size_t count, const struct history_quer
     static const struct past_rows no_view = { .span = &no_span };
     const struct merge self = { all, all + count, query };
     const struct past_rows *latest =
-        query->is_whole ? newest_point(&self) : latest_view(&self, false);
-    const struct past_rows *chosen = query->is_whole ? latest : latest_view(&self, true);
+        query->is_consistent ? newest_point(&self) : latest_view(&self, false);
+    const struct past_rows *chosen = query->is_consistent ? latest : latest_view(&self, true);
     struct past_version version = { .row = chosen ? live_row(chosen) : NULL };
 
     version.backup = chosen ? (size_t) (chosen - all) : 0;
@@ -242,7 +242,7 @@ merge_views(const struct past_rows *all, size_t count, const struct history_quer
             version.backup = i;
         }
     }
-    if (query->is_whole)
+    if (query->is_consistent)
         return (struct past_version){ version.row, version.backup,
             .has_gap = count > 0 && contradicts_point(chosen) };
     /* A backup has believed the server's date, and another backup has not. Either may be right. */
@@ -258,8 +258,9 @@ past_merge(const struct past_rows *all, size_t count, const struct history_query
 {
     const struct merge self = { all, all + count, query };
     const struct past_version version = merge_views(all, count, query);
-    const uint64_t at_ns =
-        query->is_whole && count > 0 ? newest_point(&self)->span->point.since_ns : query->at_ns;
+    const uint64_t at_ns = query->is_consistent && count > 0
+        ? newest_point(&self)->span->point.since_ns
+        : query->at_ns;
     const struct past_rows *objection = find_objection(&self, version.row, at_ns);
 
     if (!objection)

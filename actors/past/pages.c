@@ -24,7 +24,7 @@ past_is_covered(const struct history_page *pages, size_t count, const struct his
 {
     for (size_t i = 0; i < count; i++)
         if (pages[i].span.point.arrival > 0 &&
-            (query->is_whole || pages[i].span.reached_ns >= query->at_ns))
+            (query->is_consistent || pages[i].span.reached_ns >= query->at_ns))
             return true;
     return false;
 }

@@ -1,8 +1,9 @@
 /*
  * authenticate - with encryption, only what the server has said counts (actors/encryption/mac.h).
  *
- * A row needs its MAC, and the MAC of a whole point must cover exactly the files that the manifest
- * lists. Other items still lead to content, which the hash of an authentic row then verifies.
+ * A row needs its MAC, and the MAC of a recovery point must cover exactly the files that the
+ * manifest lists. Other items still lead to content, which the hash of an authentic row then
+ * verifies.
  */
 #include "actors/restore/restore_internal.h"
 
@@ -24,13 +25,13 @@ note_forgery(struct restore_run *self, struct restore_source *source, const char
     free(detail);
 }
 
-/* Return true for a row that has ended before the whole point, or that has no role at all. */
+/* Return true for a row that has ended before the recovery point, or that has no role at all. */
 static bool
 is_obsolete(const struct item *item, const struct message_segment *head)
 {
-    const bool has_ended = item->row.until > 0 && item->row.until <= head->whole_seq;
+    const bool has_ended = item->row.until > 0 && item->row.until <= head->recovery_seq;
 
-    return restore_role(item, head) == ROLE_NONE || (has_ended && head->whole_ns > 0);
+    return restore_role(item, head) == ROLE_NONE || (has_ended && head->recovery_ns > 0);
 }
 
 /* No present row counts for a path that goes back. An intruder may have changed the key since. */
@@ -65,11 +66,11 @@ authenticate_point(struct restore_run *self, struct restore_source *source, stru
 
     if (!mac_is_required(self->conf) || run_rewinds(self, "/"))
         return true;
-    if (head->whole_mac == 0)
+    if (head->recovery_mac == 0)
         return false;
     while (self->outcome == DONE && manifest_next_page(&source->manifest, &pages)) {
         while (item_pages_next(&pages))
-            if (pages.item.row.kind == PUT && item_is_in_whole(&pages.item, head))
+            if (pages.item.row.kind == PUT && item_is_in_recovery_point(&pages.item, head))
                 point_files_add(&files, item_origin(&pages.item), pages.item.row.seq);
         fiber_pause(fiber);
     }
@@ -77,9 +78,9 @@ authenticate_point(struct restore_run *self, struct restore_source *source, stru
     fits = mac_fits_point(self->conf->keys, head, &files);
     point_files_fini(&files);
     if (fits)
-        source->verified_seq = MAX(source->verified_seq, head->whole_seq);
+        source->verified_seq = MAX(source->verified_seq, head->recovery_seq);
     else
-        note_forgery(self, source, NULL, "the whole point of");
+        note_forgery(self, source, NULL, "the recovery point of");
     return fits;
 }
 

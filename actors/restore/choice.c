@@ -55,7 +55,7 @@ bring_file(struct attempt *attempt)
     return (run->stride > 1 && attempt_has_recorded_copy(attempt)) || fetch_anywhere(attempt);
 }
 
-/* Return true if a client had removed this version before the whole point that is the base. */
+/* Return true if a client had removed this version before the recovery point that is the base. */
 static bool
 is_removed_before_base(const struct choice *self, const struct candidate *version)
 {
@@ -65,7 +65,7 @@ is_removed_before_base(const struct choice *self, const struct candidate *versio
         if (other->rank == RANK_BASE)
             return false;
     return version->rank == RANK_OLDER && base && base->backup &&
-        version->row.seq <= base->whole_seq;
+        version->row.seq <= base->recovery_seq;
 }
 
 /*
@@ -80,7 +80,7 @@ bring_newest(struct choice *self)
 
     for (struct candidate *candidate = self->all;
          candidate < self->end && attempt->run->outcome == DONE; candidate++) {
-        if (run_wants_whole(attempt->run, view_of(attempt->path)) && candidate->rank != RANK_BASE)
+        if (run_wants_point(attempt->run, view_of(attempt->path)) && candidate->rank != RANK_BASE)
             break;
         if (is_removed_before_base(self, candidate))
             continue;
@@ -192,7 +192,7 @@ note_file(const struct choice *self)
 
     summary->found.files++;
     summary->found.bytes += attempt->row.size;
-    if (!run_is_whole(run) && !run_time(run) && attempt->row.changed_ns > summary->moment_ns)
+    if (!run_is_consistent(run) && !run_time(run) && attempt->row.changed_ns > summary->moment_ns)
         summary->moment_ns = attempt->row.changed_ns;
     if (self->was_removed)
         summary_note(run, NOTE_RETURNED, attempt->path, NULL);

@@ -17,7 +17,7 @@ restore_decide_fork(const struct fork_facts *facts)
 }
 
 /*
- * A file that was removed after the whole point returns. Without a whole
+ * A file that was removed after the recovery point returns. Without a recovery
  * point, the removal may be weeks old. A damaged manifest has no series, but its last point has one.
  */
 enum row_role
@@ -25,19 +25,19 @@ restore_role(const struct item *item, const struct message_segment *head)
 {
     struct message_segment at_point = *head;
 
-    at_point.series = head->whole_series;
-    if (item_is_in_whole(item, head))
-        return ROLE_WHOLE;
+    at_point.series = head->recovery_series;
+    if (item_is_in_recovery_point(item, head))
+        return ROLE_IN_POINT;
     if (!item_is_valid_row(item, head) || item_is_past(item, head) ||
         (head->series == 0 && history_is_left_behind(&item->row, &at_point)))
         return ROLE_NONE;
-    return item->row.end_arrival > 0 && head->whole_ns == 0 ? ROLE_STAND_IN : ROLE_LISTED;
+    return item->row.end_arrival > 0 && head->recovery_ns == 0 ? ROLE_STAND_IN : ROLE_LISTED;
 }
 
 enum rank
 restore_rank(const struct rank_facts *facts)
 {
-    const bool is_in_base = facts->is_from_base && facts->role == ROLE_WHOLE;
+    const bool is_in_base = facts->is_from_base && facts->role == ROLE_IN_POINT;
 
     if (facts->role == ROLE_EARLIER)
         return RANK_BASE;
@@ -47,9 +47,9 @@ restore_rank(const struct rank_facts *facts)
         return RANK_OLDER;
     if (facts->role == ROLE_UNLISTED)
         return RANK_UNLISTED;
-    if (facts->is_own_fork && !facts->wants_whole)
+    if (facts->is_own_fork && !facts->wants_point)
         return RANK_OWN;
-    if (facts->is_new_to_base && !facts->wants_whole)
+    if (facts->is_new_to_base && !facts->wants_point)
         return RANK_LATER;
     return is_in_base ? RANK_BASE : RANK_OLDER;
 }
@@ -131,8 +131,8 @@ restore_keeps_other_file(const struct restore_destination *destination,
     const bool is_backdated = mtime_is_before(file->mtime_ns, file->version_mtime_ns) &&
         !file->is_unchecked && file->version_seq <= destination->place.seq;
 
-    return restore_has_unknown_writes(destination) && !destination->is_whole && !file->is_damaged &&
-        (is_newer || is_backdated);
+    return restore_has_unknown_writes(destination) && !destination->is_consistent &&
+        !file->is_damaged && (is_newer || is_backdated);
 }
 
 bool
@@ -147,11 +147,11 @@ restore_leaves_on_backup(const struct redirect_facts *facts)
 enum missing_action
 restore_decide_missing(const struct missing_facts *facts)
 {
-    const bool would_spoil_whole_point = facts->wants_whole && facts->is_occupied;
+    const bool would_spoil_recovery_point = facts->wants_point && facts->is_occupied;
     const bool may_exist_somewhere =
         facts->is_occupied || facts->may_have_copy || facts->lacks_backup;
 
-    if (would_spoil_whole_point || facts->lacks_size)
+    if (would_spoil_recovery_point || facts->lacks_size)
         return MISSING_DROP_ROW;
     return may_exist_somewhere ? MISSING_KEEP_ROW : MISSING_KEEP_UNCERTAIN_ROW;
 }
@@ -159,7 +159,7 @@ restore_decide_missing(const struct missing_facts *facts)
 enum leftover_rule
 restore_leftover_rule(const struct restore_destination *destination, bool is_exact)
 {
-    if (destination->is_whole || is_exact)
+    if (destination->is_consistent || is_exact)
         return LEFTOVERS_ASIDE;
     return destination->is_described ? LEFTOVERS_ASIDE_IF_LISTED : LEFTOVERS_STAY;
 }

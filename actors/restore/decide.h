@@ -34,14 +34,14 @@ struct rank_facts {
     bool is_from_base;   /* the row's source is the base */
     bool is_new_to_base; /* the base cannot know the change, or there is no base */
     bool is_own_fork;    /* the primary has made the change after a merged fork */
-    bool wants_whole;    /* --whole, or a file of OpenViking's snapshot */
+    bool wants_point;    /* --consistent, or a file of OpenViking's snapshot */
 };
 
 enum rank restore_rank(const struct rank_facts *);
 
 /*
- * Return true if OpenViking's snapshot on the primary stays, instead of the snapshot of a whole point.
- * `passed_seq` is from journal_passed_seq(). The destination of a drill is NULL.
+ * Return true if OpenViking's snapshot on the primary stays, instead of the snapshot of a recovery
+ * point. `passed_seq` is from journal_passed_seq(). The destination of a drill is NULL.
  */
 bool restore_keeps_own_snapshot(const struct restore_destination *, bool is_catalog_newest,
     uint64_t passed_seq);
@@ -92,7 +92,7 @@ struct missing_facts {
     bool may_have_copy;
     bool lacks_backup; /* some backup was not read completely */
     bool lacks_size;
-    bool wants_whole;
+    bool wants_point;
 };
 
 enum missing_action {

@@ -7,7 +7,7 @@
  *     a write that no catalog knows       stays, and is named
  *     another file, or a directory        is set aside, after the right content is verified
  *     a file that a client has removed    is set aside
- *     a file that no row knows            stays, and is named; with --whole, is set aside
+ *     a file that no row knows            stays, and is named; with --consistent, is set aside
  *     nothing, and the file is redirected the content is verified, and stays on its backup
  *
  * The next start scans the primary, and hides the rows without a file (journal/replay/rebuild.c).
@@ -35,7 +35,7 @@ primary_of(const struct restore_run *self, struct fiber *fiber)
 static bool
 is_exact(const struct restore_run *self, const char *path)
 {
-    return run_wants_whole(self, view_of(path)) || run_rewinds(self, path);
+    return run_wants_point(self, view_of(path)) || run_rewinds(self, path);
 }
 
 static enum outcome
@@ -86,12 +86,12 @@ destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report
     struct space space;
     enum outcome outcome;
 
-    assert(!primary->place.backend && (self->base || !destination->is_whole));
+    assert(!primary->place.backend && (self->base || !destination->is_consistent));
     args.pool = host_pool(self->host);
     primary->place.kind = destination->kind;
     primary->answers = true;
     self->number = clock_wall_ns() >> 2;
-    destination->passed_seq = destination->is_whole ? self->base->whole_seq + 1 : INT64_MAX;
+    destination->passed_seq = destination->is_consistent ? self->base->recovery_seq + 1 : INT64_MAX;
     if (run_time(self))
         destination->passed_seq = MIN(self->point.seq, INT64_MAX - 1) + 1;
     if (has_other_workspace(self))
@@ -509,7 +509,7 @@ destination_put_missing(struct attempt *attempt)
             .may_have_copy = attempt->may_have_copy || has_other_version,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
-            .wants_whole = is_exact(run, attempt->path) });
+            .wants_point = is_exact(run, attempt->path) });
     struct catalog_row row;
 
     /* A row that stays protects the copies at its own path, so those cast no doubt on other files. */

@@ -141,7 +141,7 @@ static struct history_query
 query_of(const struct restore_time *time, const char *path, enum history_scope scope)
 {
     return (struct history_query){ path, NULL, scope, time->at_ns,
-        .is_whole = time->is_whole || path_is_in_snapshot(view_of(path)) };
+        .is_consistent = time->is_consistent || path_is_in_snapshot(view_of(path)) };
 }
 
 struct history_span
@@ -284,7 +284,7 @@ conclude(struct earlier *self, struct report *report)
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "nothing can be restored: the backups that were seen have no %s of %s at %.200s",
-            query.is_whole ? "whole point with a file" : "file", time, query.path);
+            query.is_consistent ? "recovery point with a file" : "file", time, query.path);
     if (base == self->count) {
         summary_warn(run, "no backup's history goes back to %s", time);
     } else {
@@ -293,8 +293,8 @@ conclude(struct earlier *self, struct report *report)
             summary_warn(run, "no backup reaches %s. Changes after %s may be missing", time,
                 moment_print(run->point.since_ns, since));
     }
-    run->summary.whole_ns = query.is_whole ? run->point.since_ns : 0;
-    run->summary.moment_ns = query.is_whole ? run->point.since_ns : query.at_ns;
+    run->summary.recovery_ns = query.is_consistent ? run->point.since_ns : 0;
+    run->summary.moment_ns = query.is_consistent ? run->point.since_ns : query.at_ns;
     return check_key(self, report);
 }
 

@@ -201,36 +201,37 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
 /* ---- the base ------------------------------------------------------------------------------ */
 
 /*
- * Return true if --whole must skip the whole point of this source. The point of a fast backup may
- * have a redirected file that the slow target still lacks.
+ * Return true if --consistent must skip the recovery point of this source. The point of a fast
+ * backup may have a redirected file that the slow target still lacks.
  */
 static bool
 is_ahead_of_named(const struct restore_run *self, const struct restore_source *source)
 {
-    return run_is_whole(self) && self->named && self->named->whole_ns > 0 &&
-        source->excluded_seq > self->named->whole_seq;
+    return run_is_consistent(self) && self->named && self->named->recovery_ns > 0 &&
+        source->excluded_seq > self->named->recovery_seq;
 }
 
-/* Return the backup with the newest usable whole point, or NULL. */
+/* Return the backup with the newest usable recovery point, or NULL. */
 static const struct restore_source *
-find_whole(const struct restore_run *self, bool needs_snapshot)
+find_recovery_point(const struct restore_run *self, bool needs_snapshot)
 {
     const struct restore_source *best = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct restore_source *source = &self->sources[i];
-        const bool has_point = source->has_rows && !source->has_forgery && source->whole_ns > 0 &&
-            source->whole_seq <= source->limit && !(needs_snapshot && source->lacks_snapshot);
+        const bool has_point = source->has_rows && !source->has_forgery &&
+            source->recovery_ns > 0 && source->recovery_seq <= source->limit &&
+            !(needs_snapshot && source->lacks_snapshot);
         const bool suits_named = (self->fork_seq == UINT64_MAX || source == self->named) &&
             !is_ahead_of_named(self, source);
 
-        if (has_point && suits_named && (!best || source->whole_seq > best->whole_seq))
+        if (has_point && suits_named && (!best || source->recovery_seq > best->recovery_seq))
             best = source;
     }
     return best;
 }
 
-/* The date of a whole point says nothing about a folder whose watcher has lagged. */
+/* The date of a recovery point says nothing about a folder whose watcher has lagged. */
 static void
 note_folder_lag(struct restore_run *self, uint64_t folder_ns)
 {
@@ -251,28 +252,29 @@ static void
 choose_base(struct restore_run *self)
 {
     const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY],
-                                *whole = find_whole(self, false);
+                                *newest = find_recovery_point(self, false);
     const uint64_t passed_seq =
         catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
-    const bool is_catalog_behind =
-        whole && self->fork_seq == UINT64_MAX && whole->whole_seq > shared_seq(catalog, whole);
+    const bool is_catalog_behind = newest && self->fork_seq == UINT64_MAX &&
+        newest->recovery_seq > shared_seq(catalog, newest);
 
-    self->base = !catalog->has_rows || run_is_whole(self) || is_catalog_behind ? whole : catalog;
+    self->base =
+        !catalog->has_rows || run_is_consistent(self) || is_catalog_behind ? newest : catalog;
     for (struct restore_source *source = self->sources;
          self->base && source < self->sources + self->source_count; source++) {
-        source->floor = self->base == whole ? whole->whole_seq : shared_seq(catalog, source);
+        source->floor = self->base == newest ? newest->recovery_seq : shared_seq(catalog, source);
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
             source->floor = passed_seq - 1;
     }
     self->snapshot_base = restore_keeps_own_snapshot(self->destination,
                               self->base == catalog && self->fork_seq == UINT64_MAX, passed_seq)
         ? NULL
-        : find_whole(self, true);
-    self->summary.whole_ns = self->base ? self->base->whole_ns : 0;
-    if (whole && whole->whole_ns > self->summary.moment_ns)
-        self->summary.moment_ns = whole->whole_ns;
-    if (whole && whole->folder_ns > 0 && self->destination && !run_time(self))
-        note_folder_lag(self, whole->folder_ns);
+        : find_recovery_point(self, true);
+    self->summary.recovery_ns = self->base ? self->base->recovery_ns : 0;
+    if (newest && newest->recovery_ns > self->summary.moment_ns)
+        self->summary.moment_ns = newest->recovery_ns;
+    if (newest && newest->folder_ns > 0 && self->destination && !run_time(self))
+        note_folder_lag(self, newest->folder_ns);
 }
 
 /*
@@ -336,7 +338,7 @@ warn_of_filling(struct restore_run *self)
             filling->name);
 }
 
-/* Name the backups whose rows stand without a whole point. A backup may have omitted rows. */
+/* Name the backups whose rows stand without a recovery point. A backup may have omitted rows. */
 static void
 note_unconfirmed(struct restore_run *self)
 {
@@ -365,10 +367,10 @@ history_choose(struct restore_run *self, struct report *report)
         return outcome;
     choose_base(self);
     assert(self->line && (!self->base || self->base->has_rows));
-    if (run_is_whole(self) && !self->base)
+    if (run_is_consistent(self) && !self->base)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "no backup that was seen has a whole point. Without --whole, every file that a backup "
-            "has comes back");
+            "no backup that was seen has a recovery point. Without --consistent, every file that "
+            "a backup has comes back");
     if (!self->base && !self->is_recheck && !run_rewinds(self, "/")) {
         warn_of_filling(self);
         note_unconfirmed(self);
@@ -390,7 +392,7 @@ history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum 
         .is_from_base = source == (is_of_snapshot ? self->snapshot_base : self->base),
         .is_new_to_base = !self->base || seq > source->floor || !are_related(self->base, source),
         .is_own_fork = !source->backup && seq > self->fork_seq,
-        .wants_whole = run_wants_whole(self, path) };
+        .wants_point = run_wants_point(self, path) };
 
     return restore_rank(&facts);
 }
@@ -429,17 +431,17 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
 
 /*
  * Return true if a file that has not come back may lie on an unread backup, under any of its former
- * names. A file whose first transfer ended with the primary is newer than the whole point, and so
- * cannot be one of the older copies, unless it is an excluded file under a new name.
+ * names. A file whose first transfer ended with the primary is newer than the recovery point, and
+ * so cannot be one of the older copies, unless it is an excluded file under a new name.
  */
 bool
 history_may_lack_older_file(const struct restore_run *self)
 {
-    const struct restore_source *whole = find_whole(self, false);
+    const struct restore_source *newest = find_recovery_point(self, false);
     const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] -
         self->expected_count;
 
-    return lacking > (whole && !whole->lacks_ended_file ? self->under_way : 0);
+    return lacking > (newest && !newest->lacks_ended_file ? self->under_way : 0);
 }
 
 /*
@@ -450,9 +452,9 @@ static uint64_t
 explained_until(const struct restore_run *self)
 {
     const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY];
-    const struct restore_source *whole = find_whole(self, false);
+    const struct restore_source *newest = find_recovery_point(self, false);
     const struct server_run *last = marker_last_run(&catalog->marker);
-    uint64_t until = whole ? whole->whole_seq + 1 : NOTHING_EXPLAINED;
+    uint64_t until = newest ? newest->recovery_seq + 1 : NOTHING_EXPLAINED;
 
     if (history_may_lack_older_file(self))
         return NOTHING_EXPLAINED;
@@ -482,7 +484,7 @@ history_conclude(struct restore_run *self)
         destination->highest_seq = MAX(destination->highest_seq, last_seq_of(source));
         if (source->has_rows &&
             (source->backup ||
-                (destination->is_complete && !destination->is_whole && !run_time(self))))
+                (destination->is_complete && !destination->is_consistent && !run_time(self))))
             restored_seq = MAX(restored_seq, MIN(seq, source->limit));
     }
     for (const struct restore_source *source = self->sources;

@@ -181,7 +181,7 @@ refuse_empty(const struct restore_run *self, struct report *report)
             "knarr restore --unverified",
             unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "nothing can be restored: the backups that were seen have no file and no whole point");
+        "nothing can be restored: the backups that were seen have no file and no recovery point");
 }
 
 static enum outcome

@@ -10,7 +10,7 @@
  *     markers, manifests ──▶ the base ──▶ inventory ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                                  that has a right copy         or nothing
  *
- * The base is the newest complete state: a surviving catalog, or else a whole point. A restore
+ * The base is the newest complete state: a surviving catalog, or else a recovery point. A restore
  * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
  * Kept versions only supply content, unless the operator asks for an earlier time (earlier.c).
  *
@@ -31,9 +31,9 @@ struct conf;
 
 /* The earlier time of a restore with --at. */
 struct restore_time {
-    uint64_t at_ns;   /* 0: the newest state */
-    const char *path; /* of the file or the tree that goes back; "/": all */
-    bool is_whole;    /* only the newest kept point up to the time */
+    uint64_t at_ns;     /* 0: the newest state */
+    const char *path;   /* of the file or the tree that goes back; "/": all */
+    bool is_consistent; /* only the newest kept point up to the time */
 };
 
 /* What the directory of --to has at a path. */
@@ -65,12 +65,12 @@ struct restore_destination {
     const char *directory;   /* {workspace}/.knarr */
     struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
-    bool is_whole, takes_unlisted;
+    bool is_consistent, takes_unlisted;
     bool is_recovery; /* on a new machine, from the named backup: the other backups may be lost */
     struct extraction *extraction; /* or NULL */
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
     const char *redone_directory;
-    struct restore_time time; /* excludes `is_whole` and `takes_unlisted` */
+    struct restore_time time; /* excludes `is_consistent` and `takes_unlisted` */
     bool can_rewind; /* the named backup is a bucket whose own versions reach back to the time */
 
     /* Called before the first change. Opens a new catalog, if necessary. */

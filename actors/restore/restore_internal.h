@@ -50,20 +50,19 @@ struct restore_source {
     bool has_gap;           /* the manifest is missing or damaged */
     bool has_kit;           /* for the server's root key */
     bool lacks_snapshot;    /* the rules keep a file of OpenViking's snapshot from the backup */
-    bool
-        lacks_ended_file; /* the whole point has an excluded file, which a later change has ended */
+    bool lacks_ended_file;  /* a later change has ended an excluded file of the recovery point */
 
     struct marker marker;
-    uint64_t highest;             /* seq of any row */
-    uint64_t whole_seq, whole_ns; /* the time 0: no whole point */
-    uint64_t folder_ns;           /* of that point */
-    uint64_t excluded_seq;        /* of its newest excluded file that the named backup gets */
-    uint64_t floor;               /* the base knows the changes up to this seq */
-    uint64_t limit;               /* later changes belong to a fork */
+    uint64_t highest;                   /* seq of any row */
+    uint64_t recovery_seq, recovery_ns; /* the time 0: no recovery point */
+    uint64_t folder_ns;                 /* of that point */
+    uint64_t excluded_seq;              /* of its newest excluded file that the named backup gets */
+    uint64_t floor;                     /* the base knows the changes up to this seq */
+    uint64_t limit;                     /* later changes belong to a fork */
 
     /* With MACs; without, every row counts as verified. */
     uint64_t verified_seq; /* the highest seq with a right MAC */
-    bool has_forgery;      /* a row or the whole point has a wrong MAC */
+    bool has_forgery;      /* a row or the recovery point has a wrong MAC */
 
     struct manifest manifest; /* stays open for kept versions, and for an earlier time */
 
@@ -79,7 +78,7 @@ enum row_role {
     ROLE_NONE,
     ROLE_UNLISTED,
     ROLE_LISTED,
-    ROLE_WHOLE,
+    ROLE_IN_POINT,
     ROLE_STAND_IN, /* has ended, and only stands in for a successor without content */
     ROLE_EARLIER,  /* was in force at the time of --at */
     ROLE_UNDONE,   /* any other row of a path that goes back to that time */
@@ -170,7 +169,7 @@ struct summary {
     json_t *names[NOTE_KINDS];    /* the first few */
     struct amount planned, done;  /* the progress */
     struct amount found, fetched; /* all files of the result; the files that were read for it */
-    uint64_t moment_ns, whole_ns;
+    uint64_t moment_ns, recovery_ns;
     bool has_right_key_copy;
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
     int log;                                   /* RESTORE_LOG, or -1 */
@@ -195,7 +194,7 @@ struct restore_run {
     const struct restore_source *named, *line,
         *base; /* each may be NULL; `line` has the latest history */
     const struct restore_source
-        *snapshot_base; /* its whole point has OpenViking's snapshot; or NULL */
+        *snapshot_base; /* its recovery point has OpenViking's snapshot; or NULL */
     uint64_t fork_seq;  /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
@@ -235,16 +234,16 @@ run_takes_unlisted(const struct restore_run *self)
 }
 
 static inline bool
-run_is_whole(const struct restore_run *self)
+run_is_consistent(const struct restore_run *self)
 {
-    return self->destination && self->destination->is_whole;
+    return self->destination && self->destination->is_consistent;
 }
 
-/* Return true if only a whole point counts for the path. */
+/* Return true if only a recovery point counts for the path. */
 static inline bool
-run_wants_whole(const struct restore_run *self, struct view path)
+run_wants_point(const struct restore_run *self, struct view path)
 {
-    return run_is_whole(self) || (self->snapshot_base && path_is_in_snapshot(path));
+    return run_is_consistent(self) || (self->snapshot_base && path_is_in_snapshot(path));
 }
 
 /* Return the attributes that the attempt's file gets on the primary. */

@@ -426,12 +426,12 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
 
     content_hash_from(hash, row.hash);
     row.path = item_origin(item);
-    if (self->named && role == ROLE_WHOLE && row.kind == PUT && row.excluded)
+    if (self->named && role == ROLE_IN_POINT && row.kind == PUT && row.excluded)
         note_excluded(self, source, &row);
-    source->lacks_snapshot |= role == ROLE_WHOLE && row.kind == PUT && row.excluded && !row.holds &&
-        path_is_in_snapshot(row.path);
+    source->lacks_snapshot |= role == ROLE_IN_POINT && row.kind == PUT && row.excluded &&
+        !row.holds && path_is_in_snapshot(row.path);
     source->lacks_ended_file |=
-        role == ROLE_WHOLE && row.kind == PUT && row.excluded && row.until > 0;
+        role == ROLE_IN_POINT && row.kind == PUT && row.excluded && row.until > 0;
     add_row(self, source, row, role, presence_of(item),
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (row.kind == PUT && row.content_path.length > 0)
@@ -521,15 +521,15 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
     manifest_close(manifest);
     manifest->omits_past = !run_time(self);
     outcome = segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
-    source->has_gap = head->series == 0 || head->whole_seq > SEQ_MAX;
+    source->has_gap = head->series == 0 || head->recovery_seq > SEQ_MAX;
     if (outcome == DONE) {
         source->is_filling = !source->has_gap && head->cursor < head->since;
         source->verified_seq = 0;
-        source->whole_ns =
-            !source->has_gap && head->whole_ns > 0 && authenticate_point(self, source, fiber)
-            ? head->whole_ns
+        source->recovery_ns =
+            !source->has_gap && head->recovery_ns > 0 && authenticate_point(self, source, fiber)
+            ? head->recovery_ns
             : 0;
-        source->highest = source->whole_seq = source->whole_ns ? head->whole_seq : 0;
+        source->highest = source->recovery_seq = source->recovery_ns ? head->recovery_seq : 0;
         source->folder_ns = head->folder_ns;
         add_items(self, source, fiber, manifest);
     }
@@ -598,7 +598,7 @@ rewind_bucket(struct restore_run *self, struct restore_source *source, struct fi
     outcome = read_marker(self, source, fiber, report);
     if (outcome == DONE)
         outcome = read_manifest(self, source, fiber, report);
-    if (present.point.seq == source->whole_seq)
+    if (present.point.seq == source->recovery_seq)
         source->idle_until_ns =
             present.next_point.seq == present.point.seq ? present.reached_ns : present.point.end_ns;
     if (strcmp(marker.id, source->marker.id) == 0 &&
@@ -709,7 +709,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     if (walk.outcome != DONE)
         summary_warn(run, "'%s' was not searched for unlisted files: %s", source->name,
             walk.report.text);
-    else if (has_left_out && is_short && !run_is_whole(run))
+    else if (has_left_out && is_short && !run_is_consistent(run))
         summary_warn(run, "the manifest of '%s' lacks the last changes", source->name);
     walk_fini(&walk);
     return DONE;
@@ -740,7 +740,7 @@ add_catalog_row(void *run, const struct catalog_row *row)
     const struct message_item item = item_of(row);
 
     if (row->kind != REMOVE || row->seq > 0)
-        add_row(self, &self->sources[SOURCE_PRIMARY], item, ROLE_WHOLE,
+        add_row(self, &self->sources[SOURCE_PRIMARY], item, ROLE_IN_POINT,
             item.kind == PUT ? COPY_POSSIBLE : COPY_ABSENT, row->path);
     return self->outcome == DONE;
 }

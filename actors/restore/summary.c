@@ -38,7 +38,7 @@ static const struct {
     [NOTE_ARCHIVED] = { "archived",
         "retrieve these objects with the service's RestoreObject, then repeat the command" },
     [NOTE_UNVERIFIED] = { "unproved", "taken as they are, because no hash is recorded" },
-    [NOTE_RETURNED] = { "returned", "removed after the last whole point, and kept to be safe" },
+    [NOTE_RETURNED] = { "returned", "removed after the last recovery point, and kept to be safe" },
     [NOTE_DISPLACED] = { "displaced",
         "a newer file has the name of a removed directory, whose files stay away" },
     [NOTE_UNLISTED] = { "unlisted",
@@ -54,7 +54,8 @@ static const struct {
         "these backups had another root key, and now take the configured key" },
     [NOTE_UNSEEN] = { "unseen", "these backups may have later changes" },
     [NOTE_AWAY] = { "away", "these disks are within their away_days, and were not read" },
-    [NOTE_NO_POINT] = { "unconfirmed", "no whole point shows that these backups list every file" },
+    [NOTE_NO_POINT] = { "unconfirmed",
+        "no recovery point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
     [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
     [NOTE_KEY_ADVICE] = { "recovery", "a restore on a new machine needs the root key" },
@@ -176,9 +177,10 @@ json_result(const struct restore_run *run)
             json_array_append_new(read, json_string(run->sources[i].name));
     return json_pack("{sb sb so sI sI so so sI sI so}", "ok", !summary_has_faults(self), "key_copy",
         self->has_right_key_copy, "backups", read, "moment_ns", (json_int_t) self->moment_ns,
-        "whole_ns", (json_int_t) self->whole_ns, "found", json_amount(self->found), "fetched",
-        json_amount(self->fetched), "spent_ms", (json_int_t) (clock_ms() - self->began_ms),
-        "expected_ms", (json_int_t) expected_ms(self), "notes", notes);
+        "recovery_point_ns", (json_int_t) self->recovery_ns, "found", json_amount(self->found),
+        "fetched", json_amount(self->fetched), "spent_ms",
+        (json_int_t) (clock_ms() - self->began_ms), "expected_ms", (json_int_t) expected_ms(self),
+        "notes", notes);
 }
 
 char *

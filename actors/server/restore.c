@@ -80,7 +80,7 @@ print_command(const struct restore_options *options)
         options->backup, options->path ? " " : "",
         options->path ? shell_word(path_to_uri_or_path(options->path, uri)).text : "",
         options->at_ns ? " --at " : "", options->at_ns ? moment_print(options->at_ns, time) : "",
-        options->overwrites ? " --overwrite" : "", options->is_whole ? " --whole" : "",
+        options->overwrites ? " --overwrite" : "", options->is_consistent ? " --consistent" : "",
         options->takes_unlisted ? " --unlisted" : "",
         options->is_recovery ? " --pause-others" : "");
 }
@@ -391,8 +391,8 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .signals = -1,
         .inbox = inbox_open("supervisor") };
     self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
-        .is_whole = options->is_whole && options->at_ns == 0,
-        .time = { options->at_ns, options->path ? options->path : "/", options->is_whole },
+        .is_consistent = options->is_consistent && options->at_ns == 0,
+        .time = { options->at_ns, options->path ? options->path : "/", options->is_consistent },
         .takes_unlisted = options->takes_unlisted,
         .redone_directory = options->redone_directory,
         .is_recovery = options->is_recovery,

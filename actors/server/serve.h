@@ -30,7 +30,7 @@ struct restore_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
     uint64_t key_copy; /* as in DRILL */
-    bool is_whole, takes_unlisted;
+    bool is_consistent, takes_unlisted;
     bool is_recovery;                    /* as in struct restore_destination; needs `backup` */
     struct extraction *extraction;       /* as in struct restore_destination */
     const char *redone_directory;        /* as in struct restore_destination */

@@ -409,8 +409,9 @@ assess_place(const struct place_facts *place, struct health *health)
             add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
                 has_directories ? " or directories" : "", finding_phrases[code]);
     }
-    if (place->findings[HEALTH_NO_WHOLE_POINT] > 0)
-        add(health, HEALTH_NO_WHOLE_POINT, name, NULL, "%s: no space for a whole point", name);
+    if (place->findings[HEALTH_NO_RECOVERY_POINT] > 0)
+        add(health, HEALTH_NO_RECOVERY_POINT, name, NULL, "%s: no space for a recovery point",
+            name);
     if (place->is_scan_overdue)
         add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
     if (place->expiry && *place->expiry)

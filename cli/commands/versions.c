@@ -208,8 +208,8 @@ versions_list_deleted(struct call *call, const char *uri)
     struct deleted self = { .is_known = false };
     struct knarr_result result;
 
-    if (options.at || options.whole)
-        return call_usage(call, "--deleted goes with neither --at nor --whole");
+    if (options.at || options.consistent)
+        return call_usage(call, "--deleted goes with neither --at nor --consistent");
     if (!past_connect_now(call, uri, self.path))
         return call->status;
     self.knarr = call->knarr;

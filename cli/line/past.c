@@ -97,7 +97,7 @@ skip_entry(void *context, const struct earlier_entry *found)
     return true;
 }
 
-/* Ask how far the backups cover the time. --whole moves the time to the point. */
+/* Ask how far the backups cover the time. --consistent moves the time to the point. */
 static bool
 check_backups(struct knarr *knarr)
 {
@@ -114,14 +114,14 @@ check_backups(struct knarr *knarr)
         call_failed("there is no backup '%s' that keeps versions", options.from);
     else if (found.backups == 0)
         call_failed("there is no backup that keeps versions; see \"keep_days\" in ov.conf(5)");
-    if (!found.has_versions || (past.time.is_whole && found.point_ns == 0)) {
+    if (!found.has_versions || (past.time.is_consistent && found.point_ns == 0)) {
         print_warnings();
         return false;
     }
-    if (past.time.is_whole) {
+    if (past.time.is_consistent) {
         past.time.at_ns = found.point_ns;
         moment_print(found.point_ns, time);
-        call_notice("the whole point is from %s", time);
+        call_notice("the recovery point is from %s", time);
     }
     return true;
 }
@@ -182,7 +182,7 @@ choose_time(struct knarr *knarr, const char *path, struct period period)
     struct knarr_result result;
     char time[MOMENT_BYTES];
 
-    if (!*path || options.whole || options.has_several ||
+    if (!*path || options.consistent || options.has_several ||
         period.last_ns - period.first_ns >= MTIME_SECOND)
         return period.last_ns;
     earlier_list(knarr, &listing, &result);
@@ -208,7 +208,7 @@ begin(struct call *call, const char *uri, const struct period *period)
     if (call_end(&result) == EXIT_DONE) {
         past.time = (struct earlier_time){ period ? choose_time(call->knarr, path, *period)
                                                   : clock_wall_ns(),
-            options.whole, options.from };
+            options.consistent, options.from };
         if (check_backups(call->knarr))
             return true;
     }
@@ -222,8 +222,8 @@ past_connect(struct call *call, const char *uri)
 {
     struct period period;
 
-    if (!options.at && (options.from || options.whole))
-        call->status = call_usage(call, "%s needs --at", options.from ? "--from" : "--whole");
+    if (!options.at && (options.from || options.consistent))
+        call->status = call_usage(call, "%s needs --at", options.from ? "--from" : "--consistent");
     else if (!options.at || past.time.at_ns > 0) /* a command may connect several times */
         return call_connect(call);
     else if (!option_period(call, options.at, &period))
@@ -441,8 +441,8 @@ past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
 const struct poptOption past_options[] = {
     { "at", 0, POPT_ARG_STRING, &options.at, 0, "the files of this time or age: " MOMENT_EXAMPLES,
         "TIME" },
-    { "whole", 0, POPT_ARG_NONE, &options.whole, 0,
-        "with --at: the last whole point before that time", NULL },
+    { "consistent", 0, POPT_ARG_NONE, &options.consistent, 0,
+        "with --at: the last recovery point before that time", NULL },
     { "from", 0, POPT_ARG_STRING, &options.from, 0, "only the versions of this backup", "BACKUP" },
     POPT_TABLEEND,
 };

@@ -53,7 +53,8 @@ static void
 print_result(const struct restored *self, const json_t *result)
 {
     const json_t *backups = json_object_get(result, "backups");
-    const uint64_t moment_ns = number(result, "moment_ns"), whole_ns = number(result, "whole_ns");
+    const uint64_t moment_ns = number(result, "moment_ns"),
+                   recovery_ns = number(result, "recovery_point_ns");
     char text[TEXT_FIELD_BYTES];
     const char *kind;
     json_t *notes = json_object_get(result, "notes"), *note;
@@ -70,11 +71,11 @@ print_result(const struct restored *self, const json_t *result)
                                      : "a restore would bring",
         json_object_get(result, "found"));
     printf("as of %s",
-        moment_ns ? text_moment(whole_ns ? whole_ns : moment_ns, text) : "an unknown time");
-    if (whole_ns > 0 && whole_ns < moment_ns)
+        moment_ns ? text_moment(recovery_ns ? recovery_ns : moment_ns, text) : "an unknown time");
+    if (recovery_ns > 0 && recovery_ns < moment_ns)
         printf(", with some later writes up to %s", text_moment(moment_ns, text));
-    else if (whole_ns > 0 && self->is_ok && !may_differ_from_point)
-        printf(", a whole point");
+    else if (recovery_ns > 0 && self->is_ok && !may_differ_from_point)
+        printf(", a recovery point");
     putchar('\n');
     if (!self->workspace)
         printf("expected time: about %s, and the time to write the new primary\n",

@@ -64,26 +64,26 @@ print_reads(const struct knarr_backup_status *status)
 }
 
 static const char *
-whole_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES])
+point_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES])
 {
-    snprintf(text, TEXT_FIELD_BYTES, "%.1f s ago", (double) status->whole_ms / 1000);
-    return status->whole_ms == UINT64_MAX ? "none" : text;
+    snprintf(text, TEXT_FIELD_BYTES, "%.1f s ago", (double) status->recovery_point_ms / 1000);
+    return status->recovery_point_ms == UINT64_MAX ? "none" : text;
 }
 
 bool
 status_backup(void *context, const struct knarr_backup_status *status)
 {
     struct status *self = context;
-    char bytes[TEXT_FIELD_BYTES], whole[TEXT_FIELD_BYTES];
+    char bytes[TEXT_FIELD_BYTES], point[TEXT_FIELD_BYTES];
 
     if (!self->has_begun)
-        puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED     WHOLE POINT  "
+        puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED  RECOVERY POINT  "
              "BACKUP");
     self->has_begun = true;
     colour_print(stdout, status->state, 8);
     text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
         status->pending, size_text(status->pending_bytes, bytes), (double) status->lag_ms / 1000,
-        status->quarantined, status->dead, whole_text(status, whole), status->backup, status->kind);
+        status->quarantined, status->dead, point_text(status, point), status->backup, status->kind);
     print_oldest(status);
     print_older(status);
     print_reads(status);

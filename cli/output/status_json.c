@@ -76,8 +76,8 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_number(json, "pending", status->pending);
     json_number(json, "pending_bytes", status->pending_bytes);
     json_number(json, "lag_ms", status->lag_ms);
-    if (status->whole_ms != UINT64_MAX)
-        json_number(json, "whole_ms", status->whole_ms);
+    if (status->recovery_point_ms != UINT64_MAX)
+        json_number(json, "recovery_point_ms", status->recovery_point_ms);
     json_text(json, "oldest_uri", status->oldest_uri);
     json_text(json, "reason", status->reason);
     json_number(json, "quarantined", status->quarantined);

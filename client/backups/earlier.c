@@ -56,7 +56,7 @@ on_message(void *context, const struct message *message, struct texts *texts)
         return on_entry(self, &message->past_entry, texts);
     if (message->tag != PAST_BACKUP)
         return READ_MALFORMED;
-    self->is_covered |= m->covers && (!time->is_whole || m->point_ns == time->at_ns);
+    self->is_covered |= m->covers && (!time->is_consistent || m->point_ns == time->at_ns);
     if (self->listing->on_backup)
         self->listing->on_backup(self->listing->context,
             &(struct earlier_backup){ texts_add(texts, m->name), texts_add(texts, m->failure),
@@ -75,7 +75,7 @@ earlier_list(struct knarr *session, struct earlier_listing *listing, struct knar
                 .scope = listing->scope,
                 .rows = listing->rows,
                 .at_ns = time->at_ns,
-                .is_whole = time->is_whole,
+                .is_consistent = time->is_consistent,
                 .hash = listing->hash } },
         .after = &pages.request.list_past.after, .each = on_message };
     struct progress progress = { listing, &pages, .page = 0 };

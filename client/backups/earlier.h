@@ -13,7 +13,7 @@
 
 struct earlier_time {
     uint64_t at_ns;
-    bool is_whole;      /* only the newest kept point; certain only at the time of that point */
+    bool is_consistent; /* only the newest kept point; certain only at its time */
     const char *backup; /* the only backup to ask; or NULL */
 };
 

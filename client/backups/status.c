@@ -64,7 +64,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .scanned_s = m->scanned_s,
         .missing = m->missing,
         .left_out = m->left_out,
-        .whole_ms = m->whole_ms,
+        .recovery_point_ms = m->recovery_point_ms,
         .address = texts_add(texts, m->address),
         .keep_days = m->keep_days,
         .set_keep_days = m->set_keep_days,

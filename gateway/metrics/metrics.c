@@ -30,7 +30,7 @@ static const struct {
 } numbers[] = {
     { "knarr_backup_lag_seconds", "gauge", OF(lag_ms), 1e-3, "backup",
         "Age of the oldest change that the backup lacks; 0: none." },
-    { "knarr_backup_whole_point_age_seconds", "gauge", OF(whole_ms), 1e-3, "backup",
+    { "knarr_backup_recovery_point_age_seconds", "gauge", OF(recovery_point_ms), 1e-3, "backup",
         "Age of the last state for which the backup has every file; +Inf: no such state." },
     { "knarr_backup_pending_changes", "gauge", OF(pending), 1, "backup",
         "Changes that the backup lacks." },

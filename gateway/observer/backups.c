@@ -87,8 +87,10 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
     json_object_set_new(json, "read_hits", json_integer((json_int_t) status->read_hits));
     json_object_set_new(json, "read_misses", json_integer((json_int_t) status->read_misses));
     json_object_update_new(json,
-        json_pack("{s:o, s:I, s:I, s:I}", "whole_s",
-            seconds_json(status->whole_ms == UINT64_MAX ? -1 : (double) status->whole_ms / 1000),
+        json_pack("{s:o, s:I, s:I, s:I}", "recovery_point_s",
+            seconds_json(status->recovery_point_ms == UINT64_MAX
+                    ? -1
+                    : (double) status->recovery_point_ms / 1000),
             "scanned_s", (json_int_t) status->scanned_s, "keep_days",
             (json_int_t) status->keep_days, "versions_bytes", (json_int_t) status->versions_bytes));
     return json;

@@ -93,7 +93,7 @@ function pauseButton({ name, is_paused }) {
 }
 
 function row(backup, admin) {
-    const { name, state, room: space, whole_s } = backup;
+    const { name, state, room: space, recovery_point_s } = backup;
     const tone = !backup.is_well ? "bad" : state === "idle" ? "well" : "busy";
     const speed = copying.includes(state) && backup.bytes_per_s > 0 ? ` at ${bytes(backup.bytes_per_s)}/s` : "";
 
@@ -105,7 +105,7 @@ function row(backup, admin) {
             backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
         cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
-        cell("Whole point", whole_s === null ? "none" : whole_s === 0 ? "now" : `${duration(whole_s)} ago`),
+        cell("Recovery point", recovery_point_s === null ? "none" : recovery_point_s === 0 ? "now" : `${duration(recovery_point_s)} ago`),
         cell("Last full scan", ago(backup.scanned_s)),
         space ? cell("Free space", bytes(space.free_bytes), isFull(space) ? "almost full" : null, meter(space)) : cell("Free space", null),
         make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));

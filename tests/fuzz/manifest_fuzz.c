@@ -145,7 +145,7 @@ put_parts(struct blocking place, struct view rest)
         const struct view part = { rest.at + 1,
             (end ? (size_t) (end - rest.at) : rest.length) - 1 };
 
-        if (*rest.at >= '0' + INTAKE_CHANGE && *rest.at <= '0' + INTAKE_WHOLE)
+        if (*rest.at >= '0' + INTAKE_CHANGE && *rest.at <= '0' + INTAKE_POINT)
             put_record(&self, (uint8_t) (*rest.at - '0'), part);
         else if (*rest.at == 'R')
             put_file(&self, MANIFEST_REDONE, part);
@@ -174,11 +174,12 @@ find_content(void *history, const char *path, const struct past_version *version
 }
 
 static void
-read_past(struct manifest *manifest, uint64_t at_ns, bool is_whole)
+read_past(struct manifest *manifest, uint64_t at_ns, bool is_consistent)
 {
     struct history history = { .manifest = manifest };
     char after[PATH_BYTES_MAX + 1] = "";
-    const struct history_query query = { "/", after, SCOPE_TREE, at_ns, .is_whole = is_whole };
+    const struct history_query query = { "/", after, SCOPE_TREE, at_ns,
+        .is_consistent = is_consistent };
     struct history_page page = { .end = NULL };
 
     do
@@ -195,7 +196,8 @@ read_items(struct manifest *manifest)
     while (manifest_next_page(manifest, &pages))
         while (item_pages_next(&pages)) {
             check(!path_flaw(item_origin(&pages.item)));
-            check(!item_is_in_whole(&pages.item, &manifest->head) || pages.item.row.kind <= MKDIR);
+            check(!item_is_in_recovery_point(&pages.item, &manifest->head) ||
+                pages.item.row.kind <= MKDIR);
             free(item_replaced_version(&pages.item));
         }
     item_pages_fini(&pages);

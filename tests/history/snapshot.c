@@ -2,7 +2,7 @@
 
 #include "base/crypto/cipher.h"
 #include "tests/history/history.h"
-#include "tests/history/whole.h"
+#include "tests/history/recovery_point.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -197,7 +197,7 @@ snapshot_take(struct snapshot *self, const char *directory)
         return print_error(directory);
     if (!walk(self, fd, ""))
         return false;
-    whole_add_directory(self, directory);
+    point_add_directory(self, directory);
     snapshot_sort(self);
     return true;
 }

@@ -7,7 +7,7 @@
  *
  *     KIND MODE SIZE HASH PATH        one line of a snapshot file; KIND is f or d
  *
- * The server's internal names are omitted, except a backup's prior content and whole point.
+ * The server's internal names are omitted, except a backup's prior content and recovery point.
  */
 
 #include <stdbool.h>

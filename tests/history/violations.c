@@ -19,7 +19,7 @@ const char *const rule_names[RULES] = {
     [RULE_STALE] = "I4 stale",
     [RULE_COUNTERS] = "counters",
     [RULE_DESTROYED] = "I13 destroyed",
-    [RULE_NOT_WHOLE] = "I14 not whole",
+    [RULE_INCONSISTENT] = "I14 inconsistent",
 };
 
 void

@@ -19,13 +19,13 @@ enum rule {
     RULE_SEQ_ORDER,   /* a change that ended before another began has the higher seq */
     RULE_SEQ_MISSING, /* acknowledged without a seq */
     RULE_NEVER_THERE, /* H9: a backup holds a value that the primary never had, except a begun append */
-    RULE_WENT_BACK, /* I3: a backup holds an older version than before */
-    RULE_ACKS,      /* I2: fewer backups have a change than acknowledged the change */
-    RULE_DIFFERS,   /* H5: an idle backup differs from the primary */
-    RULE_STALE,     /* I4: a read returned an older version than allowed */
-    RULE_COUNTERS,  /* the counters do not add up */
-    RULE_DESTROYED, /* I13: a backup has lost content that no client has replaced or removed */
-    RULE_NOT_WHOLE, /* I14: a whole point is no state of the primary, or lacks a file */
+    RULE_WENT_BACK,    /* I3: a backup holds an older version than before */
+    RULE_ACKS,         /* I2: fewer backups have a change than acknowledged the change */
+    RULE_DIFFERS,      /* H5: an idle backup differs from the primary */
+    RULE_STALE,        /* I4: a read returned an older version than allowed */
+    RULE_COUNTERS,     /* the counters do not add up */
+    RULE_DESTROYED,    /* I13: a backup has lost content that no client has replaced or removed */
+    RULE_INCONSISTENT, /* I14: a recovery point is no state of the primary, or lacks a file */
     RULES
 };
 

@@ -144,7 +144,7 @@ def recover(ann, original):
     assert "recovery" not in ann.types("knarr drill")
     ann.does("rm Pictures/4.jpg")
     until(lambda: ann.shell.run("knarr wait && ! knarr stat Pictures/4.jpg")[0] == 0, "the removal has followed")
-    until(lambda: "a whole point" in ann.types("knarr drill"), "a whole point has followed")
+    until(lambda: "a recovery point" in ann.types("knarr drill"), "a recovery point has followed")
     ann.types("sudo knarr restore --from /mnt/usb/knarr --key /mnt/stick/knarr.key --to restored")
     same(ann.does("sudo find restored -name '*.jpg' | wc -l; sudo cmp restored/default/resources/Pictures/1.jpg Pictures/1.jpg"), "3\n")
 

@@ -3,8 +3,8 @@
 #include "actors/catalog/catalog.h"
 #include "actors/restore/restore.h"
 #include "actors/server/serve.h"
+#include "tests/history/recovery_point.h"
 #include "tests/history/replay/loss.h"
-#include "tests/history/whole.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
@@ -148,7 +148,7 @@ coverage(const struct loss *loss, const char *path)
     return settings->excludes || settings->redirects ? COVERED_BY_SOME : COVERED_BY_ALL;
 }
 
-/* Find the backups that the restore will see, and their newest whole point. */
+/* Find the backups that the restore will see, and their newest recovery point. */
 static void
 survey_backups(struct noted_loss *noted)
 {
@@ -163,8 +163,8 @@ survey_backups(struct noted_loss *noted)
             continue;
         }
         noted->seen |= 1U << b;
-        inspect_whole_point(b, &seen);
-        point = snapshot_find(&seen, WHOLE);
+        inspect_recovery_point(b, &seen);
+        point = snapshot_find(&seen, POINT_ROOT);
         if (point && !(world->may_give_up >> b & 1))
             noted->loss.point_seq = MAX(noted->loss.point_seq, point->size);
         snapshot_free(&seen);
@@ -178,7 +178,7 @@ choose_kind(struct noted_loss *noted, enum end end)
     const bool is_disk_sound = end != END_CUT && !world->may_end_itself;
 
     noted->loss.keeps_files = self->chance % 3 == 0 && is_disk_sound;
-    noted->loss.is_whole = self->chance / 3 % 3 == 0 && !(world->may_give_up & noted->seen);
+    noted->loss.is_consistent = self->chance / 3 % 3 == 0 && !(world->may_give_up & noted->seen);
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
 
@@ -225,9 +225,9 @@ lose(enum end end)
     for (unsigned b = 1; b <= world->settings.known_backups; b++)
         if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b))
             self->excused |= 1U << b;
-    sim_trace("LOST: the %s; the newest whole point is %" PRIu64 "%s",
+    sim_trace("LOST: the %s; the newest recovery point is %" PRIu64 "%s",
         noted->loss.keeps_files ? "catalog" : "primary", noted->loss.point_seq,
-        noted->loss.is_whole ? ", and the operator wants it" : "");
+        noted->loss.is_consistent ? ", and the operator wants it" : "");
     snprintf(lost, sizeof lost, "/d0/lost%u", ++self->count);
     move(noted->loss.keeps_files ? STATE : WORKSPACE, lost);
     self->pending = noted;
@@ -279,7 +279,7 @@ void
 losses_restore(struct conf *conf)
 {
     struct restore_options options = { .backup = "",
-        .is_whole = self->pending->loss.is_whole,
+        .is_consistent = self->pending->loss.is_consistent,
         .show = on_summary };
     struct report report;
 

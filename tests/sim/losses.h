@@ -27,7 +27,7 @@ bool losses_need_restore(void);
 noreturn void losses_restore(struct conf *); /* a run, instead of the server */
 void losses_plug_in(void);                   /* all disks */
 
-/* Note a client's change. A whole point that includes it shows that an absent backup is behind. */
+/* Note a client's change. A recovery point with it shows that an absent backup is behind. */
 void losses_note_change(uint64_t began_ns, uint64_t seq);
 /* Return true if the backup may have files that a restore has missed, so it needs `knarr backup accept`. */
 bool losses_excuse(unsigned backup);

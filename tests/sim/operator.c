@@ -190,16 +190,16 @@ accept_backup(const struct message_lag *lag)
 }
 
 /*
- * Check a backup's status.  Return true if the backup is complete, and that state is its whole
+ * Check a backup's status.  Return true if the backup is complete, and that state is its recovery
  * point.
  */
 static bool
 on_lag(const struct message_lag *lag, uint64_t waited_ms)
 {
     const bool is_complete = lag->pending == 0 || lacks_only_large(lag, waited_ms);
-    const bool is_whole = lag->whole_ms == 0 || view_is(lag->kind, "memory");
+    const bool has_point = lag->recovery_point_ms == 0 || view_is(lag->kind, "memory");
     const bool is_open = !view_is(lag->state, "down") && !may_be_closed();
-    const bool is_idle = !accept_backup(lag) && is_complete && is_whole && is_open;
+    const bool is_idle = !accept_backup(lag) && is_complete && has_point && is_open;
 
     if (lag->promised != lag->applied + lag->superseded + lag->excluded + lag->pending)
         world_fail("counters",

@@ -31,7 +31,7 @@
 enum {
     HANGS_S = 120,       /* of CPU time: detects a loop without a turn */
     MAIL_MAX = 1000,     /* messages that wait in one mailbox */
-    SAMPLE_CHANGES = 41, /* of backups' disks, between two looks at a whole point */
+    SAMPLE_CHANGES = 41, /* of backups' disks, between two looks at a recovery point */
 };
 
 void

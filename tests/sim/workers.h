@@ -19,7 +19,8 @@ void workers_calm(void);  /* ends the faults of workers */
 
 /*
  * Let the workers notice the server's stop, and end their sessions. Until then, a worker's newest
- * whole point may be only in the intake log, and the checker reads whole points from the manifest.
+ * recovery point may be only in the intake log, and the checker reads recovery points from the
+ * manifest.
  */
 void workers_finish(void);
 

@@ -129,7 +129,7 @@ take_snapshot(unsigned place, struct snapshot *copy)
     inspect_snapshot(place, &seen);
     if (place > 0) {
         drop_set_aside(&seen);
-        inspect_whole_point(place, &seen);
+        inspect_recovery_point(place, &seen);
     }
     world_keep(copy, &seen);
 }
@@ -176,8 +176,8 @@ world_capture_points(unsigned backups)
 }
 
 /*
- * Only the whole points count once files may be damaged. In three more cases, the same is true at
- * the end of a run:
+ * Only the recovery points count once files may be damaged. In three more cases, the same is true
+ * at the end of a run:
  *
  * - Policies keep files from backups. More backups then acknowledge a directory than have its whole
  *   content.

@@ -29,7 +29,7 @@ struct capture {
     enum capture_kind {
         CAPTURE_STILL,  /* no server runs, or it has only begun to serve */
         CAPTURE_BUSY,   /* each file must be some version of its path */
-        CAPTURE_POINTS, /* only the whole points count */
+        CAPTURE_POINTS, /* only the recovery points count */
         CAPTURE_LOSS,
     } kind;
     const struct loss *loss;
@@ -58,7 +58,7 @@ struct simulation {
     struct {
         bool exists;
         uint64_t seq;
-    } points[1 + SCRIPT_BACKUPS_MAX]; /* the whole point that each backup has saved last */
+    } points[1 + SCRIPT_BACKUPS_MAX]; /* the recovery point that each backup has saved last */
     bool has_clock_gone_back;
     size_t next_action;
     struct random random; /* for every choice outside the script */

@@ -8,7 +8,7 @@ import msgpack
 
 from support import content_of, same
 
-SEGMENT = "tag format number first previous series since compares cursor whole_seq whole_ns whole_series".split()
+SEGMENT = "tag format number first previous series since compares cursor recovery_seq recovery_ns recovery_series".split()
 ITEM = "tag path position seq changed_ns kind size mode mtime_ns hash attributes label excluded state series"
 ITEM = (ITEM + " copy stored_size stored_hash copy_seq copy_hash copy_mtime_ns copy_label failures refused cause reason"
         " until origin moved etag previous_seq arrival since_ns chain copy_chain end_arrival end_ns end_use_ns period_ns version_id content_id").split()
@@ -63,15 +63,15 @@ def history_of(place, path):
     return sorted(rows, key=lambda row: row["seq"], reverse=True)
 
 
-def whole_of(place):
-    """{path: content} at the whole point of a plain backup. Content that the place lacks is None."""
+def files_at_point(place):
+    """{path: content} at the recovery point of a plain backup. Content that the place lacks is None."""
     head = head_of(place)
     files = [content_of(os.path.join(top, name)) for top, _, names in os.walk(place) for name in names]
-    assert head["whole_ns"] > 0
+    assert head["recovery_ns"] > 0
 
     def content(row):
         heads = (file[:row["size"]] for file in files)
         return next((found for found in heads if hashlib.sha256(found).digest() == row["hash"]), None)
 
     return {row.get("origin") or path: content(row) for path, row in items_of(place).items()
-            if row["kind"] == FILE and row["seq"] <= head["whole_seq"] < (row["until"] if row.get("origin") else 2 ** 64)}
+            if row["kind"] == FILE and row["seq"] <= head["recovery_seq"] < (row["until"] if row.get("origin") else 2 ** 64)}

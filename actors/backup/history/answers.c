@@ -85,7 +85,7 @@ pack_page(const struct backup *self, const struct message_segment *head,
 {
     const struct history_span *span = &page->span;
     const bool has_announced_all = !self->jobs.unannounced;
-    const struct moment *last = has_announced_all ? &self->whole.offered : &self->whole.announced;
+    const struct moment *last = has_announced_all ? &self->point.offered : &self->point.announced;
 
     message_append(&(struct message){ .tag = SPAN,
                        .span = { .point_arrival = span->point.arrival,
@@ -95,7 +95,7 @@ pack_page(const struct backup *self, const struct message_segment *head,
                            .next_arrival = span->next_point.arrival,
                            .next_seq = span->next_point.seq,
                            .reached_ns = MAX(span->reached_ns, last->since_ns),
-                           .reached_seq = last->since_ns > 0 ? last->seq : head->whole_seq,
+                           .reached_seq = last->since_ns > 0 ? last->seq : head->recovery_seq,
                            .keep_days = head->keep_days,
                            .is_following = self->phase == FOLLOWING,
                            .end = view_of(page->end ? page->end : "") } },

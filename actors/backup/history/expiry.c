@@ -7,9 +7,9 @@
  *
  * Only a change, a start and a scan begin the reviews, so an idle disk can sleep.
  *
- * A full place thins its busy files at once, and may have to give its whole point up for that. It
- * frees no other version within its term. Content that a renamed or failed file may need stays even
- * with a term of zero.
+ * A full place thins its busy files at once, and may have to give its recovery point up for that.
+ * It frees no other version within its term. Content that a renamed or failed file may need stays
+ * even with a term of zero.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -34,7 +34,7 @@ expiry_note_vanished(struct backup *self)
 void
 expiry_note_prior(struct backup *self, uint64_t until)
 {
-    self->expiry.is_due |= self->whole.lacks_room || whole_has_passed(self, until);
+    self->expiry.is_due |= self->point.lacks_room || point_has_passed(self, until);
 }
 
 static struct retention
@@ -42,7 +42,7 @@ retention_of(struct backup *self)
 {
     return (struct retention){ .term_ns = self->manifest.head.keep_days * DAY_NS,
         .now_ns = record_use_ns(self),
-        .is_full = self->whole.lacks_room,
+        .is_full = self->point.lacks_room,
         .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
 }
 
@@ -54,15 +54,15 @@ horizon_ns(const struct retention *r)
 }
 
 /*
- * Return true once a saved whole point includes the change that has replaced this version. For
+ * Return true once a saved recovery point includes the change that has replaced this version. For
  * content, only the seq counts: its item is made later than that change arrives.
  */
 static bool
 is_passed(const struct backup *self, const struct item *prior)
 {
-    const struct message_segment *saved = &self->whole.saved;
+    const struct message_segment *saved = &self->point.saved;
 
-    return whole_has_passed(self,
+    return point_has_passed(self,
                prior->row.series == self->manifest.head.series ? prior->row.until : 0) &&
         (prior->copy.exists || prior->row.end_arrival <= saved->point_arrival);
 }
@@ -75,7 +75,7 @@ disposal_of(struct backup *self, const struct item *prior)
         .is_passed = is_passed(self, prior),
         .is_moved = prior->row.moved,
         .is_of_old_series = prior->row.series != self->manifest.head.series,
-        .is_place_full = self->whole.lacks_room });
+        .is_place_full = self->point.lacks_room });
 }
 
 /* ---- points --------------------------------------------------------------------------------- */
@@ -139,7 +139,7 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
 
     while (count < DAILY_VERSIONS && next(&self->manifest, path, other.row.arrival, &other) &&
         other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS &&
-        other.row.end_arrival <= self->whole.saved.arrival)
+        other.row.end_arrival <= self->point.saved.arrival)
         count += is_version(&self->manifest, &other.row);
     item_fini(&other);
     return count < DAILY_VERSIONS;
@@ -170,8 +170,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     struct manifest *manifest = &self->manifest;
     struct version_facts facts = { .end_ns = old->row.end_use_ns,
         .is_passed = is_passed(self, old),
-        .is_in_force =
-            is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved),
+        .is_in_force = is_in_force(&manifest->head, &old->row) ||
+            item_is_in_recovery_point(old, &self->point.saved),
         .is_of_snapshot = path_is_in_snapshot(old->row.origin),
         .is_left_out = old->row.until < MAX(old->row.seq, 1) };
     uint64_t until_ns;
@@ -217,9 +217,9 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
     struct message_segment *head = &self->manifest.head;
 
     if (!is_passed(self, old))
-        whole_drop_moments(self);
-    if (!is_passed(self, old) && item_is_in_whole(old, head))
-        whole_give_up(self);
+        point_drop_moments(self);
+    if (!is_passed(self, old) && item_is_in_recovery_point(old, head))
+        point_give_up(self);
     if (is_in_force(head, &old->row))
         head->point_arrival = 0;
     if (thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns)
@@ -320,7 +320,7 @@ expiry_free_content(struct job *job, const struct item *prior)
     if (disposal == DISPOSAL_NONE)
         return false;
     if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
-        whole_give_up(self);
+        point_give_up(self);
     self->manifest.will_have_secrets |=
         is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
     job_hold_source(job, prior->path);
@@ -503,7 +503,7 @@ expiry_finish_zero_term(struct backup *self)
 static bool
 has_old_series(const struct backup *self)
 {
-    return self->whole.is_saved && self->manifest.head.series_arrival > 0;
+    return self->point.is_saved && self->manifest.head.series_arrival > 0;
 }
 
 /*
@@ -513,7 +513,7 @@ has_old_series(const struct backup *self)
 static bool
 can_judge(const struct backup *self)
 {
-    return self->whole.is_saved && !self->expiry.may_have_unlisted;
+    return self->point.is_saved && !self->expiry.may_have_unlisted;
 }
 
 static enum outcome
@@ -534,7 +534,7 @@ expiry_job(struct job *job, struct report *report)
     }
     if (self->prune.running)
         prune_run(job);
-    if (can_judge(self) || self->whole.lacks_room)
+    if (can_judge(self) || self->point.lacks_room)
         review_all(job);
     if (expiry->freed_bytes > 0 && backup_keeps_versions(self))
         LOG(INFO, "versions_expired", "backup=%s bytes=%" PRIu64,

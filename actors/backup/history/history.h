@@ -3,9 +3,9 @@
 /*
  * history - the past of a backup, as items of its manifest (docs/reference/manifest.md).
  *
- * Every durable backup keeps a replaced row and its content as a prior, at least until a whole point
- * has passed the successor. Priors, tombstones and some whole points then stay for the term,
- * keep_days, which may be zero.
+ * Every durable backup keeps a replaced row and its content as a prior, at least until a recovery
+ * point has passed the successor. Priors, tombstones and some recovery points then stay for the
+ * term, keep_days, which may be zero.
  *
  *     history.c     this interface: finds these items, and needs only a manifest
  *     query.c       answers readers: see query.h

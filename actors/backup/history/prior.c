@@ -1,8 +1,8 @@
 /*
  * prior - keeps the content of a replaced or removed version, durably before its path changes.
  *
- * The content stays until a whole point has passed its successor (I14), and for as long as an old
- * row needs it. Its name is /.knarr-prior/HASH, with the hash of the row. So a reader
+ * The content stays until a recovery point has passed its successor (I14), and for as long as an
+ * old row needs it. Its name is /.knarr-prior/HASH, with the hash of the row. So a reader
  * finds the content even if a crash has lost its item. The first file with a name stays. Other bytes
  * get a suffix from the backup's own hash, so a hostile server can displace no content.
  *
@@ -384,15 +384,15 @@ may_go_without_prior(const struct job *job, enum outcome outcome, const struct r
 
 /*
  * Keep a version, unless the expiry would free it at once. With a term of zero, that is so after the
- * whole point, which saves a bucket the COPY of a removed file. It is also so in a full place, where
- * a removal must free its space before the next segment can fit.
+ * recovery point, which saves a bucket the COPY of a removed file. It is also so in a full place,
+ * where a removal must free its space before the next segment can fit.
  */
 static enum outcome
 keep_version(struct job *job, const struct item *old, struct report *report)
 {
     struct backup *self = job->backup;
-    const bool is_passed = whole_has_passed(self, job->item.row.seq);
-    const bool is_due = !backup_keeps_versions(self) && (is_passed || self->whole.lacks_room);
+    const bool is_passed = point_has_passed(self, job->item.row.seq);
+    const bool is_due = !backup_keeps_versions(self) && (is_passed || self->point.lacks_room);
 
     if (!is_due) {
         const enum outcome outcome = keep_content(job, old, report);
@@ -400,10 +400,10 @@ keep_version(struct job *job, const struct item *old, struct report *report)
         if (outcome == DONE || !may_go_without_prior(job, outcome, report))
             return outcome;
         if (report->cause == CAUSE_NO_SPACE)
-            whole_note_full(self);
+            point_note_full(self);
     }
     if (!is_passed)
-        whole_give_up(self);
+        point_give_up(self);
     return DONE;
 }
 

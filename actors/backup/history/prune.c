@@ -277,13 +277,14 @@ prune_watch(struct backup *self)
 }
 
 /*
- * A session frees nothing before its first whole point, and the prune that `knarr key encrypt` prints
- * comes right after a restart. A backup that is full or far behind may not reach that point soon.
+ * A session frees nothing before its first recovery point, and the prune that `knarr key encrypt`
+ * prints comes right after a restart. A backup that is full or far behind may not reach that point
+ * soon.
  */
 static bool
 awaits_first_point(const struct backup *self, const struct prune *prune)
 {
-    return prune->removes && !self->whole.is_saved && !self->whole.lacks_room &&
+    return prune->removes && !self->point.is_saved && !self->point.lacks_room &&
         clock_ms() < prune->began_ms + FIRST_POINT_MS;
 }
 

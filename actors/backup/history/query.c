@@ -14,7 +14,7 @@ history_query_of(const struct message_list_past *m, const char *path, const char
 {
     struct history_query query = { path, after,
         m->scope <= SCOPE_TREE ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
-        m->is_whole || path_is_in_snapshot(view_of(path)),
+        m->is_consistent || path_is_in_snapshot(view_of(path)),
         m->rows <= ROWS_ALL ? (enum history_rows) m->rows : ROWS_AT_TIME, UINT64_MAX };
     char *rest;
 
@@ -173,7 +173,8 @@ has_begun(const struct message_item *row, const struct history_point *point,
 
     if (point->arrival > 0 && row->arrival <= point->arrival)
         return true;
-    return !query->is_whole && since_ns <= query->at_ns && since_ns + SECOND_NS >= point->since_ns;
+    return !query->is_consistent && since_ns <= query->at_ns &&
+        since_ns + SECOND_NS >= point->since_ns;
 }
 
 static void

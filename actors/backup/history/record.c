@@ -67,8 +67,8 @@ record_begin(struct backup *self, const struct message_feed *m)
         head->keep_days = MAX(head->keep_days, self->args.backend.keep_days);
     if (self->manifest.has_gap) /* the kept points may lack rows */
         head->complete_ns = clock_wall_ns();
-    if (m->series == head->series && m->whole_seq == head->point_seq && head->point_end_ns == 0)
-        head->point_end_ns = MIN(m->whole_ns, clock_wall_ns());
+    if (m->series == head->series && m->recovery_seq == head->point_seq && head->point_end_ns == 0)
+        head->point_end_ns = MIN(m->recovery_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {
         expiry_finish_series(self);
         /* Rows of a still earlier series may remain, and their limit with them. */
@@ -100,7 +100,7 @@ record_offer(struct job *job)
     /* A change that the point already had was not under way: a restore has brought its row back. */
     row->since_ns = record_since_ns(job->backup,
         row->seq > 0 && row->seq <= job->backup->manifest.head.point_seq ? 0 : row->changed_ns);
-    whole_note_change(job->backup, row);
+    point_note_change(job->backup, row);
 }
 
 /* Return true if the rows describe the same change, and both have a MAC or neither has. */
@@ -206,14 +206,14 @@ chain_of(const struct job *job, const struct message_item *old)
 
 /*
  * Store a row as an old row. Only the kind, the seq, the arrival and the time of `successor` count.
- * If the catalog has no row, no change is known to have ended this one. But if the whole point has
- * the row, it has ended after that point.
+ * If the catalog has no row, no change is known to have ended this one. But if the recovery point
+ * has the row, it has ended after that point.
  */
 static void
 put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
 {
     const uint64_t number = record_arrival(self);
-    const bool ends_after_point = successor->kind == NO_ROW && whole_has_unconfirmed(self, &row);
+    const bool ends_after_point = successor->kind == NO_ROW && point_has_unconfirmed(self, &row);
     char path[PRIOR_PATH_BYTES];
 
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
@@ -222,7 +222,7 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     row.series = row.series == 0 ? self->manifest.head.series : row.series;
     row.state = ITEM_APPLIED;
     row.reason = view_of("");
-    row.until = ends_after_point ? self->whole.saved.whole_seq + 1 : successor->seq;
+    row.until = ends_after_point ? self->point.saved.recovery_seq + 1 : successor->seq;
     row.end_arrival = successor->arrival;
     row.end_ns = successor->since_ns;
     row.end_use_ns = record_use_ns(self);
@@ -284,7 +284,7 @@ follow_absence(struct job *job, const struct message_item *old)
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);
         else if (view_is(new->path, SNAPSHOT_LIST))
-            job->backup->whole.snapshot_arrival = new->arrival;
+            job->backup->point.snapshot_arrival = new->arrival;
     }
     item_fini(&kept);
 }
@@ -413,7 +413,7 @@ end_point(struct backup *self)
             .end_use_ns = now_ns,
             .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
 
-    if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->whole.is_saved))
+    if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->point.is_saved))
         manifest_put_now(&self->manifest, &point, 0);
 }
 
@@ -427,8 +427,8 @@ static void
 begin_point(struct backup *self, const struct moment *reached)
 {
     struct message_segment *head = &self->manifest.head;
-    const bool has_first_snapshot = head->point_arrival < self->whole.snapshot_arrival &&
-        self->whole.snapshot_arrival <= reached->arrival;
+    const bool has_first_snapshot = head->point_arrival < self->point.snapshot_arrival &&
+        self->point.snapshot_arrival <= reached->arrival;
     const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
         head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
         has_first_snapshot;
@@ -447,7 +447,7 @@ begin_point(struct backup *self, const struct moment *reached)
 void
 record_point(struct backup *self)
 {
-    begin_point(self, &self->whole.first);
-    begin_point(self, &self->whole.reached);
-    self->whole.first.arrival = 0;
+    begin_point(self, &self->point.first);
+    begin_point(self, &self->point.reached);
+    self->point.first.arrival = 0;
 }

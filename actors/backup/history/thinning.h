@@ -12,8 +12,8 @@
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
  *
- * Nothing stays longer than keep_days, the term, except for the last whole point. So with a term of
- * zero, a version ends as soon as a whole point has passed it.
+ * Nothing stays longer than keep_days, the term, except for the last recovery point. So with a term
+ * of zero, a version ends as soon as a recovery point has passed it.
  *
  * An attack costs a busy path at most an hour's work; noticed after two days, a day's work.
  *
@@ -63,7 +63,7 @@ uint64_t thinning_of_point(const struct retention *, uint64_t period_ns, uint64_
 
 struct version_facts {
     uint64_t end_ns;
-    bool is_passed;         /* a durable whole point has the successor */
+    bool is_passed;         /* a durable recovery point has the successor */
     bool is_in_force;       /* the newest point has the row */
     bool is_first, is_last; /* of its day: see above. A version without content is neither */
     bool is_of_snapshot;

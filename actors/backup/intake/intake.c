@@ -240,7 +240,7 @@ intake_commit(struct intake *intake, const struct message_segment *head, struct 
     length = message_pack(&message, end, sizeof end);
     if (intake->records++ == 0)
         intake->first_ms = clock_ms(); /* even a failed commit may survive a crash */
-    if (wal_append(intake->wal, INTAKE_WHOLE, ++intake->seq, (struct view){ end, length },
+    if (wal_append(intake->wal, INTAKE_POINT, ++intake->seq, (struct view){ end, length },
             view_of(""), report) == DONE &&
         wal_commit(intake->wal, report) == DONE)
         return DONE;

@@ -17,7 +17,7 @@
  *
  * The log is the directory /.knarr-intake of the place. The first use creates the directory, and a
  * clean stop or a full place removes it. The log has the format of base/wal/wal.h. A record is an ITEM with its content,
- * or "flushed". A SEGMENT with the new whole point ends each
+ * or "flushed". A SEGMENT with the new recovery point ends each
  * group. A group without its end was never applied, and is not redone.
  *
  * A redo must never return a place to an older state. So rounds.c follows these rules:

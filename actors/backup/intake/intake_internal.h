@@ -7,7 +7,7 @@
 
 #include "actors/backup/intake/intake.h"
 
-enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2, INTAKE_WHOLE = 3 };
+enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2, INTAKE_POINT = 3 };
 
 /* Open the directory of the log. On failure, returns -1 and sets errno. */
 int intake_directory(int root);

@@ -132,7 +132,7 @@ on_record(void *context, const struct wal_record *record, struct report *report)
 {
     if (record->type == INTAKE_CHANGE)
         return keep(context, record->data, report);
-    if (record->type != INTAKE_FLUSHED && (record->type != INTAKE_WHOLE || !is_head(record->data)))
+    if (record->type != INTAKE_FLUSHED && (record->type != INTAKE_POINT || !is_head(record->data)))
         return is_unknown(report);
     end_group(context, record->data);
     if (record->type == INTAKE_FLUSHED)

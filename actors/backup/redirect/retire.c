@@ -63,7 +63,7 @@ is_needed(struct view items, struct view path)
 static size_t
 review(struct backup *self, uint64_t content_id)
 {
-    const uint64_t until = MAX(self->whole.newest_seq, self->jobs.read.complete.seq);
+    const uint64_t until = MAX(self->point.newest_seq, self->jobs.read.complete.seq);
     struct bytes found = { NULL, 0, 0 };
     struct item file = { .path = NULL };
     const bool has_all_items = target_items(self, content_id, &found) < CONTENT_ITEMS_MAX;

@@ -322,9 +322,9 @@ take_offered(struct journal *journal, const struct message_offered *m)
     if (!m->is_last)
         return;
     self->read.complete = m->position;
-    self->read.complete_seq = self->read.whole_seq = m->seq;
+    self->read.complete_seq = self->read.recovery_seq = m->seq;
     self->read.complete_ms = m->at_ms;
-    self->read.whole_ns = m->wall_ns;
+    self->read.recovery_ns = m->wall_ns;
 }
 
 void

@@ -89,7 +89,8 @@ uint64_t journal_choose_segment_bytes(struct journal *, const struct conf *);
 uint64_t journal_done_seq(const struct journal *);
 /*
  * The same, but before any refused change that a start would still repeat. Only this state may become
- * a whole point: otherwise the repeated change would get its rows after the point that includes it.
+ * a recovery point: otherwise the repeated change would get its rows after the point that includes
+ * it.
  */
 uint64_t journal_settled_seq(const struct journal *);
 /* Return true if a change of the path, of a parent or of a child is in progress. */

@@ -220,7 +220,7 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->excluded = feed->counts.excluded;
     lag->promised = known + lag->superseded + lag->excluded;
     lag->failures = feed->counts.failures;
-    lag->whole_ms = feed_whole_age_ms(self, b);
+    lag->recovery_point_ms = feed_point_age_ms(self, b);
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
     lag->address = view_of(feed->address);

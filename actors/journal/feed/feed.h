@@ -11,9 +11,9 @@
  *     pending.c    is a path pending?
  *     backlog.c    how many paths are pending?
  *     reads.c      backups that may answer a read
- *     pins.c       old content that a backup needs for its next whole point
+ *     pins.c       old content that a backup needs for its next recovery point
  *     limits.c     the pause and the rate
- *     macs.c       the MACs of whole points
+ *     macs.c       the MACs of recovery points
  *     kits.c       KIT: the settings and keys for a recovery
  *     away.c       a disk that travels
  *     waits.h      clients that wait until a path is not pending
@@ -124,8 +124,8 @@ size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint6
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
 
 /* pins.c */
-/* Return the time until which the backup's whole point was the state of the primary; or 0. */
-uint64_t feed_whole_until_ns(struct journal *, unsigned backup);
+/* Return the time until which the backup's recovery point was the state of the primary; or 0. */
+uint64_t feed_point_until_ns(struct journal *, unsigned backup);
 void on_past_listing(void *, struct envelope *);
 void pins_keep(struct journal *, struct step *); /* before a client's change */
 

@@ -84,7 +84,7 @@ bool away_find_sole_copy(struct journal *, uint64_t away, const char *path,
     char uri[URI_BYTES_MAX + 1]);
 
 /* pins.c */
-uint64_t feed_whole_age_ms(struct journal *, unsigned backup); /* as in LAG */
+uint64_t feed_point_age_ms(struct journal *, unsigned backup); /* as in LAG */
 bool pins_begin(struct journal *, unsigned backup);
 void pins_review(struct journal *, unsigned backup, bool is_disk_full);
 void pins_end(struct journal *, unsigned backup);

@@ -1,5 +1,5 @@
 /*
- * macs - the MAC of each state that may become a whole point (actors/encryption/mac.h).
+ * macs - the MAC of each state that may become a recovery point (actors/encryption/mac.h).
  *
  * A bucket as the primary ends changes out of order. The catalog's digest then has changes after
  * journal_settled_seq(). So the journal remembers what each of these changes has done to the digest.

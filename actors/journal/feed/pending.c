@@ -110,7 +110,7 @@ feed_is_idle(struct journal *self, unsigned b)
         return true;
     if (!has_all_rows || has_other_work || feed_is_filling(self, b) || leader_lacks(self, b))
         return false;
-    return catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NOT_WHOLE &&
+    return catalog_finding_at(self->catalog, self->ids[b], "/") != FINDING_NO_RECOVERY_POINT &&
         !catalog_has_uncertain(self->catalog);
 }
 

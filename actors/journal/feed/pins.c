@@ -1,10 +1,11 @@
 /*
  * pins - keep the content of one moment on the primary, until a backup has fetched the content.
  *
- * A whole point needs every file of one moment (actors/backup/whole.c). If clients replace files
- * faster than a backup fetches them, no moment is ever complete. So when the last whole point gets
- * old, the journal pins the rows that are offered so far. Before a change takes such a file from
- * its path, the file gets a second name among the stages. The reader looks there (supply.h).
+ * A recovery point needs every file of one moment (actors/backup/recovery_point.c). If clients
+ * replace files faster than a backup fetches them, no moment is ever complete. So when the last
+ * recovery point gets old, the journal pins the rows that are offered so far. Before a change takes
+ * such a file from its path, the file gets a second name among the stages. The reader looks there
+ * (supply.h).
  *
  * A backup has one pinned moment at a time. So pins hold at most one old version of each pending
  * file. A pin is no promise: pins end with the session, and when the disk is full. A primary in a
@@ -21,44 +22,46 @@
 
 enum { PIN_AFTER_MS = 3000 };
 
-/* ---- the age of the whole point ------------------------------------------------------------ */
+/* ---- the age of the recovery point --------------------------------------------------------- */
 
 /*
- * Return true if the backup's whole point is the present state. A start skips numbers, but leaves
- * the rows as they are.
+ * Return true if the backup's recovery point is the present state. A start skips numbers, but
+ * leaves the rows as they are.
  */
 static bool
 is_present(struct journal *self, unsigned b)
 {
     const struct place_record *record = &self->feeds->at[b].record;
 
-    return record->whole_ns > 0 &&
-        (record->whole_seq >= journal_done_seq(self) ||
-            (record->whole_seq >= record->complete_seq &&
+    return record->recovery_ns > 0 &&
+        (record->recovery_seq >= journal_done_seq(self) ||
+            (record->recovery_seq >= record->complete_seq &&
                 record->complete >= catalog_head(self->catalog)));
 }
 
 uint64_t
-feed_whole_until_ns(struct journal *self, unsigned b)
+feed_point_until_ns(struct journal *self, unsigned b)
 {
-    return is_present(self, b) ? clock_wall_ns() : self->feeds->at[b].record.whole_ns;
+    return is_present(self, b) ? clock_wall_ns() : self->feeds->at[b].record.recovery_ns;
 }
 
 uint64_t
-feed_whole_age_ms(struct journal *self, unsigned b)
+feed_point_age_ms(struct journal *self, unsigned b)
 {
-    const uint64_t whole_ns = self->feeds->at[b].record.whole_ns, now_ns = clock_wall_ns();
+    const uint64_t recovery_ns = self->feeds->at[b].record.recovery_ns, now_ns = clock_wall_ns();
 
-    if (whole_ns == 0)
+    if (recovery_ns == 0)
         return UINT64_MAX;
-    return is_present(self, b) ? 0 : 1 + (now_ns > whole_ns ? (now_ns - whole_ns) / 1000000 : 0);
+    if (is_present(self, b))
+        return 0;
+    return 1 + (now_ns > recovery_ns ? (now_ns - recovery_ns) / 1000000 : 0);
 }
 
 /* ---- a pinned moment ----------------------------------------------------------------------- */
 
 /*
- * Pin the offered rows and return true, if the whole point is old. After the clock has gone back,
- * the whole point counts as old, too.
+ * Pin the offered rows and return true, if the recovery point is old. After the clock has gone
+ * back, the recovery point counts as old, too.
  */
 bool
 pins_begin(struct journal *self, unsigned b)
@@ -67,7 +70,7 @@ pins_begin(struct journal *self, unsigned b)
 
     if (feed->session.pinned > 0 || self->backups[b].is_fresh ||
         self->conf->backups[b].is_standby ||
-        (clock_wall_ns() - feed->record.whole_ns) / 1000000 < PIN_AFTER_MS)
+        (clock_wall_ns() - feed->record.recovery_ns) / 1000000 < PIN_AFTER_MS)
         return false;
     feed->session.pinned = feed->session.offered;
     return true;
@@ -141,15 +144,15 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
 }
 
 /*
- * Give a second name to each pinned file that the change would take away. A whole point begins to
- * age with the next change.
+ * Give a second name to each pinned file that the change would take away. A recovery point begins
+ * to age with the next change.
  */
 void
 pins_keep(struct journal *self, struct step *step)
 {
     for (unsigned b = 0; b < self->backup_count && !self->replay; b++) {
         if (is_present(self, b))
-            self->feeds->at[b].record.whole_ns = clock_wall_ns();
+            self->feeds->at[b].record.recovery_ns = clock_wall_ns();
         if (self->feeds->at[b].session.pinned == 0 ||
             !(self->primary_kind->traits & HAS_NO_NETWORK))
             continue;
@@ -169,10 +172,10 @@ on_past_listing(void *arg, struct envelope *envelope)
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct place_record *record = &self->feeds->at[b].record;
 
-        message_append(
-            &(struct message){ .tag = REACH,
-                .reach = { self->conf->backups[b].serial, journal_done_seq(self), record->whole_seq,
-                    feed_whole_until_ns(self, b), catalog_number(self->catalog, PLAIN_UNTIL) } },
+        message_append(&(struct message){ .tag = REACH,
+                           .reach = { self->conf->backups[b].serial, journal_done_seq(self),
+                               record->recovery_seq, feed_point_until_ns(self, b),
+                               catalog_number(self->catalog, PLAIN_UNTIL) } },
             &reaches);
     }
     body_take(&body, &reaches);

@@ -50,7 +50,7 @@ static const char *
 number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[RECORD_NUMBERS + 1] = { "series", "since", "cursor", "saved",
-        "complete", "complete_seq", "whole_seq", "whole_ns", "listed", "seen", "older_seq",
+        "complete", "complete_seq", "recovery_seq", "recovery_ns", "listed", "seen", "older_seq",
         "older_files", "failed", "promoted", "excludes", "kit_key", "lineage" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
@@ -519,7 +519,7 @@ needs_tombstones(struct journal *self, const struct catalog_backup *row,
         if (feed_is_disk_of(row, self->backups[b].name))
             return self->backups[b].receives && !is_long_gone(record);
     }
-    return row->retired && record->whole_ns > 0 && !is_long_gone(record);
+    return row->retired && record->recovery_ns > 0 && !is_long_gone(record);
 }
 
 /*
@@ -663,7 +663,7 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
  * removed the file, or the operator has gone back to an earlier state.
  *
  * An accepted place may come from anywhere, so its seqs mean nothing here until it has been compared
- * once. For any other place, each restore since its last whole point sets a limit, unless that
+ * once. For any other place, each restore since its last recovery point sets a limit, unless that
  * restore has read the place.
  */
 static uint64_t
@@ -677,7 +677,7 @@ explained_until(struct journal *self, unsigned b, const struct message_follow *m
     if (is_stranger || !self->marker || self->marker->run_count == 0)
         return NOTHING_EXPLAINED;
     return MIN(next_seq,
-        marker_explained_until(self->marker, m->whole_seq, journal_was_seen(self, b)));
+        marker_explained_until(self->marker, m->recovery_seq, journal_was_seen(self, b)));
 }
 
 static void
@@ -692,8 +692,8 @@ send_feed(struct journal *self, unsigned b)
                 .since = feed->record.since,
                 .cursor = feed->record.saved,
                 .explained_until = feed->session.explained_until,
-                .whole_seq = feed->record.whole_seq,
-                .whole_ns = feed_whole_until_ns(self, b) } },
+                .recovery_seq = feed->record.recovery_seq,
+                .recovery_ns = feed_point_until_ns(self, b) } },
         NULL);
 }
 

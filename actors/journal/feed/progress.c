@@ -143,18 +143,19 @@ feed_take_result(struct journal *self, unsigned b, const char *path, const struc
 /* ---- the cursor ---------------------------------------------------------------------------- */
 
 static void
-take_whole_point(struct journal *self, unsigned b, const struct message_progress *m)
+take_recovery_point(struct journal *self, unsigned b, const struct message_progress *m)
 {
     struct feed *feed = &self->feeds->at[b];
     struct place_record *record = &feed->record;
 
-    if (m->whole_seq != record->whole_seq || m->whole_ns == 0 || m->whole_ns > record->whole_ns)
-        record->whole_ns = m->whole_ns;
-    record->whole_seq = m->whole_seq;
-    if (m->whole_ns > 0 || record->older_files > 0)
+    if (m->recovery_seq != record->recovery_seq || m->recovery_ns == 0 ||
+        m->recovery_ns > record->recovery_ns)
+        record->recovery_ns = m->recovery_ns;
+    record->recovery_seq = m->recovery_seq;
+    if (m->recovery_ns > 0 || record->older_files > 0)
         finding_clear(self, 1 + b, "/");
     else if (m->was_full && !self->backups[b].is_fresh)
-        finding_note(self, 1 + b, "/", FINDING_NOT_WHOLE, 0);
+        finding_note(self, 1 + b, "/", FINDING_NO_RECOVERY_POINT, 0);
     feed->session.has_newer = m->has_newer;
 }
 
@@ -183,7 +184,7 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
             journal_touch(self);
     }
     record->cursor = m->cursor;
-    take_whole_point(self, b, m);
+    take_recovery_point(self, b, m);
     if (self->conf->backups[b].is_standby)
         leader_take_progress(self, b, m);
     if (m->complete_ms == 0)

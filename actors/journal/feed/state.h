@@ -26,10 +26,10 @@ struct place_record {
     uint64_t series;                                /* of the following numbers */
     uint64_t since;                                 /* as in SEGMENT */
     uint64_t cursor, saved, complete, complete_seq; /* as in PROGRESS */
-    uint64_t whole_seq, whole_ns;    /* the same, but the time goes on while no change follows */
-    uint64_t listed;                 /* the series in which the extra files were reported */
-    uint64_t seen_s;                 /* the last time with an open place */
-    uint64_t older_seq, older_files; /* "history": false leaves out rows before this change */
+    uint64_t recovery_seq, recovery_ns; /* the same, but the time goes on until a change */
+    uint64_t listed;                    /* the series in which the extra files were reported */
+    uint64_t seen_s;                    /* the last time with an open place */
+    uint64_t older_seq, older_files;    /* "history": false leaves out rows before this change */
     uint64_t failed;     /* paths at the last checkpoint; a standby gets only this number */
     uint64_t promoted_s; /* the marker of the place has at least this number */
     uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */

@@ -39,7 +39,7 @@ struct wait {
     uint64_t request, seq;
     uint64_t targets, excluded, pending, refusing; /* sets of backups */
     uint64_t awaited;                              /* the targets that count for `required` */
-    uint64_t whole_seq;                            /* OF_TREE: the last change before the wait */
+    uint64_t recovery_seq;                         /* OF_TREE: the last change before the wait */
     uint64_t required, deadline_ms, held_until_ms;
     struct absences absences;
     uint64_t unconfirmed; /* the last row, until the standbys have the change; else 0 */
@@ -194,17 +194,17 @@ is_permanent(enum cause cause)
 }
 
 /*
- * Return true if the backup must still save a whole point, and ask the backup to do so now. After
- * `wait`, a restore must find the whole point that the backup has reached, and no file may
+ * Return true if the backup must still save a recovery point, and ask the backup to do so now.
+ * After `wait`, a restore must find the recovery point that the backup has reached, and no file may
  * depend on the intake log.
  */
 static bool
-awaits_whole_point(struct journal *self, const struct wait *wait, unsigned b)
+awaits_recovery_point(struct journal *self, const struct wait *wait, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
 
     if (wait->kind != OF_TREE || !feed->session.has_newer ||
-        (feed->record.whole_seq >= wait->whole_seq && feed->record.saved >= wait->position))
+        (feed->record.recovery_seq >= wait->recovery_seq && feed->record.saved >= wait->position))
         return false;
     feed_post(self, b, (struct message){ .tag = RETRY_NOW }, NULL);
     return true;
@@ -223,7 +223,7 @@ review(struct journal *self, struct wait *wait, unsigned b)
     if (lacking && (wait->pending & backup) && has_passed(self, wait, b)) {
         const struct obstacle obstacle = find_obstacle(self, wait, b);
 
-        lacking = obstacle.is_found || awaits_whole_point(self, wait, b);
+        lacking = obstacle.is_found || awaits_recovery_point(self, wait, b);
         wait->refusing |= is_permanent(obstacle.report.cause) ? backup : 0;
     }
     if (!lacking)
@@ -653,7 +653,7 @@ await_path(struct journal *self, struct wait *wait, const char *path)
     wait->kind = wait->seq > 0 ? OF_NUMBER : OF_TREE;
     wait->position = wait->seq > 0 ? 0 : wait->position;
     wait->required = count_of(wait->targets);
-    wait->whole_seq = journal_settled_seq(self);
+    wait->recovery_seq = journal_settled_seq(self);
     wait->is_wide =
         !catalog_row_get(self->catalog, path, &row) || row.kind == MKDIR || row.is_uncertain;
     add_awaited(&wait->trees, path, 0, 0);

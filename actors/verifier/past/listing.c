@@ -47,8 +47,8 @@ reached_ns(const struct past_listing *self, uint64_t serial, const struct messag
     for (struct view rest = self->reaches; rest.length > 0 && message_next(&rest, &message);) {
         if (m->backup == serial && span->reached_seq == m->newest_seq)
             return UINT64_MAX;
-        if (m->backup == serial && span->reached_seq == m->whole_seq)
-            return MAX(span->reached_ns, m->whole_ns);
+        if (m->backup == serial && span->reached_seq == m->recovery_seq)
+            return MAX(span->reached_ns, m->recovery_ns);
     }
     return span->reached_ns;
 }
@@ -147,7 +147,7 @@ may_improve(const struct past_listing *self)
         const bool has_rows = self->pages[i].span.reached_ns >= self->query.at_ns;
         const bool has_last_point = span->next_arrival > 0 || span->point_seq == span->reached_seq;
 
-        if (span->point_arrival > 0 && has_rows && (has_last_point || !self->query.is_whole))
+        if (span->point_arrival > 0 && has_rows && (has_last_point || !self->query.is_consistent))
             return false;
         is_working |= span->is_following && span->keep_days > 0 && span->next_arrival == 0;
     }
@@ -317,7 +317,7 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
                            .scope = m->scope,
                            .rows = m->rows,
                            .at_ns = m->at_ns,
-                           .is_whole = m->is_whole } },
+                           .is_consistent = m->is_consistent } },
         &self->question);
     if (ask_backups(self, fiber))
         send_page(self);

@@ -335,8 +335,9 @@ may_be_name(const struct job *job)
 }
 
 /*
- * A firewall or a policy may refuse a name. Its file then fails alone, and delays no whole point.
- * Once a client has renamed or removed the file, the backup must not wait for that name any more.
+ * A firewall or a policy may refuse a name. Its file then fails alone, and delays no recovery
+ * point. Once a client has renamed or removed the file, the backup must not wait for that name any
+ * more.
  */
 static enum outcome
 check_name(struct job *job, enum outcome outcome)

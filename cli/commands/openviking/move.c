@@ -209,8 +209,8 @@ recover(struct move *self, bool allows_new_index)
     reason = move_text(self, "%.300s", self->report.text);
     if (!allows_new_index)
         return MOVE_FAIL(self,
-            "%s. Stop knarr, connect all backups, and run `knarr restore --whole`. If no backup "
-            "has a whole point, add --new-index to this command",
+            "%s. Stop knarr, connect all backups, and run `knarr restore --consistent`. If no "
+            "backup has a recovery point, add --new-index to this command",
             reason);
     printf("warning: %s. The tags are lost, and search needs `ov reindex`.\n", reason);
     return state_give_up(self->knarr, workspace, &self->report);

@@ -13,9 +13,10 @@
  *     s3://openviking-state/list            {PATH: {"stamp": [...], "pieces": [SHA256, ...]}};
  *                                           a directory is {}, and a link is {"link": TARGET}
  *
- * The primary gets the new pieces, then the list, then the removals of old pieces. So each whole point
- * has a complete snapshot, and a restore takes the bucket from such a point (base/names/object.h).
- * Only a *marked* workspace is saved, so the empty index on a new disk never replaces the snapshot.
+ * The primary gets the new pieces, then the list, then the removals of old pieces. So each recovery
+ * point has a complete snapshot, and a restore takes the bucket from such a point
+ * (base/names/object.h). Only a *marked* workspace is saved, so the empty index on a new disk never
+ * replaces the snapshot.
  *
  * A function that returns false has written the report. The workspace becomes the working
  * directory.

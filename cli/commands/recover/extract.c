@@ -243,7 +243,7 @@ restore_files(struct recovery *self, struct extraction *extraction, struct resto
     char *copy = has_log ? memory_print("%s" LOG_COPY, restored->workspace) : NULL;
     struct restore_options options = { .backup = self->draft.name,
         .redone_directory = copy,
-        .is_whole = self->is_whole,
+        .is_consistent = self->is_consistent,
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = true,

@@ -130,10 +130,10 @@ check_primary(struct recovery *self)
             : recovery_refuse(self, "%.200s has other files. %s", primary->place,
                   primary->bucket ? "Move them away, or get only the files with --to DIR"
                                   : "Name a new or empty directory with --dir");
-    if (self->is_whole && !found.is_empty && !primary->bucket)
+    if (self->is_consistent && !found.is_empty && !primary->bucket)
         return recovery_refuse(self,
-            "%.200s has the server's files, and --whole would set them back. Name a new directory "
-            "with --dir, or add --to DIR",
+            "%.200s has the server's files, and --consistent would set them back. Name a new "
+            "directory with --dir, or add --to DIR",
             primary->place);
     return DONE;
 }

@@ -52,7 +52,7 @@ restore_files(const struct recovery *self)
     const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name,
         "--pause-others", "--config", self->file };
     const char *const more[] = { self->was_region ? "--fence" : NULL,
-        self->is_whole ? "--whole" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
+        self->is_consistent ? "--consistent" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
         self->is_unverified ? "--unverified" : NULL, self->overwrites ? "--overwrite" : NULL,
         self->wants_json ? "--json" : NULL, self->at ? "--at" : NULL,
         self->at ? moment_print(self->at_ns, time) : NULL };
@@ -253,7 +253,7 @@ const struct poptOption recover_options[] = {
         "prefer this backup, and follow it if the backups disagree", "BACKUP" },
     { "at", 0, POPT_ARG_STRING, &given.at, 0, "recover the files as they were at this time",
         "TIME" },
-    { "whole", 0, POPT_ARG_NONE, &given.is_whole, 0,
+    { "consistent", 0, POPT_ARG_NONE, &given.is_consistent, 0,
         "recover exactly the last state that a backup had in full, without later changes", NULL },
     { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
         "with --at: set the primary's later files aside", NULL },
@@ -284,8 +284,8 @@ usage_mistake(struct recovery *self)
         return "--to sets up no server, and takes neither --dir nor --port";
     if (self->key && (self->uses_vault || self->vault_settings))
         return "give either --key or --vault";
-    if (self->takes_unlisted && (self->is_whole || self->at))
-        return "--unlisted goes with neither --whole nor --at";
+    if (self->takes_unlisted && (self->is_consistent || self->at))
+        return "--unlisted goes with neither --consistent nor --at";
     if (self->overwrites && !self->at)
         return "--overwrite needs --at";
     if (self->at && !moment_parse_at(self->at, clock_wall_ns(), &self->at_ns))
@@ -317,7 +317,7 @@ recover_with_settings(struct call *call, struct recovery *self)
 {
     struct restore_options how = { .backup = preferred ? preferred : "",
         .is_recovery = pauses_others,
-        .is_whole = self->is_whole,
+        .is_consistent = self->is_consistent,
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = self->overwrites };

@@ -33,7 +33,8 @@ struct recovery {
     /* The options. The draft has the place, --dir and --port. */
     struct draft draft;
     char *from, *to, *key, *vault_settings, *config, *at;
-    int uses_vault, is_whole, takes_unlisted, is_unverified, trusts_kit, overwrites, wants_json;
+    int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites,
+        wants_json;
     uint64_t at_ns;
     const char *only; /* the PATH of --to, as typed; or NULL */
 

@@ -377,7 +377,7 @@ versioning_replaces_a_copy_only_for_the_whole_term(void)
         { VERSIONING_ON, 0, 30, true, "versions stay for ever" },
         { VERSIONING_ON, 30, 30, true, "the rule fits" },
         { VERSIONING_ON, 29, 30, false, "the rule is too short" },
-        { VERSIONING_ON, 1, 0, true, "only the whole point needs versions" },
+        { VERSIONING_ON, 1, 0, true, "only the recovery point needs versions" },
         { VERSIONING_OFF, 0, 30, false, "no versioning" },
         { VERSIONING_UNKNOWN, 0, 30, false, "the keys may not ask" },
     };
@@ -391,14 +391,14 @@ versioning_replaces_a_copy_only_for_the_whole_term(void)
 }
 
 static void
-a_prior_goes_after_the_whole_point_or_in_a_full_place(void)
+a_prior_goes_after_the_recovery_point_or_in_a_full_place(void)
 {
     static const struct {
         struct prior_facts facts;
         enum disposal wanted;
         const char *reason;
     } rows[] = {
-        { { .is_passed = false }, DISPOSAL_NONE, "the whole point needs the file" },
+        { { .is_passed = false }, DISPOSAL_NONE, "the recovery point needs the file" },
         { { .is_passed = true }, DISPOSAL_DESTROY, "a later point exists" },
         { { .is_passed = true, .is_wanted = true }, DISPOSAL_NONE, "a failed row needs the file" },
         { { .is_place_full = true }, DISPOSAL_DESTROY, "present files come first" },
@@ -430,8 +430,8 @@ static const struct test tests[] = {
         renamed_content_stays_until_the_new_name_has_the_content },
     { "versioning replaces a copy only for the whole term",
         versioning_replaces_a_copy_only_for_the_whole_term },
-    { "a prior goes after the whole point or in a full place",
-        a_prior_goes_after_the_whole_point_or_in_a_full_place },
+    { "a prior goes after the recovery point or in a full place",
+        a_prior_goes_after_the_recovery_point_or_in_a_full_place },
     { "an archived object goes only if nothing is lost",
         an_archived_object_goes_only_if_nothing_is_lost },
 };

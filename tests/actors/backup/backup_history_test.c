@@ -185,7 +185,7 @@ a_jump_of_the_clock_and_a_lower_setting_end_no_version(void)
 }
 
 static void
-with_a_term_of_zero_a_version_ends_at_the_next_whole_point(void)
+with_a_term_of_zero_a_version_ends_at_the_next_recovery_point(void)
 {
     struct item old;
 
@@ -512,8 +512,8 @@ static const struct test tests[] = {
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },
-    { "with a term of zero, a version ends at the next whole point",
-        with_a_term_of_zero_a_version_ends_at_the_next_whole_point },
+    { "with a term of zero, a version ends at the next recovery point",
+        with_a_term_of_zero_a_version_ends_at_the_next_recovery_point },
     { "the last point before a term is set stays for that term",
         the_last_point_before_a_term_is_set_stays_for_that_term },
     { "a comparison keeps a version whose item a crash has lost",

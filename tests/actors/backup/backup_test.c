@@ -285,7 +285,7 @@ needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
 {
     struct message_item replacement = row_at(3, "/a", PUT);
 
-    replacement.seq = 1; /* with a higher number, the whole point would keep the content anyway */
+    replacement.seq = 1; /* with a higher seq, the recovery point would keep the content */
     begin_backup();
     stop_backup();
     offered_series++;
@@ -325,7 +325,7 @@ a_disk_that_refuses_a_prior_keeps_the_old_file(void)
 
 /* A bucket as the primary has ended the change 3 of /a, while the journal still stands at 2. */
 static void
-a_state_with_a_change_that_was_never_offered_is_no_whole_point(void)
+a_state_with_a_change_that_was_never_offered_is_no_recovery_point(void)
 {
     begin_backup();
     unended_changes = 1;
@@ -335,7 +335,7 @@ a_state_with_a_change_that_was_never_offered_is_no_whole_point(void)
     send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
     while (reported.saved < 3)
         receive_report();
-    check(reported.whole_seq == 1);
+    check(reported.recovery_seq == 1);
     end_backup();
 }
 
@@ -388,9 +388,9 @@ an_append_with_other_attributes_brings_the_whole_file(void)
     end_backup();
 }
 
-/* A failed row holds the whole point at row 1. Then the change 3 renames /a to /b, without a prior. */
+/* A failed row holds the recovery point at row 1. Then change 3 renames /a to /b, with no prior. */
 static void
-begin_with_rename_after_whole_point(void)
+begin_with_rename_after_recovery_point(void)
 {
     struct message_item tombstone = row_at(4, "/a", REMOVE);
 
@@ -406,7 +406,7 @@ begin_with_rename_after_whole_point(void)
 }
 
 static void
-the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
+the_recovery_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
 {
     static const struct {
         uint64_t seq;
@@ -421,7 +421,7 @@ the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct message_item row = row_at(5, "/b", PUT);
 
-        begin_with_rename_after_whole_point();
+        begin_with_rename_after_recovery_point();
         row.seq = rows[i].seq;
         row.excluded = rows[i].is_excluded;
         offer_row(row, rows[i].content,
@@ -545,8 +545,8 @@ static const struct test tests[] = {
     { "a freed prior causes no segment", a_freed_prior_causes_no_segment },
     { "a repeated failure causes no segment, but a newer row does",
         a_repeated_failure_causes_no_segment_but_a_newer_row_does },
-    { "the whole point keeps a renamed file through new rules and keys",
-        the_whole_point_keeps_a_renamed_file_through_new_rules_and_keys },
+    { "the recovery point keeps a renamed file through new rules and keys",
+        the_recovery_point_keeps_a_renamed_file_through_new_rules_and_keys },
     { "a proxy reads copies, but changes none", a_proxy_reads_copies_but_changes_none },
     { "the place of another workspace is not read", the_place_of_another_workspace_is_not_read },
     { "overlapping rows keep their order, and other rows overtake",
@@ -581,8 +581,8 @@ static const struct test tests[] = {
         a_full_disk_keeps_content_whose_rename_the_catalog_has_forgotten },
     { "a disk that refuses a prior keeps the old file",
         a_disk_that_refuses_a_prior_keeps_the_old_file },
-    { "a state with a change that was never offered is no whole point",
-        a_state_with_a_change_that_was_never_offered_is_no_whole_point },
+    { "a state with a change that was never offered is no recovery point",
+        a_state_with_a_change_that_was_never_offered_is_no_recovery_point },
     { "a new place opens only with a durable marker",
         a_new_place_opens_only_with_a_durable_marker },
     { "a file without a row is reported with each offer",

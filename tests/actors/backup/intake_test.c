@@ -303,7 +303,7 @@ a_log_with_records_of_a_later_format_stays(void)
     later.directory = open(full("/" INTAKE_NAME), O_RDONLY);
     message_append(&head, &packed);
     check(wal_open(&wal, &later, NULL, NULL, &found, &report) == DONE);
-    check(wal_append(wal, INTAKE_WHOLE, 1, bytes_view(&packed), view_of(""), &report) == DONE);
+    check(wal_append(wal, INTAKE_POINT, 1, bytes_view(&packed), view_of(""), &report) == DONE);
     check(wal_commit(wal, &report) == DONE);
     wal_close(&wal);
     close(later.directory);

@@ -124,7 +124,7 @@ content_without_a_row_after_a_restore_is_set_aside(void)
     end_backup();
 }
 
-/* The pending row /p delays the whole point, so the file /d is what ends the old row. */
+/* The pending row /p delays the recovery point, so the file /d is what ends the old row. */
 static void
 content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session(void)
 {

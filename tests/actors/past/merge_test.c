@@ -109,7 +109,7 @@ a_point_from_a_clock_that_was_ahead_is_doubted(void)
 {
     const uint64_t hour = 3600 * UINT64_C(1000000000);
     const struct history_span ahead = { { 50, 5, 3 * hour, 0 }, .reached_ns = 3 * hour };
-    const struct history_query query = { .at_ns = 4 * hour, .is_whole = true };
+    const struct history_query query = { .at_ns = 4 * hour, .is_consistent = true };
     struct message_item next = { .seq = 6, .changed_ns = hour, .arrival = 60 };
     const struct past_rows rows = { &ahead, ROW(1, 10, 0, UNTIL(60)), &next };
 

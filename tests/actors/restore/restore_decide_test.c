@@ -57,16 +57,16 @@ later_rows_outrank_the_base(void)
         { "a skipped fork does not count", RANK_NONE,
             { ROLE_LISTED, .is_left_out = true, .is_new_to_base = true } },
         { "an unlisted file comes last", RANK_UNLISTED, { ROLE_UNLISTED, .is_new_to_base = true } },
-        { "the base has the row", RANK_BASE, { ROLE_WHOLE, .is_from_base = true } },
+        { "the base has the row", RANK_BASE, { ROLE_IN_POINT, .is_from_base = true } },
         { "the base has replaced the row", RANK_OLDER, { ROLE_LISTED, .is_from_base = true } },
-        { "another whole point is older", RANK_OLDER, { .role = ROLE_WHOLE } },
+        { "another recovery point is older", RANK_OLDER, { .role = ROLE_IN_POINT } },
         { "the change follows the base", RANK_LATER, { ROLE_LISTED, .is_new_to_base = true } },
         { "the primary wins in a merge", RANK_OWN,
-            { ROLE_WHOLE, .is_new_to_base = true, .is_own_fork = true } },
-        { "--whole takes the base", RANK_BASE,
-            { ROLE_WHOLE, .is_from_base = true, .wants_whole = true } },
-        { "--whole takes no later change", RANK_OLDER,
-            { ROLE_LISTED, .is_new_to_base = true, .is_own_fork = true, .wants_whole = true } },
+            { ROLE_IN_POINT, .is_new_to_base = true, .is_own_fork = true } },
+        { "--consistent takes the base", RANK_BASE,
+            { ROLE_IN_POINT, .is_from_base = true, .wants_point = true } },
+        { "--consistent takes no later change", RANK_OLDER,
+            { ROLE_LISTED, .is_new_to_base = true, .is_own_fork = true, .wants_point = true } },
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
@@ -236,8 +236,8 @@ a_later_write_stays_if_no_catalog_describes_the_primary(void)
             { .place = { .has_seq = true, .seq = 4 } } },
         { "the catalog knows every write", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
             { .place.has_seq = true, .is_described = true } },
-        { "--whole takes no later write", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
-            { .place.has_seq = true, .is_whole = true } },
+        { "--consistent takes no later write", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
+            { .place.has_seq = true, .is_consistent = true } },
         { "no server has written the file", false, { 5, NOON_NS, .mtime_ns = LATER_NS },
             { .place.has_seq = false } },
     };
@@ -259,7 +259,7 @@ redirected_content_stays_only_on_a_future_holder(void)
             { .is_recorded = true, .is_at_own_path = true, .is_on_target = true } },
         { "the file may only begin with the version", false,
             { .is_at_own_path = true, .is_on_target = true } },
-        { "a prior goes with its whole point", false,
+        { "a prior goes with its recovery point", false,
             { .is_recorded = true, .is_on_target = true } },
         { "no rule names the backup", false, { .is_recorded = true, .is_at_own_path = true } },
         { "the backup follows another history", false,
@@ -285,10 +285,10 @@ a_missing_file_keeps_its_row_while_a_copy_may_exist(void)
         { "a damaged copy is better than none", MISSING_KEEP_ROW, { .may_have_copy = true } },
         { "the unread backup may have a copy", MISSING_KEEP_ROW, { .lacks_backup = true } },
         { "the primary's file may be a damaged copy", MISSING_KEEP_ROW, { .is_occupied = true } },
-        { "--whole protects a copy, too", MISSING_KEEP_ROW,
-            { .may_have_copy = true, .wants_whole = true } },
-        { "with --whole, no other version may pass for the file", MISSING_DROP_ROW,
-            { .is_occupied = true, .wants_whole = true } },
+        { "--consistent protects a copy, too", MISSING_KEEP_ROW,
+            { .may_have_copy = true, .wants_point = true } },
+        { "with --consistent, no other version may pass for the file", MISSING_DROP_ROW,
+            { .is_occupied = true, .wants_point = true } },
         { "a row needs a size", MISSING_DROP_ROW, { .may_have_copy = true, .lacks_size = true } },
     };
 
@@ -306,9 +306,9 @@ files_without_a_row_stay_or_are_set_aside(void)
     } rows[] = {
         { "any file may be a last write", LEFTOVERS_STAY, { .is_described = false } },
         { "the catalog knows the removals", LEFTOVERS_ASIDE_IF_LISTED, { .is_described = true } },
-        { "--whole gives only the point", LEFTOVERS_ASIDE, { .is_whole = true } },
-        { "--whole outranks the catalog", LEFTOVERS_ASIDE,
-            { .is_described = true, .is_whole = true } },
+        { "--consistent gives only the point", LEFTOVERS_ASIDE, { .is_consistent = true } },
+        { "--consistent outranks the catalog", LEFTOVERS_ASIDE,
+            { .is_described = true, .is_consistent = true } },
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
@@ -327,20 +327,20 @@ a_kept_row_brings_no_path_back(void)
         int manifest;
         struct message_item row;
     } rows[] = {
-        { "a present row", ROLE_WHOLE, SOUND, { .series = 2, .seq = 5 } },
+        { "a present row", ROLE_IN_POINT, SOUND, { .series = 2, .seq = 5 } },
         { "has ended before the point", ROLE_NONE, SOUND,
             { .series = 2, .seq = 5, .until = 6, .end_arrival = 60 } },
-        { "has ended after the point", ROLE_WHOLE, SOUND,
+        { "has ended after the point", ROLE_IN_POINT, SOUND,
             { .series = 2, .seq = 5, .until = 11, .end_arrival = 110 } },
-        { "the successor has overtaken the point", ROLE_WHOLE, SOUND,
+        { "the successor has overtaken the point", ROLE_IN_POINT, SOUND,
             { .series = 2, .seq = 5, .until = 11, .end_arrival = 99 } },
         { "came and went after the point", ROLE_LISTED, SOUND,
             { .series = 2, .seq = 11, .until = 12, .end_arrival = 120 } },
         { "an old row with a high seq", ROLE_NONE, SOUND,
             { .series = 2, .seq = 11, .until = 12, .end_arrival = 60 } },
-        { "old, and no whole point", ROLE_NONE, GIVEN_UP,
+        { "old, and no recovery point", ROLE_NONE, GIVEN_UP,
             { .series = 2, .seq = 5, .until = 6, .end_arrival = 60 } },
-        { "recent, and no whole point", ROLE_STAND_IN, GIVEN_UP,
+        { "recent, and no recovery point", ROLE_STAND_IN, GIVEN_UP,
             { .series = 2, .seq = 5, .until = 11, .end_arrival = 110 } },
         { "a prior without keep_days", ROLE_LISTED, GIVEN_UP,
             { .series = 2, .seq = 5, .until = 11 } },
@@ -351,9 +351,9 @@ a_kept_row_brings_no_path_back(void)
 
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct message_segment head = { .series = rows[i].manifest == DAMAGED ? 0 : 2,
-            .whole_ns = rows[i].manifest == SOUND ? NOON_NS : 0,
-            .whole_series = 2,
-            .whole_seq = 10,
+            .recovery_ns = rows[i].manifest == SOUND ? NOON_NS : 0,
+            .recovery_series = 2,
+            .recovery_seq = 10,
             .series_arrival = 20,
             .point_arrival = 100 };
         struct item item = { .row = rows[i].row };

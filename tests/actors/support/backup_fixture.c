@@ -40,7 +40,7 @@ on_progress(const struct message_progress *progress, struct view results)
     reported.is_down = progress->reason.length > 0;
     reported.cursor = progress->cursor;
     reported.saved = progress->saved;
-    reported.whole_seq = progress->whole_seq;
+    reported.recovery_seq = progress->recovery_seq;
     reported.has_newer = progress->has_newer;
     while (message_next(&results, &m)) {
         if (m.result.kind == RESULT_FAILED)

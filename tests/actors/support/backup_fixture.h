@@ -8,7 +8,7 @@ enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
 
 /* The messages of the backup so far. */
 struct reported {
-    uint64_t session, followed, cursor, saved, whole_seq;
+    uint64_t session, followed, cursor, saved, recovery_seq;
     uint64_t resends, reports;
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */

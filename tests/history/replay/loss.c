@@ -63,12 +63,13 @@ allow_restored(const struct replay *self, const struct node *node, const struct 
 {
     const bool is_covered = loss->coverage(loss, node->path) == COVERED_BY_ALL;
     const size_t at_point = is_covered ? node_version_at(node, loss->point_seq) : 0;
-    const size_t oldest = loss->is_whole ? at_point : oldest_version(self, node, loss, at_point);
+    const size_t oldest =
+        loss->is_consistent ? at_point : oldest_version(self, node, loss, at_point);
 
     for (size_t i = at_point; i < node->version_count; i++) {
         const struct version *version = &node->versions[i];
 
-        if (loss->is_whole && i > at_point && version->seq > loss->point_seq)
+        if (loss->is_consistent && i > at_point && version->seq > loss->point_seq)
             break;
         if (i >= oldest || version->value->kind == VALUE_DIRECTORY)
             allow(set, version->value);
@@ -82,7 +83,7 @@ allow_restored(const struct replay *self, const struct node *node, const struct 
 static bool
 is_kept(const struct node *node, const struct loss *loss, const struct value *value)
 {
-    return loss->keeps_files && loss->trusts_times && !loss->is_whole &&
+    return loss->keeps_files && loss->trusts_times && !loss->is_consistent &&
         value->kind == VALUE_FILE && is_write_of(value->by, node) &&
         loss->coverage(loss, node->path) == COVERED_BY_ALL;
 }
@@ -117,7 +118,7 @@ check_renamed(struct replay *self, const struct node *node, const struct loss *l
     const struct value *file = node->versions[version].value;
     const char *path = version > 0 ? path_tree_path_of(&self->tree, file) : NULL;
 
-    if (!path || loss->is_whole || loss->coverage(loss, path) != COVERED_BY_ALL ||
+    if (!path || loss->is_consistent || loss->coverage(loss, path) != COVERED_BY_ALL ||
         loss->coverage(loss, node->path) != COVERED_BY_ALL)
         return;
     for (size_t i = 0; i < loss->restored.count; i++)

@@ -16,7 +16,7 @@ struct replay;
 /* Which backups get a path. */
 enum coverage {
     COVERED_BY_ALL,
-    COVERED_BY_SOME, /* a whole point or the acknowledgement of a directory may lack the content */
+    COVERED_BY_SOME, /* a recovery point or an acknowledged directory may lack the content */
     COVERED_BY_NONE, /* or that is unknown, because the rules have changed */
 };
 
@@ -24,8 +24,8 @@ struct loss {
     uint64_t at_ns;           /* the end of the restore */
     bool keeps_files;         /* only the catalog was lost */
     bool trusts_times;        /* a later write has a later time */
-    bool is_whole;            /* --whole */
-    uint64_t point_seq;       /* the newest whole point of the backups that the restore has seen */
+    bool is_consistent;       /* --consistent */
+    uint64_t point_seq;       /* the newest recovery point that the restore has seen */
     uint64_t next_seq;        /* of the restored state; later changes are higher */
     size_t unseen;            /* the number of other backups */
     struct snapshot returned; /* removed files that the restore has brought back, and named */

@@ -46,8 +46,8 @@ void replay_check_backups(struct replay *, const struct observation *, size_t co
  */
 void replay_check_busy(struct replay *, const char *backup, const struct snapshot *);
 
-/* Check the whole point in a snapshot (whole.h). The replay must have passed that point. */
-void replay_check_whole(struct replay *, const char *backup, const struct snapshot *);
+/* Check a snapshot's recovery point, which the replay must have passed (recovery_point.h). */
+void replay_check_point(struct replay *, const char *backup, const struct snapshot *);
 
 /* Compare an idle backup with the primary. */
 void replay_compare(struct replay *, const struct snapshot *primary, const char *backup,

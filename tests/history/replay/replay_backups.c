@@ -324,7 +324,7 @@ replay_check_backups(struct replay *self, const struct observation *seen, size_t
         check_acks(self, node, newest, count);
     }
     for (size_t i = 0; i < count; i++)
-        replay_check_whole(self, seen[i].who, &snapshots[i]);
+        replay_check_point(self, seen[i].who, &snapshots[i]);
     for (size_t i = 0; i < count && !seen->is_after_cut; i++)
         for (size_t j = 0; j < snapshots[i].count; j++)
             if (!path_tree_find(&self->tree, snapshots[i].at[j].path) &&
@@ -336,7 +336,7 @@ replay_check_backups(struct replay *self, const struct observation *seen, size_t
 void
 replay_check_busy(struct replay *self, const char *backup, const struct snapshot *copy)
 {
-    replay_check_whole(self, backup, copy);
+    replay_check_point(self, backup, copy);
     for (size_t i = 0; i < copy->count; i++) {
         const struct snapshot_entry *found = &copy->at[i];
         const struct node *node = path_tree_find(&self->tree, found->path);

@@ -6,7 +6,7 @@
  *
  *     replay.c            runs changes, and compares the primary
  *     replay_backups.c    finds the version of a path that a backup shows
- *     replay_whole.c      checks the whole point of a backup
+ *     replay_point.c      checks the recovery point of a backup
  *     loss.c              runs a loss of the primary, with its restore
  */
 

@@ -1,6 +1,6 @@
 #include "tests/check.h"
+#include "tests/history/recovery_point.h"
 #include "tests/history/support/fixture.h"
-#include "tests/history/whole.h"
 
 #define COPY(i) (&fixture.copies[i])
 
@@ -562,7 +562,7 @@ a_backup_may_hold_only_what_was_removed_before_its_return(void)
     check(violations_by_held_file(0) == 2);
 }
 
-/* Count the violations of a whole point at seq 2 that has no file. */
+/* Count the violations of a recovery point at seq 2 that has no file. */
 static size_t
 violations_by_empty_point(bool has_unanswered_rename)
 {
@@ -575,8 +575,8 @@ violations_by_empty_point(bool has_unanswered_rename)
     add_line("e 30 2 done 3 0 0 none");
     fixture_replay();
     fixture_check_primary(UINT64_MAX);
-    snapshot_add(COPY(0), &(struct snapshot_entry){ strdup(WHOLE), .size = 2, .hash = "-" });
-    replay_check_whole(&fixture.replay, "one", COPY(0));
+    snapshot_add(COPY(0), &(struct snapshot_entry){ strdup(POINT_ROOT), .size = 2, .hash = "-" });
+    replay_check_point(&fixture.replay, "one", COPY(0));
     snapshot_free(COPY(0));
     fixture_end();
     return fixture.violations.total;
@@ -584,14 +584,15 @@ violations_by_empty_point(bool has_unanswered_rename)
 
 /* The removal began first and has the same result at /d/a, but the rename has overtaken it. */
 static void
-a_whole_point_may_show_an_unanswered_rename(void)
+a_recovery_point_may_show_an_unanswered_rename(void)
 {
     check(violations_by_empty_point(true) == 0);
     check(violations_by_empty_point(false) == 1);
 }
 
 static const struct test tests[] = {
-    { "a whole point may show an unanswered rename", a_whole_point_may_show_an_unanswered_rename },
+    { "a recovery point may show an unanswered rename",
+        a_recovery_point_may_show_an_unanswered_rename },
     { "a backup may hold only what was removed before its return",
         a_backup_may_hold_only_what_was_removed_before_its_return },
     { "a backup may be behind and catch up", a_backup_may_be_behind_and_catch_up },

@@ -6,10 +6,10 @@
  */
 
 #include "base/memory.h"
+#include "tests/history/recovery_point.h"
 #include "tests/history/replay/loss.h"
 #include "tests/history/replay/reads.h"
 #include "tests/history/replay/replay.h"
-#include "tests/history/whole.h"
 #include "tests/sim/checks/attributes.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/redirects.h"
@@ -81,20 +81,20 @@ expect(struct snapshot *expected, unsigned place, const struct snapshot *everyth
     snapshot_sort(expected);
 }
 
-/* Check that the last state is the whole point, as the status has said (operator.c). */
+/* Check that the last state is the recovery point, as the status has said (operator.c). */
 static void
 check_last_point(struct replay *replay, unsigned place, const char *name, struct snapshot *seen)
 {
     const struct order *order = &replay->order;
     const struct snapshot_entry *point;
 
-    inspect_whole_point(place, seen);
-    point = snapshot_find(seen, WHOLE);
+    inspect_recovery_point(place, seen);
+    point = snapshot_find(seen, POINT_ROOT);
     if (!replay->may_be_half)
-        replay_check_whole(replay, name, seen);
+        replay_check_point(replay, name, seen);
     if (order->count > 0 && (!point || point->size < order->ops[order->count - 1]->seq))
-        violations_add(replay->violations, RULE_NOT_WHOLE, "%s is idle, but its whole point is old",
-            name);
+        violations_add(replay->violations, RULE_INCONSISTENT,
+            "%s is idle, but its recovery point is old", name);
 }
 
 static void
@@ -183,7 +183,7 @@ check_busy_captures(struct replay *replay)
             if (capture->kind == CAPTURE_BUSY)
                 replay_check_busy(replay, names[i], &capture->seen[i]);
             else if (capture->kind == CAPTURE_POINTS)
-                replay_check_whole(replay, names[i], &capture->seen[i]);
+                replay_check_point(replay, names[i], &capture->seen[i]);
             if (replay->violations->total > before)
                 sim_trace("the snapshot of %s at %.6f is wrong", names[i],
                     (double) capture->at_ns / 1e9);

@@ -6,7 +6,7 @@
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/sums/packed.h"
-#include "tests/history/whole.h"
+#include "tests/history/recovery_point.h"
 #include "tests/sim/bucket/http.h"
 #include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/cache.h"
@@ -122,7 +122,7 @@ inspect_snapshot(unsigned place, struct snapshot *snapshot)
 }
 
 static bool
-read_for_whole(const void *place, const char *path, struct bytes *stored)
+read_for_point(const void *place, const char *path, struct bytes *stored)
 {
     return read_stored(*(const unsigned *) place, path, stored);
 }
@@ -154,21 +154,21 @@ inspect_is_ahead(unsigned place)
 }
 
 void
-inspect_whole_point(unsigned place, struct snapshot *snapshot)
+inspect_recovery_point(unsigned place, struct snapshot *snapshot)
 {
     struct bytes redone = { 0 };
 
     if (settings_is_in_memory(&world->settings, place))
         return;
     logged_add(place, snapshot, &redone);
-    whole_add(snapshot,
-        &(struct whole_place){ read_for_whole, &place, last_number(place, SEGMENTS),
+    point_add(snapshot,
+        &(struct point_source){ read_for_point, &place, last_number(place, SEGMENTS),
             .is_ahead = world->may_give_up >> place & 1, .logged = bytes_view(&redone) });
     bytes_free(&redone);
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
-        if (world->needs_migration && strstr(row->path, WHOLE) &&
+        if (world->needs_migration && strstr(row->path, POINT_ROOT) &&
             settings_is_ruled(&world->settings, row->path))
             row->mode = 0; /* new rules have excluded or included the file since */
 }
@@ -176,7 +176,7 @@ inspect_whole_point(unsigned place, struct snapshot *snapshot)
 void
 inspect_redirected_rows(unsigned place, row_visit *each, void *context)
 {
-    whole_redirected_rows(&(struct whole_place){ read_for_whole, &place,
+    point_redirected_rows(&(struct point_source){ read_for_point, &place,
                               .last_segment = last_number(place, SEGMENTS) },
         each, context);
 }
@@ -250,7 +250,7 @@ read_directly(struct backend *place, struct fiber *fiber, struct reading *readin
     struct bytes file = { 0 };
 
     (void) fiber;
-    if (!read_for_whole(place, reading->path, &file))
+    if (!read_for_point(place, reading->path, &file))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "no such file");
     reading->entry.size = file.length;
     reading->got = MIN(reading->length, file.length - reading->offset);

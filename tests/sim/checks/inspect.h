@@ -8,14 +8,14 @@
 #include "base/attributes.h"
 #include "base/bytes.h"
 #include "base/crypto/keys.h"
+#include "tests/history/recovery_point.h"
 #include "tests/history/snapshot.h"
-#include "tests/history/whole.h"
 
 /*
  * Take a snapshot.  In an encrypted place, a file that cannot be decrypted has the hash "closed".
  */
 void inspect_snapshot(unsigned place, struct snapshot *);
-void inspect_whole_point(unsigned place, struct snapshot *); /* adds as whole_add() */
+void inspect_recovery_point(unsigned place, struct snapshot *); /* adds as point_add() */
 /* Return true if the place has the file with exactly these bytes. */
 bool inspect_has(unsigned place, const char *path, const void *bytes, size_t length);
 
@@ -32,7 +32,7 @@ bool inspect_read(struct keys *, unsigned place, const char *path, struct bytes 
 
 void inspect_redirected_rows(unsigned place, row_visit *, void *context);
 
-/* Return true if the files may be ahead of the manifest: see struct whole_place. */
+/* Return true if the files may be ahead of the manifest: see struct point_source. */
 bool inspect_is_ahead(unsigned place);
 /* Open a manifest as a reader without a server does. Call only between two runs. */
 struct manifest;

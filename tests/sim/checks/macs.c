@@ -22,15 +22,16 @@ check_point(struct keys *keys, unsigned place, struct manifest *manifest,
 
     while (manifest_next_page(manifest, &pages))
         while (item_pages_next(&pages)) {
-            if (item_is_in_whole(item, head) && !mac_fits_row(keys, &item->row))
+            if (item_is_in_recovery_point(item, head) && !mac_fits_row(keys, &item->row))
                 world_fail("forged", "b%u has a wrong MAC for %s at seq %" PRIu64, place,
                     item->path, item->row.seq);
-            if (item_is_in_whole(item, head) && item->row.kind == PUT)
+            if (item_is_in_recovery_point(item, head) && item->row.kind == PUT)
                 point_files_add(&files, item_origin(item), item->row.seq);
         }
     if (!mac_fits_point(keys, head, &files))
-        world_fail("forged", "the whole point %" PRIu64 " of b%u does not fit its MAC after run %u",
-            head->whole_seq, place, world->runs);
+        world_fail("forged",
+            "the recovery point %" PRIu64 " of b%u does not fit its MAC after run %u",
+            head->recovery_seq, place, world->runs);
     item_pages_fini(&pages);
     point_files_fini(&files);
 }
@@ -43,10 +44,10 @@ check_place(struct keys *keys, unsigned place)
 
     inspect_manifest(place, &manifest);
     head = manifest.head;
-    if (head.whole_ns > 0 && head.whole_mac != 0)
+    if (head.recovery_ns > 0 && head.recovery_mac != 0)
         check_point(keys, place, &manifest, &head);
-    else if (head.whole_ns > 0 && needs_macs)
-        world_fail("forged", "the whole point of b%u has no MAC at rest", place);
+    else if (head.recovery_ns > 0 && needs_macs)
+        world_fail("forged", "the recovery point of b%u has no MAC at rest", place);
     manifest_close(&manifest);
 }
 

@@ -115,7 +115,7 @@ claim_version(unsigned backup, const struct message_item *row)
     claims_add(&claim);
 }
 
-/* New rules may exclude a file before its content arrives, as in inspect_whole_point(). */
+/* New rules may exclude a file before its content arrives, as in inspect_recovery_point(). */
 static bool
 is_ended_by_rules(const struct message_item *old)
 {

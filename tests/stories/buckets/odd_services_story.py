@@ -100,7 +100,7 @@ def refused_names(site, service):
             until(lambda: "old" not in objects(service), "the removal is applied", 30)
             same(content(service, "moved"), b"x", "the only copy of the renamed file stays")
             has(site.run("status").stdout.decode(), "x" * 40)
-            until(lambda: "a whole point" in site.run("drill").stdout.decode(), "the whole points go on", 30)
+            until(lambda: "a recovery point" in site.run("drill").stdout.decode(), "the recovery points go on", 30)
             site.knarr("mv", long + ".a", ROOT + "short")
             site.knarr("rm", "-r", ROOT + code)
             site.in_sync()
@@ -126,7 +126,7 @@ def refused_files(methods, status, code):
                 site.knarr("put", "-", ROOT + name, stdin=b"x" * size)
             site.knarr("rm", ROOT + "old")
             until(lambda: site.status("store")["dead"] == 2, "both files are refused", 30)
-            until(lambda: b"would bring 1 file," in site.run("drill").stdout, "a whole point passes the removal", 30)
+            until(lambda: b"would bring 1 file," in site.run("drill").stdout, "a recovery point passes the removal", 30)
             has(site.knarr("drill", code=1), "missing", "a.php", "b.php")
             site.knarr("rm", ROOT + "a.php")
             site.knarr("rm", ROOT + "b.php")
@@ -135,7 +135,7 @@ def refused_files(methods, status, code):
 
 
 def not_the_name(site, service):
-    """If no file can be stored, or a file has outgrown the service, the last whole point has to stay."""
+    """If no file can be stored, or a file has outgrown the service, the last recovery point has to stay."""
     with Proxy(service) as proxy:
         site.configure([store(proxy)], sync_type="async")
         site.start()
@@ -152,7 +152,7 @@ def not_the_name(site, service):
         site.write(ROOT + "later", "x", "--wait")
         site.stop()
         recover(site, service, "--from", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
-                "--whole", "--to", "out")
+                "--consistent", "--to", "out")
         same(content_of(site.path("out", RESOURCES, "grown")), b"small")
 
 
@@ -400,10 +400,10 @@ if __name__ == "__main__":
     main([
         ("a backup goes on without the conditions that a service refuses", on(Ceph, refused_conditions)),
         ("a name that the service refuses fails alone", on(Ceph, refused_names)),
-        ("a name that always gets 403 ends no whole points",
+        ("a name that always gets 403 ends no recovery points",
          on(Ceph, refused_files(("HEAD", "GET", "PUT", "POST", "DELETE"), 403, "AccessDenied"))),
-        ("a name that is refused only in an upload ends no whole points", on(Ceph, refused_files(("PUT", "POST"), 400, "Unheard"))),
-        ("a whole point waits for a file that is denied or has outgrown its copy", on(Ceph, not_the_name)),
+        ("a name that is refused only in an upload ends no recovery points", on(Ceph, refused_files(("PUT", "POST"), 400, "Unheard"))),
+        ("a recovery point waits for a file that is denied or has outgrown its copy", on(Ceph, not_the_name)),
         ("a backslash is escaped, because some services read it as a slash", on(Ceph, backslash)),
         ("a refused HEAD stops no file, and blames no keys", on(Ceph, refused_heads)),
         ("a limit on the size of requests is named", on(Ceph, limited_bodies)),

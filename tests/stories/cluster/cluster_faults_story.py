@@ -109,7 +109,7 @@ def faults(rig):
         rig.knarr("rm", "-r", "load", at=leader)
         count += len(injected)
         changes += len(load.acknowledged)
-    has(rig.knarr("drill", "--all"), "a whole point")
+    has(rig.knarr("drill", "--all"), "a recovery point")
     same(sum(rig.log(name).count("backup_filled backup=far") for name in NAMES), 1, "comparisons of the backup")
     print("    %d faults, %d acknowledged changes" % (count, changes))
 

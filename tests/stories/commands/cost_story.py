@@ -39,9 +39,9 @@ def steady_writes(knarr, meter):
     at_most(meter.bill(lambda: each_second(knarr.write, 70)).of(*WRITES), 3.2 * 70, "70 writes")
     last = knarr.site.knarr("read", "note")
     knarr.site.stop(signal.SIGKILL)
-    knarr.restore("--whole")
+    knarr.restore("--consistent")
     knarr.start()
-    same(knarr.site.knarr("read", "note"), last, "the whole point")
+    same(knarr.site.knarr("read", "note"), last, "the recovery point")
 
 
 def failing_file(knarr, meter):
@@ -107,7 +107,7 @@ stories = [
     ("a lone change costs the same in sync mode", metered(lone_changes, sync_type="sync", write_ack_count=1)),
     ("a lone change costs the same with encryption", metered(lone_changes, is_encrypted=True)),
     ("a lone change costs the same with versioning", metered(versioned)),
-    ("steady writes share their segments, and end in a whole point", metered(steady_writes)),
+    ("steady writes share their segments, and end in a recovery point", metered(steady_writes)),
     ("a file that keeps failing costs no segment", metered(failing_file)),
     ("a fill and a restore cost about a request for each file, and rest costs only the marker", metered(fill_and_rest)),
 ]

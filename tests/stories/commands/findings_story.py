@@ -307,7 +307,7 @@ def lost_manifest(site):
     same(site.logged().count("manifest_damaged") >= 2, True)
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "b1", "--whole")
+    site.knarr("restore", "b1", "--consistent")
     same(content_of(at(site, PRIMARY, "a")), b"x")
 
 

@@ -352,7 +352,7 @@ def lag_in_a_restore(site):
     make(site, {"a": b"a"})
     serve(site, keeping(site))
     site.knarr("folder", "add", "source", URI, "--external")
-    until(lambda: any(lag()), "the whole point has the lag")
+    until(lambda: any(lag()), "the recovery point has the lag")
     has(restored(), "folders (1)", "since the server's last start")
 
     site.start()
@@ -362,7 +362,7 @@ def lag_in_a_restore(site):
     watcher.terminate()
     watcher.wait()
     await_finding(site, "the watcher has ended")
-    until(lambda: any(lag()), "the whole point has the lag")
+    until(lambda: any(lag()), "the recovery point has the lag")
     has(restored(), "the watcher has lagged since 2")
 
     site.start()

@@ -77,7 +77,7 @@ def from_backup(site, service, encrypts):
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
         with overlapping(proxy, "restore"):
-            site.knarr("restore", "--whole")
+            site.knarr("restore", "--consistent")
         site.start()
         site.in_sync()
         check_film(site)

@@ -334,7 +334,7 @@ def half_lost(site):
 
 
 def in_mid_work(site, is_encrypted=False):
-    """The backup cannot take one file, so every later change is after the last whole point."""
+    """The backup cannot take one file, so every later change is after the last recovery point."""
     first = {"log": "x" * 200000, "a": "first", "gone": "gone", "d/in": "in", "f": "file"}
     encrypt(site, flaky("b", site.path("b"), site.steer("control", "")), on=is_encrypted)
     site.start()
@@ -359,7 +359,7 @@ def in_mid_work(site, is_encrypted=False):
     if not is_encrypted:
         same(contents(site), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
     for _ in range(2):
-        has(site.knarr("restore", "--whole"), ", a whole point")
+        has(site.knarr("restore", "--consistent"), ", a recovery point")
         site.start()
         until(lambda: site.run("backup", "prune", "b", "--yes") and site.run("backup", "retry") and site.status("b")["state"] == "idle",
               "the later directory is out of the way")
@@ -426,7 +426,7 @@ def lower_positions(site):
     has(site.knarr("restore", code=1), "older (1)")
     ends_well(site, {"a": "first"}, "b")
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--whole")
+    site.knarr("restore", "--consistent")
     same(contents(site), {"a": "first"})
 
 
@@ -507,7 +507,7 @@ stories = [
     ("an unreachable backup also keeps its newer files if the catalog survived", lambda site: unseen(site, False)),
     ("before the first start, the same command adds a late backup", seen_late),
     ("a backup that missed a restore brings nothing back unasked", missed_restore),
-    ("a backup in mid-work gives all writes, or exactly its whole point", in_mid_work),
+    ("a backup in mid-work gives all writes, or exactly its recovery point", in_mid_work),
     ("an encrypted backup in mid-work restores with a retired key", lambda site: in_mid_work(site, True)),
     ("a wrong copy never reaches the primary, and no prune takes the last copy", damaged_last_copy),
     ("a backup that fills or pauses passes no drill", still_filling),

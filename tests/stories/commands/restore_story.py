@@ -183,11 +183,11 @@ def not_empty(site):
     same(tree(site.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
     now = os.stat(primary + "d/e/large")
     same((now.st_ino, now.st_mtime_ns), (large.st_ino, large.st_mtime_ns))
-    has(site.knarr("restore", "--whole"), "restored 0 files", "aside (1)")
+    has(site.knarr("restore", "--consistent"), "restored 0 files", "aside (1)")
     same(tree(site.path("data/viking")), whole)
     same(aside(site), [b"a", b"d/empty/inside", b"mine", b"nothing"])
     site.start()
-    has(site.refused("restore", "--whole"), "stop the server first")
+    has(site.refused("restore", "--consistent"), "stop the server first")
 
 
 def while_serving(site):

@@ -162,7 +162,7 @@ def emptied(site, service):
     for key in objects(service, ""):
         service.ask("DELETE", "/%s/%s" % (service.bucket, urllib.parse.quote(key)))
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--from", "b", "--at", before, "--whole")
+    site.knarr("restore", "--from", "b", "--at", before, "--consistent")
     same(tree(site.path("data/viking/default/resources")), {b"a": b"a", b"d": None, b"d/b c+d": b"d/b c+d"})
 
 

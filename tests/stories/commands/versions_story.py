@@ -483,8 +483,8 @@ def one_was_away(site):
     site.in_sync()
     same(site.knarr("ls", "d", "--at", first, "--from", "b"), "old\n")
     has(site.refused("ls", "d", "--at", second, "--from", "b"), "d/changed may have had", "d/removed may have had")
-    whole = site.run("ls", "d", "--at", second, "--from", "b", "--whole", check=True)
-    same((whole.stdout, b"the whole point is from" in whole.stderr), (b"old\n", True))
+    whole = site.run("ls", "d", "--at", second, "--from", "b", "--consistent", check=True)
+    same((whole.stdout, b"the recovery point is from" in whole.stderr), (b"old\n", True))
     site.knarr("restore", "--at", second, "--overwrite")
     same(files(site), {"d/old": b"old", "d/changed": b"d/changed", "d/removed": b"d/removed"})
 
@@ -640,7 +640,7 @@ def pruned_past(site):
     site.knarr("rm", "gone")
     after = moment(site)
     site.knarr("backup", "prune", "b", "--versions-before", after, "--yes")
-    for more in [], ["--whole"]:
+    for more in [], ["--consistent"]:
         site.knarr("ls", ".", "--at", before, *more, code=1)
     same(site.knarr("ls", ".", "--at", after), "stays\n")
     site.configure([backup("b", site.path("b"))])

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """restic and a table work through the S3 API while the only backup lags. Then the primary is lost.
 
-After `knarr restore --whole`, both pass their own check, and continue on the restored files. Each loss waits until the
-backup has reached a new whole point under load, and then for a random time. KNARR_SEED chooses these times and the sizes.
+After `knarr restore --consistent`, both pass their own check, and continue on the restored files. Each loss waits until the
+backup has reached a new recovery point under load, and then for a random time. KNARR_SEED chooses these times and the sizes.
 """
 
 import base64
@@ -115,26 +115,26 @@ def work(program, url, is_lost):
             raise
 
 
-def await_whole_point(site):
-    """Wait for a whole point after this call, while the backup lags."""
+def await_recovery_point(site):
+    """Wait for a recovery point after this call, while the backup lags."""
     def is_reached():
         passed_ms = (time.monotonic() - began) * 1000
         status = site.status()
-        return status["pending"] > 0 and status.get("whole_ms", passed_ms) < passed_ms
+        return status["pending"] > 0 and status.get("recovery_point_ms", passed_ms) < passed_ms
 
     began = time.monotonic()
-    until(is_reached, "a new whole point of a lagging backup")
+    until(is_reached, "a new recovery point of a lagging backup")
 
 
 def lose_primary(site, s3, table, restic, delay_seconds):
-    """Returns a version of the table that the last whole point has passed."""
+    """Returns a version of the table that the last recovery point has passed."""
     is_lost, prunes, first = threading.Event(), restic.prunes, table.manifest["version"]
     with ThreadPoolExecutor() as pool:
         jobs = [pool.submit(work, program, s3.url, is_lost) for program in (table, restic)]
         try:
             until(lambda: restic.prunes > prunes and table.manifest["version"] > first, "a prune and a commit")
             promised = table.manifest["version"]
-            await_whole_point(site)
+            await_recovery_point(site)
             time.sleep(delay_seconds)
         finally:
             is_lost.set()
@@ -160,20 +160,20 @@ def losses(site, count, seed, is_encrypted=False, rate="300K"):
         site.knarr("backup", "limit", "b1", rate)
         promised = lose_primary(site, s3, table, restic, chance.uniform(0, 3))
         written = table.manifest["version"]
-        site.knarr("restore", "--whole")
+        site.knarr("restore", "--consistent")
         s3 = after(site, site.start)
         table.check(s3)
         restic.check(s3)
         assert table.manifest["version"] >= promised, "version %d, but the status showed %d" % (table.manifest["version"], promised)
         behind.append(written - table.manifest["version"])
-    print("seed %d: %d prunes; the whole points lacked %s commits of the table" % (seed, restic.prunes, behind))
+    print("seed %d: %d prunes; the recovery points lacked %s commits of the table" % (seed, restic.prunes, behind))
     assert 2 * sum(commits > 0 for commits in behind) >= count, "the backup has hardly lagged"
 
 
 stories = [
-    ("a few losses of the primary leave restic and a table whole", functools.partial(losses, count=2, seed=1, rate="800K")),
-    ("many losses of the primary leave restic and a table whole", functools.partial(losses, count=15, seed=SEED)),
-    ("many losses of an encrypted primary leave restic and a table whole", functools.partial(losses, count=10, seed=SEED + 3, is_encrypted=True)),
+    ("a few losses of the primary leave restic and a table consistent", functools.partial(losses, count=2, seed=1, rate="800K")),
+    ("many losses of the primary leave restic and a table consistent", functools.partial(losses, count=15, seed=SEED)),
+    ("many losses of an encrypted primary leave restic and a table consistent", functools.partial(losses, count=10, seed=SEED + 3, is_encrypted=True)),
 ]
 
 if __name__ == "__main__":

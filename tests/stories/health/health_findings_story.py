@@ -123,8 +123,8 @@ def lost(site):
     same(site.knarr("read", "lost"), "x")
 
 
-def no_whole_point(site):
-    """The late file fits only without the removed file, which the last whole point needs."""
+def no_recovery_point(site):
+    """The late file fits only without the removed file, which the last recovery point needs."""
     with Mounted(site, "small", 28 * MIB):
         site.steer("small/filler", "x" * 16 * MIB)
         begin(site, backup("b1", site.path("small/b1")))
@@ -134,7 +134,7 @@ def no_whole_point(site):
         expect(site, "copies_failing", "b1", "space")
         site.knarr("rm", "old", "--wait")
         put(site, "late", os.urandom(7 * MIB))
-        has(expect(site, "no_whole_point", "b1"), "free space on b1")
+        has(expect(site, "no_recovery_point", "b1"), "free space on b1")
         os.remove(site.path("small/filler"))
         ends_ok(site)
 
@@ -161,6 +161,6 @@ main([
     ("a file that the server cannot read is a problem", unreadable),
     ("versions without their key, or with damage, are a problem", versions),
     ("a restore ends the problem of lost files", lost),
-    ("free space brings the whole point back", no_whole_point),
+    ("free space brings the recovery point back", no_recovery_point),
     ("an overdue scan is a problem", overdue),
 ])

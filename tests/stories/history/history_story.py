@@ -75,7 +75,7 @@ def only_the_present(site):
     site.configure([disk(site)])
     before, _ = two_states(site)
     has(site.knarr("drill", "--all"), "would bring 4 files")
-    for words in ["restore"], ["restore", "--whole"], ["promote", "b"]:
+    for words in ["restore"], ["restore", "--consistent"], ["promote", "b"]:
         lose_primary(site, catalog=True)
         site.knarr(*words)
         primary_has(site, AFTER)
@@ -126,14 +126,14 @@ def lost_removal(site):
 def earlier_time(site):
     site.configure([disk(site), disk(site, "c")])
     before, after = two_states(site)
-    for words in ["--whole"], ["c"], []:
+    for words in ["--consistent"], ["c"], []:
         lose_primary(site, catalog=True)
         site.knarr("restore", "--at", before, *words)
         primary_has(site, BEFORE)
     same(os.stat(site.path("data/viking/default/resources/d")).st_mode & 0o777, 0o750)
     backups_go_on(site, BEFORE)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--at", after, "--whole")
+    site.knarr("restore", "--at", after, "--consistent")
     primary_has(site, AFTER)
     backups_go_on(site, AFTER)
 
@@ -145,7 +145,7 @@ def one_path(site):
     has(site.refused("restore", "d/never", "--at", before), "nothing can be restored")
     site.knarr("restore", "d/removed", "--at", before)
     primary_has(site, {**AFTER, b"d": None, b"d/removed": b"precious"})
-    site.knarr("restore", "b", "changed", "--at", before, "--whole", "--overwrite")
+    site.knarr("restore", "b", "changed", "--at", before, "--consistent", "--overwrite")
     backups_go_on(site, {**AFTER, b"d": None, b"d/removed": b"precious", b"changed": b"first"})
 
 

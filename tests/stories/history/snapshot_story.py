@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The snapshot of OpenViking's state comes back from one whole point, and fills no backup. The stories write the snapshots themselves."""
+"""The snapshot of OpenViking's state comes back from one recovery point, and fills no backup. The stories write the snapshots themselves."""
 
 import datetime
 import glob
@@ -150,7 +150,7 @@ def thinned(configure):
         same((site.knarr("read", NOTE), site.knarr("read", STATE + "list")), ("note d", "f"))
         site.in_sync()
         site.stop()
-        for name, snapshot, words in ("b", "a", []), ("e", "c", []), ("e", "c", ["--whole"]):
+        for name, snapshot, words in ("b", "a", []), ("e", "c", []), ("e", "c", ["--consistent"]):
             lose_primary(site, catalog=True)
             site.knarr("restore", "--at", times[name], *words)
             has_snapshot(site, snapshot)
@@ -160,10 +160,10 @@ def thinned(configure):
 
 
 if __name__ == "__main__":
-    main([("a lagging backup gives the snapshot of its whole point, and later files", dead_disk(plain)),
+    main([("a lagging backup gives the snapshot of its recovery point, and later files", dead_disk(plain)),
           ("the same holds with encryption and versions", dead_disk(encrypt, keep_days=30)),
           ("the same holds if the catalog survives", dead_disk(plain, loses_catalog=False)),
           ("a primary that survives keeps its newer snapshot", surviving_primary),
-          ("of several backups, the newest whole point with all pieces counts", several_backups),
+          ("of several backups, the newest recovery point with all pieces counts", several_backups),
           ("only hourly snapshots stay, and --at gives such a snapshot", thinned(plain)),
           ("an encrypted backup thins the snapshots, too", thinned(encrypt))])

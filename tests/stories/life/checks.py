@@ -53,8 +53,8 @@ def backups_restore_the_model(life):
         code, text = clone.run("restore")
         clone.start()
         found, modes = clone.files(), clone.modes()
-    # The whole point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
-    returned = text.partition("removed after the last whole point")[2].split()
+    # The recovery point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
+    returned = text.partition("removed after the last recovery point")[2].split()
     extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
     compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
     if not life.has_outage():

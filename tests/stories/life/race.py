@@ -150,7 +150,7 @@ class Race:
             if contents[0] is not None:
                 self.life.model.files[path] = contents[0]
 
-    def check_whole_point(self, found):
+    def check_recovery_point(self, found):
         """A state that the primary once had includes every write before its newest one."""
         restored = {write.path: write for write in self.writes if found.get(write.path) == write.content}
         end = max((write.seq for write in restored.values()), default=0)

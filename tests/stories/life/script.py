@@ -33,11 +33,11 @@ TOUR = """
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
     promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
-    restore_whole settled; lose_in_outage a all; encrypt
+    recover_consistent settled; lose_in_outage a all; encrypt
 """
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
-    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; restore_whole racing; restore all racing
+    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; restore all racing
 """
 
 # Short lives that have failed before.

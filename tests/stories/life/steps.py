@@ -579,13 +579,13 @@ def prepare_loss(life, timing):
     life.uploads.clear()  # only the primary has their parts
 
 
-def lose(life, part, timing, command, is_whole=False):
+def lose(life, part, timing, command, is_consistent=False):
     """Loses a part of the workspace, runs the command, and continues with the files that come back."""
     real = life.real
     prepare_loss(life, timing)
     race = run_race(life, real.crash) if timing == "racing" else real.crash()
     if race:
-        race.note_states(keeps_acknowledged=not is_whole)
+        race.note_states(keeps_acknowledged=not is_consistent)
     is_lagging = bool(race) or any(files != life.model.files for files in life.recent)
     for name in sorted(real.detached):
         healing.attach(life, name)
@@ -600,8 +600,8 @@ def lose(life, part, timing, command, is_whole=False):
         poll(lambda: set(real.states().values()) <= {"idle", "stalled"}, "all backups answer")
     found = real.files()
     checks.loss_is_within_the_lag(life, found)
-    if race and is_whole:
-        race.check_whole_point(found)
+    if race and is_consistent:
+        race.check_recovery_point(found)
     life.model.files, life.is_rearranged = found, True
     folder.settle(life, may_be_held=is_lagging)
 
@@ -610,10 +610,10 @@ def restore(life, part, timing):
     lose(life, part, timing, lambda: life.real.run("restore"))
 
 
-def restore_whole(life, timing):
-    if life.has_done("fill"):  # a full backup gives up its whole point
+def recover_consistent(life, timing):
+    if life.has_done("fill"):  # a full backup gives up its recovery point
         heal(life)
-    lose(life, "all", timing, lambda: life.real.run("restore", "--whole"), is_whole=True)
+    lose(life, "all", timing, lambda: life.real.run("restore", "--consistent"), is_consistent=True)
 
 
 def promote(life, name, timing):
@@ -687,7 +687,7 @@ STEPS = [
     Row("races", 1, overwrite),
     Row("races", 1, kill_server, "racing"),
     Row("races", 1, restore, "all racing"),
-    Row("races", 1, restore_whole, "racing"),
+    Row("races", 1, recover_consistent, "racing"),
     Row("uploads", 1, begin_upload, "{path} {style}", later="finish_upload {path}"),
     Row("uploads", 0, finish_upload),
     Row("folders", 3, save, "{watched} {size}"),
@@ -739,7 +739,7 @@ STEPS = [
     Row("mistakes", 0, undo),
     Row("losses", 1, restore, "all {timing}"),
     Row("losses", 1, restore, "files {timing}"),
-    Row("losses", 1, restore_whole, "{timing}"),
+    Row("losses", 1, recover_consistent, "{timing}"),
     Row("losses", 1, lose_catalog),
     Row("promotions", 1, promote, "{backup} {timing}"),
     Row("disasters", 2, lose_in_outage, "{backup} all"),

@@ -405,7 +405,7 @@ def no_rollback_without_a_term(site):
 
 
 def after_the_point(site):
-    """The backup refuses one file, so the later writes are in no whole point."""
+    """The backup refuses one file, so the later writes are in no recovery point."""
     site.configure([flaky("b", site.path("b"), site.steer("control", ""))])
     site.start()
     write_all(site, "first")
@@ -414,7 +414,7 @@ def after_the_point(site):
     write_all(site, "stuck")
     site.write(ROOT + "d/later", "later", "--wait")
     for _ in range(2):
-        restore(site, "--whole")
+        restore(site, "--consistent")
         is_well(site)
         same((names_on(site, "b"), contents_below(site, "b/.knarr-aside")), (["first"], ["later"]))
 
@@ -622,7 +622,7 @@ stories = [
     ("a longer term does not miss the versions that a term of zero has freed", longer_term),
     ("files after the chosen time stay as versions, or are set aside", rolled_back),
     ("--at refuses if the backups at hand have a term of zero", no_rollback_without_a_term),
-    ("files after the whole point are set aside", after_the_point),
+    ("files after the recovery point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
     ("knarr key encrypt finishes after a restore", then_encrypted),
     ("after a lost catalog, --at doubts no right answer", past_stays_certain),

@@ -20,7 +20,7 @@ from versions_story import moment
 
 TOP, ROOT = "/default/resources/", "viking://resources"
 PATH, POSITION, SEQ, KIND, MTIME, HASH, STATE, COPY, CONTENT_PATH, MAC = 1, 2, 3, 5, 8, 9, 13, 15, 42, 43  # in an ITEM
-WHOLE_SEQ, POINT_NS, WHOLE_MAC = 9, 18, 24  # in a SEGMENT
+RECOVERY_SEQ, POINT_NS, RECOVERY_MAC = 9, 18, 24  # in a SEGMENT
 FILES = {"one": "one", "two": "two", "six": "six"}
 
 
@@ -98,7 +98,7 @@ def format_of_macs(site):
             digest ^= mac(2, row["seq"], strings=[path.encode()])
             numbers = [row[name] for name in ("seq", "changed_ns", "kind", "size", "mode", "mtime_ns", "label", "excluded")]
             same(last_items(site)[path][MAC], mac(1, *numbers, 0, strings=[path.encode(), row["hash"], row["attributes"]]))
-    same(records_of(segment_files(site.path("c"))[-1])[0][WHOLE_MAC], mac(3, head["whole_seq"], head["whole_ns"], digest))
+    same(records_of(segment_files(site.path("c"))[-1])[0][RECOVERY_MAC], mac(3, head["recovery_seq"], head["recovery_ns"], digest))
 
 
 def forged_rows(site):
@@ -107,9 +107,9 @@ def forged_rows(site):
     items = last_items(site)
     shutil.copy2(site.path("c" + TOP + "two"), site.path("c" + TOP + "added"))
     add_segment(site, [swap(site), later(items[TOP + "two"], path=TOP + "added", mac=0),
-                       later(items[TOP + "six"], kind=TOMBSTONE)], lambda head: head.__setitem__(WHOLE_SEQ, head[WHOLE_SEQ] + 2000))
+                       later(items[TOP + "six"], kind=TOMBSTONE)], lambda head: head.__setitem__(RECOVERY_SEQ, head[RECOVERY_SEQ] + 2000))
     has(site.knarr("drill", code=1), "forged")
-    has(site.knarr("restore", code=1), "viking://resources/one (on 'c')", "viking://resources/added (on 'c')", "the whole point of 'c'")
+    has(site.knarr("restore", code=1), "viking://resources/one (on 'c')", "viking://resources/added (on 'c')", "the recovery point of 'c'")
     ends_with(site, FILES)
 
 
@@ -152,7 +152,7 @@ def forged_attributes(site):
     lose_primary(site)
     os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
     add_segment(site, [forgotten(last_items(site)[TOP + "files/file.zip"])])
-    has(site.knarr("restore", code=1), "the whole point of 'c'")
+    has(site.knarr("restore", code=1), "the recovery point of 'c'")
     site.start()
     site.knarr("get", "-r", "files", "back")
     same([os.path.islink(site.path("back", name)) for name in ("link.zip", "file.zip")], [True, False])
@@ -179,14 +179,14 @@ def through_a_link(site):
 
 
 def omitted_row(site, strips_mac):
-    """Only c has the last change, and so the newest whole point."""
+    """Only c has the last change, and so the newest recovery point."""
     begin(site)
     site.knarr("backup", "pause", "a")
     site.write("last", "last", "--acks", "1")
     site.knarr("wait", "--on", "c")
     lose_primary(site)
-    add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: strips_mac and head.__setitem__(WHOLE_MAC, 0))
-    same("the whole point of 'c'" in site.knarr("restore", code=0 if strips_mac else 1), not strips_mac)
+    add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: strips_mac and head.__setitem__(RECOVERY_MAC, 0))
+    same("the recovery point of 'c'" in site.knarr("restore", code=0 if strips_mac else 1), not strips_mac)
     ends_with(site, {**FILES, "last": "last"})
 
 
@@ -202,7 +202,7 @@ def replayed_row(site):
         file.write(content)
     twin = [*old[:PATH], "/.knarr-prior/rows/1", *old[PATH + 1:26], 1 << 50, old[PATH], *old[28:]]
     add_segment(site, [old, twin])
-    has(site.knarr("restore", "c", "--whole", code=1), "the whole point of 'c'")
+    has(site.knarr("restore", "c", "--consistent", code=1), "the recovery point of 'c'")
     ends_with(site, {"one": "one", "two": "two"})
 
 
@@ -214,7 +214,7 @@ def forged_marker(site):
     site.knarr("wait", "--on", "a")
     lose_primary(site)
     marker = content_of(site.path("c/.knarr-place")).decode()
-    seq = head_of(site.path("c"))["whole_seq"]
+    seq = head_of(site.path("c"))["recovery_seq"]
     marker = re.sub(r"(life \w+ \d+)\n$", r"\1 %d\nlife 1234567812345678 %d\n" % (seq + 1, 5 << 32), marker)
     replace(site.path("c/.knarr-place"), re.sub(r"seq \d+", "seq %d" % ((5 << 32) + 9), marker))
     has(site.refused("restore"), "Name the backup that counts, for example: knarr restore a")
@@ -360,15 +360,15 @@ def hidden_version(site):
 
 if __name__ == "__main__":
     main([
-        ("rows and whole points have the documented MACs", format_of_macs),
+        ("rows and recovery points have the documented MACs", format_of_macs),
         ("a restore names and ignores swapped, added and removed files", forged_rows),
         ("another file does not pass as an older version", older_copy),
         ("a marker does not make old rows newer than the catalog", lambda site: outranks_catalog(site, lambda text: text.rstrip() + " 1\n")),
         ("nor does the marker of a named backup", lambda site: outranks_catalog(site, lambda text: text + "workspace other\n", "c")),
         ("attributes come from a row, and not from a copy", forged_attributes),
         ("--to writes nothing through a link", through_a_link),
-        ("a whole point that omits a file does not count", lambda site: omitted_row(site, False)),
-        ("nor does a whole point without a MAC", lambda site: omitted_row(site, True)),
+        ("a recovery point that omits a file does not count", lambda site: omitted_row(site, False)),
+        ("nor does a recovery point without a MAC", lambda site: omitted_row(site, True)),
         ("a removed file does not return with its old row", replayed_row),
         ("a forged marker does not make an honest backup a fork", forged_marker),
         ("the restore of a catalog takes no forged row of a redirected file", lost_catalog),

@@ -356,7 +356,7 @@ def surviving_primary(site):
     os.makedirs(site.path("docs/viking"))
     replace(site.path("docs/viking/saga.txt"), "mine")
     has(recover(site, "--key", key, "--dir", "docs", code=1), "has other files")
-    has(recover(site, "--key", key, "--whole", code=1), "would set them back")
+    has(recover(site, "--key", key, "--consistent", code=1), "would set them back")
     has(recover(site, "--key", key), "Start the server:")
     said = recover(site, "--key", key, "--at", "2020-01-01", code=1)
     assert "stays as it is" in said and "Start the server:" not in said, said
@@ -513,7 +513,7 @@ def odd_tree(site):
     then = moment(site)
     site.knarr("get", "-r", "viking://resources", "resources")
     site.knarr("get", "-r", "s3://keys", "keys")
-    for directory, words in ("now", ()), ("then", ("--at", then, "--whole")):
+    for directory, words in ("now", ()), ("then", ("--at", then, "--consistent")):
         recover(site, "--key", copy_key(site), "--to", directory, *words, source="b")
         same(described(site.path(directory, RESOURCES)), described(site.path("resources")))
         same(described(site.path(directory, "default/buckets/keys")), described(site.path("keys")))
@@ -536,7 +536,7 @@ def one_path(site):
     burn(site)
     os.remove(site.path("a", RESOURCES, "other"))
     for number, (words, files) in enumerate([
-            (("viking://resources/d/sub/",), ["d/sub/z"]), (("d/subway",), ["d/subway"]), (("d/sub", "--whole"), ["d/sub/z"]),
+            (("viking://resources/d/sub/",), ["d/sub/z"]), (("d/subway",), ["d/subway"]), (("d/sub", "--consistent"), ["d/sub/z"]),
             (("/default/resources/d",), ["d/sub/z", "d/subway"]), (("d/sub", "--at", then), ["d/sub/x", "d/sub/y.zip"]),
             ((site.path("photos/2024"),), ["photos/2024/1.jpg", "photos/2024/link"])]):
         has(recover(site, "--key", key, "--to", "out%d" % number, *words), "restored %d file" % len(files))

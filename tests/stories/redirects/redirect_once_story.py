@@ -64,7 +64,7 @@ def without_the_workspace(site, bucket, is_encrypted):
     begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
     write(site, contents)
     before = kept(bucket)
-    for lost, options in ("data/.knarr", ()), ("data", ()), ("data/viking", ()), ("data", ("--whole",)):
+    for lost, options in ("data/.knarr", ()), ("data", ()), ("data/viking", ()), ("data", ("--consistent",)):
         same(site.stop(), 0)
         shutil.rmtree(site.path(lost))
         site.knarr("restore", *options)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Every bucket has real whole points, wherever a crash ends its requests."""
+"""Every bucket has real recovery points, wherever a crash ends its requests."""
 
 import signal
 
@@ -42,8 +42,8 @@ def begin(knarr, content="old"):
     knarr.meter.requests.clear()
 
 
-def expect_whole(knarr, content):
-    knarr.restore("--whole")
+def expect_point(knarr, content):
+    knarr.restore("--consistent")
     knarr.start()
     same(knarr.site.knarr("read", "pointer"), content)
     knarr.site.refused("read", "denied")
@@ -54,7 +54,7 @@ def interrupted_overwrite(knarr, meter):
     for lands in False, True:
         begin(knarr)
         crash_in_write(knarr, "new", lands)
-        expect_whole(knarr, "old")
+        expect_point(knarr, "old")
 
 
 def interrupted_overwrite_and_more(knarr, meter):
@@ -70,7 +70,7 @@ def interrupted_overwrite_and_more(knarr, meter):
     knarr.site.start()
     knarr.site.write("pointer", "4th", "--wait")
     knarr.stop()
-    expect_whole(knarr, "old")
+    expect_point(knarr, "old")
 
 
 def behind_pending_data(knarr, meter, copies=True):
@@ -86,7 +86,7 @@ def behind_pending_data(knarr, meter, copies=True):
             knarr.stop()
         if ending != "crash and restart":  # the id of the interrupted upload is unknown
             same(bool(meter.requests.of("COPY")), copies, ending)
-        expect_whole(knarr, "before the " + ending)
+        expect_point(knarr, "before the " + ending)
 
 
 def versioned(knarr, meter):
@@ -95,7 +95,7 @@ def versioned(knarr, meter):
 
 
 stories = [
-    ("an interrupted overwrite keeps the whole point, whether or not its upload has landed", metered(interrupted_overwrite)),
+    ("an interrupted overwrite keeps the recovery point, whether or not its upload has landed", metered(interrupted_overwrite)),
     ("that point also outlives later changes", metered(interrupted_overwrite_and_more, is_encrypted=True)),
     ("an overwrite behind a pending file keeps the old object", metered(behind_pending_data)),
     ("a versioned bucket keeps the old object without a copy", metered(versioned, is_encrypted=True)),

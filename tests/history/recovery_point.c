@@ -1,4 +1,4 @@
-#include "tests/history/whole.h"
+#include "tests/history/recovery_point.h"
 
 #include "base/content_hash.h"
 #include "base/memory.h"
@@ -21,7 +21,7 @@ struct row {
 
 /* Append the head and the items of a valid segment. */
 static bool
-read_segment(const struct whole_place *place, uint64_t number, struct message *head,
+read_segment(const struct point_source *place, uint64_t number, struct message *head,
     struct bytes *items)
 {
     char *path = memory_print(SEGMENTS "/%016" PRIx64, number);
@@ -41,7 +41,7 @@ read_segment(const struct whole_place *place, uint64_t number, struct message *h
 }
 
 static void
-read_redone(const struct whole_place *place, struct message_segment *head, struct bytes *items)
+read_redone(const struct point_source *place, struct message_segment *head, struct bytes *items)
 {
     struct bytes file = { NULL, 0, 0 };
     struct view rest = place->logged;
@@ -52,7 +52,8 @@ read_redone(const struct whole_place *place, struct message_segment *head, struc
     if (rest.length > 0 && message_next(&rest, &logged) &&
         head->number <= logged.segment.number + 1) {
         bytes_add(items, rest);
-        if (logged.segment.series == head->series && logged.segment.whole_seq >= head->whole_seq)
+        if (logged.segment.series == head->series &&
+            logged.segment.recovery_seq >= head->recovery_seq)
             *head = logged.segment;
     }
     bytes_free(&file);
@@ -105,13 +106,14 @@ replay_items(struct view items)
 }
 
 static bool
-is_whole_file(const struct message_item *item, const struct message_segment *head)
+is_file_of_point(const struct message_item *item, const struct message_segment *head)
 {
     const bool was_current =
-        item->seq <= head->whole_seq && (item->until == 0 || item->until > head->whole_seq);
-    const uint64_t passes = (item->series - head->whole_series) % PASSES;
-    const bool is_in_series = item->series == head->series || item->series == head->whole_series ||
-        passes < (head->series - head->whole_series) % PASSES;
+        item->seq <= head->recovery_seq && (item->until == 0 || item->until > head->recovery_seq);
+    const uint64_t passes = (item->series - head->recovery_series) % PASSES;
+    const bool is_in_series = item->series == head->series ||
+        item->series == head->recovery_series ||
+        passes < (head->series - head->recovery_series) % PASSES;
 
     return item->kind == A_FILE && was_current && is_in_series;
 }
@@ -133,23 +135,23 @@ add_object_version(struct snapshot *snapshot, const struct row *row)
 }
 
 static void
-add_rows(struct snapshot *snapshot, const struct whole_place *place,
+add_rows(struct snapshot *snapshot, const struct point_source *place,
     const struct message_segment *head, struct row *rows)
 {
     struct row *row, *next;
 
     snapshot_add(snapshot,
-        &(struct snapshot_entry){ .path = memory_print(WHOLE),
-            .size = head->whole_seq,
+        &(struct snapshot_entry){ .path = memory_print(POINT_ROOT),
+            .size = head->recovery_seq,
             .hash = "-" });
     HASH_ITER(hh, rows, row, next)
     {
         const struct message_item *item = &row->item;
         const struct view path = item->until > 0 ? item->origin : item->path;
 
-        if (is_whole_file(item, head))
+        if (is_file_of_point(item, head))
             snapshot_add(snapshot,
-                &(struct snapshot_entry){ .path = memory_print(WHOLE "%.*s", VIEW(path)),
+                &(struct snapshot_entry){ .path = memory_print(POINT_ROOT "%.*s", VIEW(path)),
                     .size = item->size,
                     .hash = "-",
                     .mode = !item->excluded && !place->is_ahead });
@@ -161,7 +163,7 @@ add_rows(struct snapshot *snapshot, const struct whole_place *place,
 }
 
 static bool
-read_manifest(const struct whole_place *place, struct message *head, struct bytes *items)
+read_manifest(const struct point_source *place, struct message *head, struct bytes *items)
 {
     struct message earlier;
     bool is_valid = read_segment(place, place->last_segment, head, NULL) ||
@@ -176,19 +178,19 @@ read_manifest(const struct whole_place *place, struct message *head, struct byte
 }
 
 void
-whole_add(struct snapshot *snapshot, const struct whole_place *place)
+point_add(struct snapshot *snapshot, const struct point_source *place)
 {
     struct bytes items = { NULL, 0, 0 };
     struct message head = { .tag = SEGMENT };
     const bool is_valid = read_manifest(place, &head, &items);
 
-    if (is_valid && head.segment.whole_ns > 0)
+    if (is_valid && head.segment.recovery_ns > 0)
         add_rows(snapshot, place, &head.segment, replay_items(bytes_view(&items)));
     bytes_free(&items);
 }
 
 void
-whole_redirected_rows(const struct whole_place *place, row_visit *each, void *context)
+point_redirected_rows(const struct point_source *place, row_visit *each, void *context)
 {
     struct bytes items = { NULL, 0, 0 };
     struct message head = { .tag = SEGMENT };
@@ -221,15 +223,15 @@ read_file(const void *directory, const char *path, struct bytes *stored)
 }
 
 void
-whole_add_directory(struct snapshot *snapshot, const char *directory)
+point_add_directory(struct snapshot *snapshot, const char *directory)
 {
     char *pattern = memory_print("%s" SEGMENTS "/0*", directory);
     char *log = memory_print("%s/.knarr-intake", directory);
     glob_t found;
 
     if (glob(pattern, 0, NULL, &found) == 0)
-        whole_add(snapshot,
-            &(struct whole_place){ read_file, directory,
+        point_add(snapshot,
+            &(struct point_source){ read_file, directory,
                 strtoull(strrchr(found.gl_pathv[found.gl_pathc - 1], '/') + 1, NULL, 16),
                 .is_ahead = access(log, F_OK) == 0 || getenv("KNARR_SNAPSHOT_FULL") });
     globfree(&found);

@@ -1,21 +1,22 @@
 /*
- * whole - the last state of the primary for which the place has every file.
+ * recovery_point - the last state of the primary for which the place has every file.
  *
  * Programs such as restic write data first, and then a file that names the data. A backup applies
  * rows in any order, and skips versions. So the files of a lagging backup are no state that the
- * primary ever had. A whole point is such a state.
+ * primary ever had. A recovery point is such a state.
  *
- *     the catalog is read to its end ──▶ a moment ──all its files are durable──▶ the whole point
+ *     the catalog is read to its end ──▶ a moment ──all its files are durable──▶ the recovery point
  *                                           └─ a version of that moment is skipped: dropped
  *
- * Only files delay a whole point. For a directory or a tombstone, the row in the manifest is enough.
- * So a backup without a lag passes a removal before the file goes.
+ * Only files delay a recovery point. For a directory or a tombstone, the row in the manifest is
+ * enough. So a backup without a lag passes a removal before the file goes.
  *
  * Under constant overwrites, every moment could lose a version. The journal then pins a moment
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
  *
- * A place gives its whole point up in three cases: the place is full, a bucket refuses a COPY, or
- * the rows show another past, as after a restore. The next whole point needs no earlier point.
+ * A place gives its recovery point up in three cases: the place is full, a bucket refuses a COPY,
+ * or the rows show another past, as after a restore. The next recovery point needs no earlier
+ * point.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -30,7 +31,7 @@ enum {
 /* ---- moments ------------------------------------------------------------------------------- */
 
 static struct moment *
-moments_of(const struct whole *self, size_t *count)
+moments_of(const struct recovery_point *self, size_t *count)
 {
     *count = self->moments.length / sizeof(struct moment);
     return (void *) self->moments.at;
@@ -38,7 +39,7 @@ moments_of(const struct whole *self, size_t *count)
 
 /* Append a moment. If there are many, the new moment may replace the last moment. */
 static void
-add_moment(struct whole *self, struct moment new)
+add_moment(struct recovery_point *self, struct moment new)
 {
     size_t count;
     const struct moment *moments = moments_of(self, &count);
@@ -53,7 +54,7 @@ add_moment(struct whole *self, struct moment new)
 }
 
 static void
-drop_moments(struct whole *self, uint64_t from_seq, uint64_t before_seq)
+drop_moments(struct recovery_point *self, uint64_t from_seq, uint64_t before_seq)
 {
     size_t count, kept = 0;
     struct moment *moments = moments_of(self, &count);
@@ -88,9 +89,9 @@ hides_change(struct backup *self, const struct job *job)
  * the backup lacks a version of the states before that row.
  */
 void
-whole_note_offered(struct backup *backup, const struct message_offered *m)
+point_note_offered(struct backup *backup, const struct message_offered *m)
 {
-    struct whole *self = &backup->whole;
+    struct recovery_point *self = &backup->point;
     struct moment moment;
 
     for (const struct job *job = backup->jobs.offered; job; job = job->next) {
@@ -119,15 +120,15 @@ whole_note_offered(struct backup *backup, const struct message_offered *m)
 
 /* Note the time of the first change after a moment or a point. No gap lies before that time. */
 void
-whole_note_change(struct backup *self, const struct message_item *row)
+point_note_change(struct backup *self, const struct message_item *row)
 {
     struct message_segment *head = &self->manifest.head;
     const uint64_t end_ns = row->since_ns < row->changed_ns ? row->since_ns : row->changed_ns;
     size_t count;
-    struct moment *moments = moments_of(&self->whole, &count);
+    struct moment *moments = moments_of(&self->point, &count);
 
-    if (self->whole.newest_ns < row->since_ns)
-        self->whole.newest_ns = row->since_ns;
+    if (self->point.newest_ns < row->since_ns)
+        self->point.newest_ns = row->since_ns;
     if (count > 0 && row->seq == moments[count - 1].seq + 1 && moments[count - 1].end_ns == 0)
         moments[count - 1].end_ns = end_ns;
     if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
@@ -136,22 +137,22 @@ whole_note_change(struct backup *self, const struct message_item *row)
 }
 
 bool
-whole_may_skip(const struct backup *self, const struct item *old, const struct item *new)
+point_may_skip(const struct backup *self, const struct item *old, const struct item *new)
 {
-    const uint64_t pinned = self->whole.pinned_seq;
+    const uint64_t pinned = self->point.pinned_seq;
 
     return pinned == 0 || old->row.seq > pinned || new->row.seq <= pinned;
 }
 
 void
-whole_note_skipped(struct backup *self, const struct item *old, const struct item *new)
+point_note_skipped(struct backup *self, const struct item *old, const struct item *new)
 {
-    drop_moments(&self->whole, old->row.seq, new->row.seq);
-    if (old->row.seq < new->row.seq && self->whole.least_seq < new->row.seq)
-        self->whole.least_seq = new->row.seq;
+    drop_moments(&self->point, old->row.seq, new->row.seq);
+    if (old->row.seq < new->row.seq && self->point.least_seq < new->row.seq)
+        self->point.least_seq = new->row.seq;
 }
 
-/* ---- the next whole point ------------------------------------------------------------------ */
+/* ---- the next recovery point --------------------------------------------------------------- */
 
 /* Return the oldest change whose file has failed; or UINT64_MAX. */
 static uint64_t
@@ -169,23 +170,23 @@ first_failed_seq(struct backup *self)
 static void
 set_point(struct message_segment *head, struct moment moment)
 {
-    head->whole_seq = moment.seq;
-    head->whole_ns = moment.wall_ns;
-    head->whole_series = head->series;
-    head->whole_mac = moment.mac;
+    head->recovery_seq = moment.seq;
+    head->recovery_ns = moment.wall_ns;
+    head->recovery_series = head->series;
+    head->recovery_mac = moment.mac;
     head->folder_ns = moment.folder_ns;
 }
 
 /*
- * Make the newest complete moment the whole point of the next segment. A row without its OFFERED
+ * Make the newest complete moment the recovery point of the next segment. A row without its OFFERED
  * has come after all moments.
  */
 void
-whole_advance(struct backup *self)
+point_advance(struct backup *self)
 {
     struct message_segment *head = &self->manifest.head;
     size_t count;
-    const struct moment *moments = moments_of(&self->whole, &count);
+    const struct moment *moments = moments_of(&self->point, &count);
     uint64_t lacking = count > 0 ? first_failed_seq(self) : 0;
 
     for (const struct job *job = self->jobs.all; job && count > 0; job = job->newer)
@@ -193,31 +194,31 @@ whole_advance(struct backup *self)
             job->item.row.seq < lacking)
             lacking = job->item.row.seq;
     if (lacking == UINT64_MAX) /* space may return without a change */
-        self->whole.lacks_room = self->rounds.is_full;
+        self->point.lacks_room = self->rounds.is_full;
     while (count > 0 && moments[count - 1].seq >= lacking)
         count--;
-    if (count > 0 && head->point_arrival == 0 && self->whole.first.arrival == 0)
-        self->whole.first = moments[0];
+    if (count > 0 && head->point_arrival == 0 && self->point.first.arrival == 0)
+        self->point.first = moments[0];
     if (count > 0)
-        self->whole.reached = moments[count - 1];
+        self->point.reached = moments[count - 1];
     if (count == 0 ||
-        (self->whole.is_reached && head->whole_seq == moments[count - 1].seq &&
-            head->whole_ns == moments[count - 1].wall_ns))
+        (self->point.is_reached && head->recovery_seq == moments[count - 1].seq &&
+            head->recovery_ns == moments[count - 1].wall_ns))
         return;
     set_point(head, moments[count - 1]);
-    /* The point's own moment stays, and may serve again after whole_give_up(). */
-    drop_moments(&self->whole, 0, head->whole_seq);
-    self->whole.is_reached = true;
-    self->whole.lacks_room = self->rounds.is_full;
+    /* The point's own moment stays, and may serve again after point_give_up(). */
+    drop_moments(&self->point, 0, head->recovery_seq);
+    self->point.is_reached = true;
+    self->point.lacks_room = self->rounds.is_full;
 }
 
 bool
-whole_after_jobs(struct backup *self, struct message_segment *head)
+point_after_jobs(struct backup *self, struct message_segment *head)
 {
     size_t count;
-    const struct moment *moments = moments_of(&self->whole, &count);
+    const struct moment *moments = moments_of(&self->point, &count);
 
-    if (count == 0 || moments[count - 1].seq < self->whole.newest_seq || self->manifest.has_gap ||
+    if (count == 0 || moments[count - 1].seq < self->point.newest_seq || self->manifest.has_gap ||
         first_failed_seq(self) != UINT64_MAX)
         return false;
     *head = self->manifest.head;
@@ -226,59 +227,60 @@ whole_after_jobs(struct backup *self, struct message_segment *head)
     return true;
 }
 
-/* ---- the durable whole point --------------------------------------------------------------- */
+/* ---- the durable recovery point ------------------------------------------------------------ */
 
 bool
-whole_has_news(const struct backup *self)
+point_has_news(const struct backup *self)
 {
-    const struct message_segment *head = &self->manifest.head, *saved = &self->whole.saved;
+    const struct message_segment *head = &self->manifest.head, *saved = &self->point.saved;
 
-    return head->whole_seq != saved->whole_seq || (head->whole_ns == 0) != (saved->whole_ns == 0) ||
-        (head->whole_mac == 0) != (saved->whole_mac == 0) || head->folder_ns != saved->folder_ns ||
-        self->whole.is_reached != self->whole.is_saved;
+    return head->recovery_seq != saved->recovery_seq ||
+        (head->recovery_ns == 0) != (saved->recovery_ns == 0) ||
+        (head->recovery_mac == 0) != (saved->recovery_mac == 0) ||
+        head->folder_ns != saved->folder_ns || self->point.is_reached != self->point.is_saved;
 }
 
 void
-whole_note_saved(struct backup *backup)
+point_note_saved(struct backup *backup)
 {
     const struct message_segment *head = &backup->manifest.head;
-    struct whole *self = &backup->whole;
+    struct recovery_point *self = &backup->point;
 
     backup->expiry.is_due |=
-        head->whole_seq != self->saved.whole_seq || self->is_reached != self->is_saved;
+        head->recovery_seq != self->saved.recovery_seq || self->is_reached != self->is_saved;
     self->is_saved = self->is_reached;
     self->saved = *head;
 }
 
 bool
-whole_has_passed(const struct backup *self, uint64_t seq)
+point_has_passed(const struct backup *self, uint64_t seq)
 {
-    return self->whole.is_saved && seq <= self->whole.saved.whole_seq;
+    return self->point.is_saved && seq <= self->point.saved.recovery_seq;
 }
 
 /* ---- giving up ----------------------------------------------------------------------------- */
 
 void
-whole_give_up(struct backup *self)
+point_give_up(struct backup *self)
 {
-    if (self->manifest.head.whole_ns > 0)
+    if (self->manifest.head.recovery_ns > 0)
         manifest_want_segment(&self->manifest);
-    self->manifest.head.whole_ns = self->whole.saved.whole_ns = 0;
-    whole_drop_moments(self);
+    self->manifest.head.recovery_ns = self->point.saved.recovery_ns = 0;
+    point_drop_moments(self);
 }
 
 void
-whole_drop_moments(struct backup *self)
+point_drop_moments(struct backup *self)
 {
-    self->whole.least_seq = self->whole.newest_seq;
-    self->whole.reached = self->whole.first = (struct moment){ .arrival = 0 };
-    drop_moments(&self->whole, 0, self->whole.least_seq);
+    self->point.least_seq = self->point.newest_seq;
+    self->point.reached = self->point.first = (struct moment){ .arrival = 0 };
+    drop_moments(&self->point, 0, self->point.least_seq);
 }
 
 void
-whole_note_full(struct backup *self)
+point_note_full(struct backup *self)
 {
-    self->whole.lacks_room = self->expiry.is_due = true;
+    self->point.lacks_room = self->expiry.is_due = true;
 }
 
 /*
@@ -314,41 +316,42 @@ drop_macs(struct backup *self, const struct item *old, const struct item *new)
     const struct message_item *row = &new->row;
     const bool was_file = old->row.kind == PUT && item_is_valid_row(old, head);
     size_t count;
-    struct moment *moments = moments_of(&self->whole, &count);
+    struct moment *moments = moments_of(&self->point, &count);
 
     if (has_same_share(old, was_file, new))
         return;
     for (; count > 0 && moments[count - 1].seq >= row->seq; count--)
         if (moments[count - 1].position < row->position)
             moments[count - 1].mac = 0;
-    if (row->seq <= head->whole_seq &&
-        (!self->whole.is_reached || self->whole.reached.position < row->position))
-        head->whole_mac = 0;
+    if (row->seq <= head->recovery_seq &&
+        (!self->point.is_reached || self->point.reached.position < row->position))
+        head->recovery_mac = 0;
 }
 
 bool
-whole_has_unconfirmed(const struct backup *self, const struct message_item *row)
+point_has_unconfirmed(const struct backup *self, const struct message_item *row)
 {
     return row->series != 0 && row->series != self->manifest.head.series &&
-        item_is_in_whole(&(struct item){ .row = *row }, &self->whole.saved);
+        item_is_in_recovery_point(&(struct item){ .row = *row }, &self->point.saved);
 }
 
 /*
- * Give the whole point up if a row from before that point does not fit the point. The point promises
- * no copy of an excluded file, so it survives if the server gives that file up after a restore.
+ * Give the recovery point up if a row from before that point does not fit the point. The point
+ * promises no copy of an excluded file, so it survives if the server gives that file up after a
+ * restore.
  */
 void
-whole_note_row(struct backup *self, const struct item *old, const struct item *new)
+point_note_row(struct backup *self, const struct item *old, const struct item *new)
 {
-    const struct message_segment *saved = &self->whole.saved;
-    const bool was_file = old->row.kind == PUT && item_is_in_whole(old, saved);
+    const struct message_segment *saved = &self->point.saved;
+    const bool was_file = old->row.kind == PUT && item_is_in_recovery_point(old, saved);
 
-    if (new->row.kind == NO_ROW && whole_has_unconfirmed(self, &old->row))
+    if (new->row.kind == NO_ROW && point_has_unconfirmed(self, &old->row))
         return;
     drop_macs(self, old, new);
     if (new->row.kind == NO_ROW && old->row.excluded)
         return;
-    if (saved->whole_ns > 0 && new->row.seq <= saved->whole_seq &&
+    if (saved->recovery_ns > 0 && new->row.seq <= saved->recovery_seq &&
         (was_file ? !is_same_file(&old->row, &new->row) : new->row.kind == PUT))
-        whole_give_up(self);
+        point_give_up(self);
 }

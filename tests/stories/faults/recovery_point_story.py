@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A backup keeps its last whole point, and never gets worse while the backup catches up (I14)."""
+"""A backup keeps its last recovery point, and never gets worse while the backup catches up (I14)."""
 
 import glob
 import hashlib
@@ -19,13 +19,13 @@ from support import TIMEOUT_SECONDS, backup, content_of, has, main, replace, sam
 REFUSE = "put fail retry io path=/resources/late"
 
 
-def is_whole(site):
-    until(lambda: site.status().get("whole_ms") == 0, "the whole point is the present state")
+def await_point(site):
+    until(lambda: site.status().get("recovery_point_ms") == 0, "the recovery point is the present state")
 
 
-def whole_files(site):
+def point_files(site):
     pause(site)
-    files = {path.removeprefix(INSIDE): content for path, content in manifest.whole_of(site.path("b1")).items()}
+    files = {path.removeprefix(INSIDE): content for path, content in manifest.files_at_point(site.path("b1")).items()}
     site.knarr("backup", "resume", "b1")
     return files
 
@@ -39,25 +39,25 @@ def lagging(site):
     site.configure([steered(site)])
     site.start()
     old = {name: put(site, name, os.urandom(LARGE)) for name in ("replaced", "removed", "renamed", "rotated", "d/below")}
-    is_whole(site)
-    has(site.knarr("status"), "WHOLE POINT", " 0.0 s ago ")
+    await_point(site)
+    has(site.knarr("status"), "RECOVERY POINT", " 0.0 s ago ")
     site.steer("control", REFUSE)
     put(site, "late", b"late")
     for change in (("write", "replaced", "--content", "1"), ("write", "replaced", "--content", "2"), ("rm", "removed"),
                    ("mv", "renamed", "new"), ("write", "new", "--content", "3"), ("rm", "-r", "d"), ("write", "d", "--content", "4"),
                    ("write", "rotated", "--append", "--content", "5"), ("mv", "rotated", "rotated.1")):
         site.knarr(*change, "--wait")
-    assert site.status()["whole_ms"] > 0
+    assert site.status()["recovery_point_ms"] > 0
     site.stop(signal.SIGKILL)
     site.start()
     site.write(ROOT + "replaced", "6", "--wait")
-    assert whole_files(site) == old
+    assert point_files(site) == old
     site.steer("control", "")
     site.knarr("backup", "retry")
     site.knarr("wait")
-    same(site.status()["whole_ms"], 0)
+    same(site.status()["recovery_point_ms"], 0)
     until(lambda: not priors(site), "the priors go")
-    assert whole_files(site) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
+    assert point_files(site) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
 
 
 def appended(site):
@@ -67,7 +67,7 @@ def appended(site):
     inode = os.stat(on(site, "b1", "log")).st_ino
     site.write(ROOT + "log", "more", "--append", "--wait")
     same(os.stat(on(site, "b1", "log")).st_ino, inode)
-    is_whole(site)
+    await_point(site)
     site.knarr("rm", "log")
     site.in_sync()
     assert not os.path.exists(site.path("b1/.knarr-prior"))
@@ -81,15 +81,15 @@ def refused_removal(site):
     site.knarr("rm", "a")
     put(site, "b", b"2")
     until(lambda: site.status()["dead"] == 1, "the removal fails")
-    is_whole(site)
-    same((whole_files(site), content_of(on(site, "b1", "a"))), ({"b": b"2"}, b"1"))
+    await_point(site)
+    same((point_files(site), content_of(on(site, "b1", "a"))), ({"b": b"2"}, b"1"))
 
 
 def overwritten(site):
     """Each version is replaced long before the backup has fetched the version."""
     site.configure()
     site.start()
-    is_whole(site)
+    await_point(site)
     site.knarr("backup", "limit", "b1", "4M")
     versions, ages = itertools.count(1), [0]
 
@@ -97,11 +97,11 @@ def overwritten(site):
         content = b"%08d" % next(versions) * (MIB // 4)
         for name in "ab":
             put(site, name, content)
-        ages.append(site.status()["whole_ms"])
+        ages.append(site.status()["recovery_point_ms"])
         return ages[-1] < ages[-2] > 2000
 
-    until(has_advanced, "a newer whole point comes")
-    files = whole_files(site)
+    until(has_advanced, "a newer recovery point comes")
+    files = point_files(site)
     assert int(files["a"][:8]) - int(files["b"][:8]) in (0, 1)
     until(lambda: not glob.glob(site.path("data/viking/.knarr-stage/*-*")), "the pins go")
 
@@ -112,16 +112,16 @@ def full(site):
         site.configure([backup("b1", site.path("small/b1"))])
         site.start()
         put(site, "old", os.urandom(7 * MIB))
-        is_whole(site)
+        await_point(site)
         put(site, "huge", os.urandom(13 * MIB))
         until(lambda: site.status()["quarantined"] == 1, "the file does not fit")
-        assert site.status()["whole_ms"] > 0
+        assert site.status()["recovery_point_ms"] > 0
         site.knarr("rm", "old", "--wait")
         put(site, "late", os.urandom(7 * MIB), "--wait")
-        assert "whole_ms" not in site.status()
-        has(site.knarr("status"), "no space for a whole point")
+        assert "recovery_point_ms" not in site.status()
+        has(site.knarr("status"), "no space for a recovery point")
         site.knarr("rm", "huge")
-        is_whole(site)
+        await_point(site)
         assert "no space" not in site.knarr("status")
 
 
@@ -131,12 +131,12 @@ def full_for_a_while(site):
         site.start()
         put(site, "a", b"")
         put(site, "b", b"old")
-        is_whole(site)
+        await_point(site)
         subprocess.run(["cp", "--sparse=never", "/dev/zero", site.path("small/fill")], capture_output=True)
         site.knarr("rm", "a")
         until(lambda: "No space" in site.status()["reason"], "the segment does not fit")
         os.remove(site.path("small/fill"))
-        is_whole(site)
+        await_point(site)
         os.makedirs(on(site, "small/b1", "late/in the way"))
         put(site, "late", b"late")
         put(site, "b", b"new", "--wait")
@@ -152,7 +152,7 @@ def imported(site):
     replace(on(site, "data/viking", "a"), "old")
     site.configure(items)
     site.start()
-    is_whole(site)
+    await_point(site)
     site.steer("control", REFUSE)
     put(site, "late", b"late")
     same(site.stop(), 0)
@@ -160,7 +160,7 @@ def imported(site):
     site.knarr("config", "apply")
     until(lambda: content_of(on(site, "b1", "a")) != b"old", "the copy is encrypted")
     same(site.stop(), 0)
-    has(lose_and_restore(site), "has 1 file, 3 B", "a whole point")
+    has(lose_and_restore(site), "has 1 file, 3 B", "a recovery point")
 
 
 def lost_segment(site):
@@ -174,7 +174,7 @@ def lost_segment(site):
     site.in_sync()
     os.remove(sorted(glob.glob(site.path("b1/.knarr-manifest/0*")))[-6])
     site.knarr("verify")
-    has(site.knarr("drill"), "6 files", "a whole point")
+    has(site.knarr("drill"), "6 files", "a recovery point")
 
 
 def without_history(site):
@@ -187,7 +187,7 @@ def without_history(site):
     for _ in range(2):
         put(site, "new", os.urandom(LARGE), "--wait")
     until(lambda: not priors(site), "the prior goes")
-    assert "whole_ms" not in site.status()
+    assert "recovery_point_ms" not in site.status()
 
 
 def acknowledged(site):
@@ -196,19 +196,19 @@ def acknowledged(site):
     site.start()
     for name in "ab":
         put(site, name, b"old")
-    is_whole(site)
+    await_point(site)
     put(site, "a", b"new")
     site.knarr("rm", "b")
-    is_whole(site)
+    await_point(site)
     site.workers.stop(signal.SIGKILL)  # a worker that outlives the server empties its log
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "--whole")
+    site.knarr("restore", "--consistent")
     same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
 def fail_in_a_batch(site, names):
-    """Write these files and "late" in one batch. Lose the primary while "late" fails, and restore the whole point."""
+    """Write these files and "late" in one batch. Lose the primary while "late" fails, and restore the recovery point."""
     os.mkdir(site.path("in"))
     for name in *names, "late":
         replace(site.path("in", name), "new")
@@ -228,7 +228,7 @@ def failure_in_a_group(site, **settings):
     site.start()
     for name in names:
         put(site, name, b"old", "--wait")
-    is_whole(site)
+    await_point(site)
     site.steer("control", REFUSE)
     fail_in_a_batch(site, names)
     site.start()
@@ -242,25 +242,25 @@ def failure_after_two_versions(site):
     site.configure([steered(site)])
     site.start()
     put(site, "first", b"first", "--wait")
-    is_whole(site)
+    await_point(site)
     site.steer("control", "%s\nput slow %d path=/resources/slow" % (REFUSE, TIMEOUT_SECONDS * 1000))
     for name in "slow", *names:
         put(site, name, b"old " + name.encode())
     fail_in_a_batch(site, names)
-    created = ["first", "slow", *names][:manifest.head_of(site.path("b1"))["whole_seq"]]
+    created = ["first", "slow", *names][:manifest.head_of(site.path("b1"))["recovery_seq"]]
     same(sorted(os.listdir(on(site, "data/viking", ""))), sorted(created))
 
 
 def lose_and_restore(site, *more, **how):
     shutil.rmtree(site.path("data"))
-    return site.knarr("restore", "--whole", *more, **how)
+    return site.knarr("restore", "--consistent", *more, **how)
 
 
 def leftover_directory(site):
     site.configure()
     site.start()
     put(site, "a", b"file")
-    is_whole(site)
+    await_point(site)
     os.makedirs(on(site, "b1", "late/in the way"))
     put(site, "late", b"late")
     site.knarr("rm", "a")
@@ -276,7 +276,7 @@ def leftover_directory(site):
     site.knarr("verify", "--content")
     site.knarr("backup", "prune", "b1", "--yes")
     until(lambda: not glob.glob(aside), "prune removes the leftover")
-    has(site.knarr("drill"), "1 file", "a whole point")
+    has(site.knarr("drill"), "1 file", "a recovery point")
 
 
 def rotated_logs(site):
@@ -284,7 +284,7 @@ def rotated_logs(site):
     site.configure()
     site.start()
     old = {name: put(site, name, os.urandom(2 * MIB)) for name in "ab"}
-    is_whole(site)
+    await_point(site)
     os.makedirs(on(site, "b1", "late/in the way"))
     put(site, "late", b"late")
     site.knarr("mv", "b", "c", "--wait")
@@ -308,7 +308,7 @@ def slow_target(site):
     pause(site)
     for name in "data.zip", "index":
         put(site, name, b"new " + name.encode())
-    until(lambda: site.status("b2").get("whole_ms") == 0, "b2 has the newer point")
+    until(lambda: site.status("b2").get("recovery_point_ms") == 0, "b2 has the newer point")
     same(site.stop(), 0)
     has(lose_and_restore(site, code=1), "missing (1)")
     lose_and_restore(site, "b1")
@@ -327,7 +327,7 @@ def plain_priors(site):
     site.configure(items)
     site.start()
     digest = hashlib.sha256(put(site, "a", b"secret")).digest()
-    is_whole(site)
+    await_point(site)
     site.steer("control", REFUSE)
     put(site, "late", b"late")
     site.knarr("rm", "a", "--wait")
@@ -349,7 +349,7 @@ def cut_history(site, seq):
 
 
 def restored(site, is_encrypted=False):
-    """Clients rename, append and remove, while one file holds the whole point back."""
+    """Clients rename, append and remove, while one file holds the recovery point back."""
     def await_changes(count):
         applied = site.status()["applied"]
         until(lambda: site.status()["applied"] > applied + count, "the backup goes on")
@@ -358,7 +358,7 @@ def restored(site, is_encrypted=False):
     site.start()
     clients = site.workload("--threads", "4", "--large", "30", "--pause", "5")
     await_changes(200)
-    until(lambda: manifest.head_of(site.path("b1"))["whole_seq"] > 100, "a whole point has files")
+    until(lambda: manifest.head_of(site.path("b1"))["recovery_seq"] > 100, "a recovery point has files")
     site.steer("control", REFUSE)
     put(site, "late", b"late")
     await_changes(200)
@@ -367,8 +367,8 @@ def restored(site, is_encrypted=False):
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
     assert priors(site)
-    cut_history(site, manifest.head_of(site.path("b1"))["whole_seq"])
-    site.knarr("restore", "--whole")
+    cut_history(site, manifest.head_of(site.path("b1"))["recovery_seq"])
+    site.knarr("restore", "--consistent")
     checked = subprocess.run([os.path.join(site.programs, "history_check"), site.path("history"), site.path("data/viking")],
                              capture_output=True, text=True, env={"KNARR_SNAPSHOT_KEY": site.path("keys/master.key")})
     same(checked.returncode, 0, checked.stdout)
@@ -376,23 +376,23 @@ def restored(site, is_encrypted=False):
 
 if __name__ == "__main__":
     main([
-        ("a lagging backup keeps every file of its whole point, also through a crash", lagging),
+        ("a lagging backup keeps every file of its recovery point, also through a crash", lagging),
         ("an append, and a removal without a lag, need no prior", appended),
-        ("a refused removal delays no whole point", refused_removal),
-        ("whole points come under constant overwrites", overwritten),
-        ("a full backup gives its whole point up", full),
-        ("a backup that has space again keeps its whole point", full_for_a_while),
-        ("encryption of files without a seq keeps the whole point", imported),
+        ("a refused removal delays no recovery point", refused_removal),
+        ("recovery points come under constant overwrites", overwritten),
+        ("a full backup gives its recovery point up", full),
+        ("a backup that has space again keeps its recovery point", full_for_a_while),
+        ("encryption of files without a seq keeps the recovery point", imported),
         ("verify rewrites a lost segment, also without --content", lost_segment),
-        ("a backup that lacks older files has no whole point", without_history),
-        ("a logged change moves the whole point", acknowledged),
-        ("a small file that fails after an overwrite leaves a whole point", failure_in_a_group),
-        ("a small file that fails leaves a whole point with keep_days, too", lambda site: failure_in_a_group(site, keep_days=7)),
+        ("a backup that lacks older files has no recovery point", without_history),
+        ("a logged change moves the recovery point", acknowledged),
+        ("a small file that fails after an overwrite leaves a recovery point", failure_in_a_group),
+        ("a small file that fails leaves a recovery point with keep_days, too", lambda site: failure_in_a_group(site, keep_days=7)),
         ("a small file that fails spoils no state between two versions", failure_after_two_versions),
         ("a directory that is newer than the restored file is set aside", leftover_directory),
         ("a log comes back after many appends and its removal", rotated_logs),
-        ("the name of a slow target gives a whole point with its redirected files", slow_target),
+        ("the name of a slow target gives a recovery point with its redirected files", slow_target),
         ("a prior from before the encryption leaves no plain hash", plain_priors),
-        ("restore --whole gives the state that the history has at that change", restored),
-        ("restore --whole gives the history's state with encryption, too", lambda site: restored(site, True)),
+        ("restore --consistent gives the state that the history has at that change", restored),
+        ("restore --consistent gives the history's state with encryption, too", lambda site: restored(site, True)),
     ])

@@ -1,11 +1,11 @@
 /*
- * replay_whole - checks that a backup's whole point is a state that the primary had, and that the
- * backup has its files (I14).
+ * replay_point - checks that a backup's recovery point is a state that the primary had, and that
+ * the backup has its files (I14).
  */
 #include "tests/history/replay/replay_internal.h"
 
 #include "base/memory.h"
-#include "tests/history/whole.h"
+#include "tests/history/recovery_point.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -75,12 +75,12 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
 }
 
 void
-replay_check_whole(struct replay *self, const char *backup, const struct snapshot *copy)
+replay_check_point(struct replay *self, const char *backup, const struct snapshot *copy)
 {
-    const struct snapshot_entry *point = snapshot_find(copy, WHOLE);
+    const struct snapshot_entry *point = snapshot_find(copy, POINT_ROOT);
 
     for (const struct node *node = self->tree.first; node && point; node = node->next_in_tree) {
-        char *path = memory_print(WHOLE "%s", node->path);
+        char *path = memory_print(POINT_ROOT "%s", node->path);
         const struct snapshot_entry *row = snapshot_find(copy, path);
         const char *flaw = *node->path ? flaw_of(node, point->size, row, copy) : NULL;
         const bool equals_previous = row && row > copy->at && strcmp(row[-1].path, path) == 0;
@@ -90,7 +90,7 @@ replay_check_whole(struct replay *self, const char *backup, const struct snapsho
         if (equals_previous || equals_next)
             flaw = "two rows claim the path";
         if (flaw)
-            violations_add(self->violations, RULE_NOT_WHOLE, "%s on %s at seq %" PRIu64 ": %s",
+            violations_add(self->violations, RULE_INCONSISTENT, "%s on %s at seq %" PRIu64 ": %s",
                 node->path, backup, point->size, flaw);
         free(path);
     }
