@@ -369,8 +369,9 @@ struct knarr_health_item {
 };
 
 /*
- * List the problems, the most urgent first, and then the notes. All is well if the outcome is
- * KNARR_DONE and no item is a problem. `max_lag_ms` 0: the lag that the server's settings allow.
+ * List the problems, the most urgent first, and then the notes. Everything is healthy if the
+ * outcome is KNARR_DONE and no item is a problem. `max_lag_ms` 0: the lag that the server's
+ * settings allow.
  */
 enum knarr_outcome knarr_health(struct knarr *, uint64_t max_lag_ms,
     bool (*found)(void *context, const struct knarr_health_item *), void *context,

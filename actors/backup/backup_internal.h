@@ -257,7 +257,7 @@ struct backup {
     struct intake *intake;
     struct manifest manifest;
     unsigned index_faults; /* see open_manifest() */
-    struct report down;    /* an empty text: the place is well */
+    struct report down;    /* an empty text: the place is healthy */
     uint64_t open_ms;      /* the time for the next attempt, or during a pause the next look */
     unsigned outages;      /* attempts without a success */
     uint64_t number;       /* the last ticket or number of a change */

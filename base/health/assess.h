@@ -5,8 +5,8 @@
  * assess - turns facts into problems and notes.
  *
  * OK means: the primary takes writes; every configured API serves, and notifications arrive; every
- * backup, folder, node and member of etcd is well; and a backup has every file, within the allowed
- * lag or away_days.
+ * backup, folder, node and member of etcd is healthy; and a backup has every file, within the
+ * allowed lag or away_days.
  *
  * The function is pure. The journal collects the facts of a running server
  * (actors/journal/health/). A start, doctor and a client without a server pass only a few facts. A
@@ -79,7 +79,7 @@ struct folder_facts {
     bool is_packaged;      /* the watcher is silent, and the server is the package's service */
     const char *unit;      /* of systemd, for an external watcher; or "" */
     bool is_silent;        /* the watcher does not report */
-    const char *trouble;   /* the last report; "": the folder is well */
+    const char *trouble;   /* the last report; "": the folder is healthy */
     enum health_code code; /* of that report */
     uint64_t lost;         /* files of a large loss; or 0 */
     const char *lost_in;   /* their directories, with commas */

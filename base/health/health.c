@@ -195,7 +195,7 @@ health_has(const struct health *self, enum health_code code)
 }
 
 bool
-health_is_well(const struct health *self, const char *subject)
+health_is_ok_for(const struct health *self, const char *subject)
 {
     for (size_t i = 0; i < self->count; i++)
         if (self->items[i].is_problem && strcmp(self->items[i].subject, subject) == 0)
@@ -210,7 +210,7 @@ health_word(const struct health *self)
 {
     if (health_is_ok(self))
         return "OK";
-    return health_has(self, HEALTH_NO_ANSWER) ? "NO ANSWER" : "NOT WELL";
+    return health_has(self, HEALTH_NO_ANSWER) ? "NO ANSWER" : "UNHEALTHY";
 }
 
 char *

@@ -94,9 +94,9 @@ struct health health_adapt(const struct health *);
 
 bool health_is_ok(const struct health *);
 bool health_has(const struct health *, enum health_code);
-bool health_is_well(const struct health *, const char *subject); /* no problem has this subject */
+bool health_is_ok_for(const struct health *, const char *subject); /* no problem has this subject */
 
-/* "OK", "NOT WELL" or "NO ANSWER". */
+/* "OK", "UNHEALTHY" or "NO ANSWER". */
 const char *health_word(const struct health *);
 
 /* The caller frees the following texts. */

@@ -128,7 +128,7 @@ class Knarr(System):
     def copy_of(self, bucket):
         return f'{self.home}/copy/default/buckets/{bucket}'
 
-    def replica_down(self):  # the disk refuses every write, until knarr's own probe finds it well
+    def replica_down(self):  # the disk refuses every write, until knarr's own probe finds it healthy
         os.makedirs(self.copy_of('outage') + '/h', exist_ok=True)
         self.frozen = [self.home + '/copy', self.copy_of('outage') + '/h']
         run('chattr', '+i', *self.frozen)

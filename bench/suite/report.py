@@ -42,7 +42,7 @@ def line(row):
     return cells(row.members())
 
 
-def is_well(result):
+def is_acceptable(result):
     return not result['failure'] and all(row.reached for row in result['rows'])
 
 

@@ -10,10 +10,10 @@ def w6(bench):
     """One side with a backup whose file system is full, the other with both healthy."""
     with bench.image_of('full', gigabytes=1, inodes=100_000) as full:
         failing_place = bench.image.directory(bench.unique('failing'))
-        well_place = bench.image.directory(bench.unique('well'))
+        healthy_place = bench.image.directory(bench.unique('healthy'))
         failing_backups = [failing_place + '/backup-0', full.directory('backup-1')]
         with Server(bench.programs, failing_place, backups=failing_backups) as failing, \
-                Server(bench.programs, well_place, backups=2) as well:
+                Server(bench.programs, healthy_place, backups=2) as healthy:
             failing.load('write', 'new', seconds=0.1, tag='first', drains='yes')
             full.fill()
             for threads in 1, 32:
@@ -26,7 +26,7 @@ def w6(bench):
                         return done
                     return side
                 results = interleave(bench.pairs, bench.image.quiesce, write(failing, 'backup-0'),
-                                     write(well))
+                                     write(healthy))
                 clients = f'async, 1 of 2 backups full, {threads} client{"s" * (threads > 1)}'
                 yield row('W6', clients + ', rate ÷ both healthy', results, rate, 0.9)
                 yield row('W6', clients + ', p99 ÷ both healthy', results, p99, 1.1, at_most=True)

@@ -64,18 +64,18 @@ def w5(bench):
     """Both sides acknowledge after two backups. Ours has a third backup, with 500 ms for each write."""
     sync = {'sync_type': 'sync', 'write_ack_count': 2}
     slow_place = bench.image.directory(bench.unique('slow'))
-    well_place = bench.image.directory(bench.unique('well'))
+    healthy_place = bench.image.directory(bench.unique('healthy'))
     control = os.path.join(slow_place, 'control')
     with open(control, 'w') as out:
         out.write('put slow 500\n')
     with Server(bench.faulty, slow_place, backups=3, sync=sync, flaky=control) as slow, \
-            Server(bench.faulty, well_place, backups=2, sync=sync) as well:
+            Server(bench.faulty, healthy_place, backups=2, sync=sync) as healthy:
         for threads in 1, 16:
             options = {'threads': threads, 'seconds': bench.seconds}
             results = interleave(
                 bench.pairs, bench.image.quiesce,
                 lambda i: slow.load('write', 'new', tag=f'{threads}-{i}', **options),
-                lambda i: well.load('write', 'new', tag=f'{threads}-{i}', **options))
+                lambda i: healthy.load('write', 'new', tag=f'{threads}-{i}', **options))
             clients = f'{threads} client{"s" * (threads > 1)}'
             yield row('W5', f'sync, 2 of 3, one slowed to 500 ms, {clients}, p99 ÷ without the '
                       'slow one', results, p99, 1.15, at_most=True)

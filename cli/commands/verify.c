@@ -251,22 +251,22 @@ print_place(struct verify *self, const struct message_verified *m)
             m->files == 1 ? "" : "s");
 }
 
-/* Print the result of each place.  True: all places were seen, and are well. */
+/* Print the result of each place.  True: all places were seen, and are healthy. */
 static bool
 print_places(struct verify *self)
 {
     struct message message;
-    bool is_well = self->faults == 0;
+    bool is_healthy = self->faults == 0;
 
     open_list(self, "places");
     for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
         if (message.tag == VERIFIED) {
             print_place(self, &message.verified);
-            is_well &= message.verified.unseen.length == 0 &&
+            is_healthy &= message.verified.unseen.length == 0 &&
                 (self->tree[0] || message.verified.findings.length == 0);
         }
     close_list(self);
-    return is_well;
+    return is_healthy;
 }
 
 /* ---- the commands -------------------------------------------------------------------------- */
@@ -346,7 +346,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
         .reads_files = scan != VERIFY_ENTRIES, .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
-    bool is_well = false;
+    bool is_healthy = false;
 
     if (!call_connect(call))
         return call->status;
@@ -355,7 +355,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
     if (await_work(&self, scan)) {
         if (options.json)
             json_open(&self.json, NULL, '{');
-        is_well = report_and_remedy(&self, scan, remedy);
+        is_healthy = report_and_remedy(&self, scan, remedy);
         if (options.json)
             puts("}");
         else if (scan == VERIFY_KEYS)
@@ -364,7 +364,7 @@ verify_places(struct call *call, enum verify_work scan, enum verify_work remedy,
         knarr_result_clear(&result);
     }
     bytes_free(&self.answer);
-    return is_well ? check_exists(&self, uri) : EXIT_FAILED;
+    return is_healthy ? check_exists(&self, uri) : EXIT_FAILED;
 }
 
 static bool

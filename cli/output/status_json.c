@@ -71,7 +71,7 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_text(json, "name", status->backup);
     json_text(json, "kind", status->kind);
     json_text(json, "state", status->state);
-    json_flag(json, "is_well", health_is_well(&self->health, status->backup));
+    json_flag(json, "is_healthy", health_is_ok_for(&self->health, status->backup));
     json_flag(json, "is_paused", status->is_paused);
     json_number(json, "pending", status->pending);
     json_number(json, "pending_bytes", status->pending_bytes);

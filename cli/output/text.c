@@ -180,7 +180,7 @@ static const struct {
         { "filling", "syncing", "behind", "paused", "away", "pending", "starting", "comparing",
             "WARN" } },
     { RED,
-        { "stalled", "down", "failing", "failed", "alarm", "held", "stopped", "NOT WELL",
+        { "stalled", "down", "failing", "failed", "alarm", "held", "stopped", "UNHEALTHY",
             "FAIL" } },
 };
 

@@ -204,12 +204,12 @@ static void
 print_findings(struct bytes *out, const struct monitor_view *view)
 {
     static const char *const metrics[][2] = {
-        { "knarr_place_well", "0: a problem has this place as its subject." },
+        { "knarr_place_healthy", "0: a problem has this place as its subject." },
         { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
         { "knarr_place_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
     };
-    const uint64_t primary[] = { health_is_well(&view->health, "primary"),
+    const uint64_t primary[] = { health_is_ok_for(&view->health, "primary"),
         view->primary_status.faults, view->primary_status.scanned_s };
 
     for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
@@ -217,7 +217,7 @@ print_findings(struct bytes *out, const struct monitor_view *view)
         exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
         for (size_t b = 0; b < view->count; b++) {
             const struct knarr_backup_status *status = &view->backups[b]->status;
-            const uint64_t backup[] = { health_is_well(&view->health, status->backup),
+            const uint64_t backup[] = { health_is_ok_for(&view->health, status->backup),
                 status->faults, status->scanned_s };
 
             exposition_sample(out, metrics[m][0], (double) backup[m], "place", status->backup,

@@ -420,7 +420,7 @@ monitor_is_late(struct monitor *self, char reason[REPORT_TEXT_BYTES])
         const struct knarr_backup_status *status = &view->backups[i]->status;
 
         is_late = status->lag_ms > max_lag_ms && strcmp(status->state, "filling") != 0 &&
-            !health_is_well(&self->ready_health, status->backup);
+            !health_is_ok_for(&self->ready_health, status->backup);
         if (is_late)
             snprintf(reason, REPORT_TEXT_BYTES,
                 "backup '%s' has lacked changes for %" PRIu64 " s%s%s", status->backup,

@@ -86,10 +86,10 @@ queue_text(const struct monitor_view *view)
 /* ---- components ----------------------------------------------------------------------------- */
 
 static json_t *
-component(const char *name, bool is_well, json_t *take_status)
+component(const char *name, bool is_healthy, json_t *take_status)
 {
-    return json_pack("{s:o, s:b, s:b, s:o}", "name", text_json(name), "is_healthy", is_well,
-        "has_errors", !is_well, "status", take_status);
+    return json_pack("{s:o, s:b, s:b, s:o}", "name", text_json(name), "is_healthy", is_healthy,
+        "has_errors", !is_healthy, "status", take_status);
 }
 
 static json_t *
@@ -122,7 +122,8 @@ components(const struct request *request, const struct monitor_view *view, json_
         const struct knarr_backup_status *status = &view->backups[i]->status;
 
         json_object_set_new_nocheck(all, status->backup,
-            component(status->backup, health_is_well(health, status->backup), backup_text(status)));
+            component(status->backup, health_is_ok_for(health, status->backup),
+                backup_text(status)));
     }
     json_object_set_new(all, "queue",
         component("queue", json_array_size(errors) == 0, queue_text(view)));

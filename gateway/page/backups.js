@@ -49,10 +49,10 @@ function ofActivity({ backups, health, has_rules }) {
     if (paused)
         return ["busy", `${paused.name} is ${paused.state}`, paused.pending > 0 ? `The backup lacks ${amount(paused)}.` : ""];
     if (busy.length > 0)
-        return [busy.every((backup) => backup.state === "syncing") ? "well" : "busy", ...ofBusy(busy)];
+        return [busy.every((backup) => backup.state === "syncing") ? "healthy" : "busy", ...ofBusy(busy)];
     if (has_rules || backups.some((backup) => backup.left_out > 0))
-        return ["well", "All backups are up to date", `${all} every change, except for files that rules exclude or redirect.`];
-    return ["well", "Everything is everywhere", `${all} every change.`];
+        return ["healthy", "All backups are up to date", `${all} every change, except for files that rules exclude or redirect.`];
+    return ["healthy", "Everything is everywhere", `${all} every change.`];
 }
 
 function titleOf(problems, backups) {
@@ -61,7 +61,7 @@ function titleOf(problems, backups) {
     return backup && backup.state !== "idle" ? `${backup.name} is ${backup.state}` : count(problems.length, "problem");
 }
 
-/* Return the tone, the title and the detail.  The server decides whether all is well. */
+/* Return the tone, the title and the detail.  The server decides the verdict. */
 function summary(state) {
     const problems = state.health.items.filter((item) => item.is_problem);
 
@@ -94,7 +94,7 @@ function pauseButton({ name, is_paused }) {
 
 function row(backup, admin) {
     const { name, state, room: space, recovery_point_s } = backup;
-    const tone = !backup.is_well ? "bad" : state === "idle" ? "well" : "busy";
+    const tone = !backup.is_healthy ? "bad" : state === "idle" ? "healthy" : "busy";
     const speed = copying.includes(state) && backup.bytes_per_s > 0 ? ` at ${bytes(backup.bytes_per_s)}/s` : "";
 
     return make("tr", { role: "row", class: tone },
@@ -112,7 +112,7 @@ function row(backup, admin) {
 }
 
 function folderRow({ path, uri, state, complete_s }) {
-    const tone = state === "watching" ? "well" : state === "starting" || state === "comparing" ? "busy" : "bad";
+    const tone = state === "watching" ? "healthy" : state === "starting" || state === "comparing" ? "busy" : "bad";
 
     return make("tr", { role: "row", class: tone },
         make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, uri)),
@@ -178,7 +178,7 @@ export function show(state, faults) {
     const [tone, title, detail] = summary(state), { admin } = state;
     const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 
-    headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "NOT WELL", title, detail);
+    headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "UNHEALTHY", title, detail);
     setText("server", state.server.replace(/^.*\//, ""));
     setText("primary-address", admin?.addresses.primary);
     setText("scan-note", admin?.scan && scanText(admin.scan));

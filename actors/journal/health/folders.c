@@ -4,7 +4,8 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is well only while its watcher says so. Four things outlive a restart, in the catalog:
+ * A folder is healthy only while its watcher says so. Four things outlive a restart, in the
+ * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A restore ends it
  *     the excludes    whether they are confirmed; see cli/mirror/watch/excluded.c

@@ -68,7 +68,7 @@ report_backups(const struct conf *conf, struct checks *checks, const struct heal
                 &pending) != 0)
             checks_warn(checks, label, "knarr config reload",
                 "the running server does not have this backup");
-        else if (health_is_well(health, name))
+        else if (health_is_ok_for(health, name))
             checks_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,
                 pending);
     }

@@ -173,14 +173,14 @@ progress_of(const struct folders *first, const struct folders *now)
 static enum exit_code
 judge_flush(const struct folders *first, const struct folder *folder)
 {
-    const bool is_well = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
+    const bool is_healthy = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
 
     if (folder->state.watcher == WATCHER_SILENT)
         return call_failed("%s may have unsent changes: its watcher does not run",
             folder->directory);
     if (!is_flushed(first, folder))
         return call_failed("%s still has unsent changes", folder->directory);
-    if (!is_well)
+    if (!is_healthy)
         return call_failed("%s is not complete on the primary: %s", folder->directory,
             folder->trouble);
     return EXIT_DONE;

@@ -25,7 +25,7 @@ enum {
     REPEAT_S = 86400,
 };
 
-enum lasting_verdict { UNKNOWN, WELL, NOT_WELL };
+enum lasting_verdict { UNKNOWN, HEALTHY, UNHEALTHY };
 
 /* The recent checks of the whole verdict, or of one problem. */
 struct trend {
@@ -51,8 +51,8 @@ struct notifier {
     bool owes_all_clear; /* the last message was a fault */
     char *flag_file;     /* exists while `owes_all_clear`, for the next start */
     uint64_t repeat_ms, retry_ms, backoff_ms;
-    uint64_t failing_ms; /* since when all messages have failed; or 0 */
-    bool is_known_well;  /* the server knows that no message fails */
+    uint64_t failing_ms;   /* since when all messages have failed; or 0 */
+    bool is_known_healthy; /* the server knows that no message fails */
 };
 
 /* ---- the verdict --------------------------------------------------------------------------- */
@@ -62,14 +62,14 @@ struct notifier {
  * once.
  */
 static void
-trend_add(struct trend *self, bool is_well)
+trend_add(struct trend *self, bool is_healthy)
 {
-    self->good = is_well ? self->good + 1 : 0;
-    self->bad = self->good > CHECKS ? 0 : self->bad + !is_well;
+    self->good = is_healthy ? self->good + 1 : 0;
+    self->bad = self->good > CHECKS ? 0 : self->bad + !is_healthy;
     if (self->good > CHECKS)
-        self->verdict = WELL;
+        self->verdict = HEALTHY;
     else if (self->bad > CHECKS)
-        self->verdict = NOT_WELL;
+        self->verdict = UNHEALTHY;
 }
 
 /* Find or add the incident of a problem. */
@@ -101,7 +101,7 @@ update_incidents(struct notifier *self, const struct health *health)
     for (struct incident *incident = self->incidents, *next; incident; incident = next) {
         next = incident->next;
         trend_add(&incident->trend, !incident->is_present);
-        if (incident->trend.verdict != WELL)
+        if (incident->trend.verdict != HEALTHY)
             continue;
         LL_DELETE(self->incidents, incident);
         free(incident->key);
@@ -113,7 +113,7 @@ static bool
 has_new_problem(const struct notifier *self)
 {
     for (const struct incident *incident = self->incidents; incident; incident = incident->next)
-        if (incident->is_present && incident->trend.verdict == NOT_WELL && !incident->is_reported)
+        if (incident->is_present && incident->trend.verdict == UNHEALTHY && !incident->is_reported)
             return true;
     return false;
 }
@@ -137,28 +137,28 @@ report_failure(struct notifier *self, const char *reason)
     if (clock_ms() < self->failing_ms + 1000 * self->conf->settings.notify_after_s)
         return;
     send(PROGRAM_SOCKET, reason, strlen(reason), MSG_DONTWAIT);
-    self->is_known_well = false;
+    self->is_known_healthy = false;
 }
 
 static void
-report_well(struct notifier *self)
+report_healthy(struct notifier *self)
 {
     self->failing_ms = 0;
-    if (!self->is_known_well)
-        self->is_known_well = send(PROGRAM_SOCKET, "", 0, MSG_DONTWAIT) == 0;
+    if (!self->is_known_healthy)
+        self->is_known_healthy = send(PROGRAM_SOCKET, "", 0, MSG_DONTWAIT) == 0;
 }
 
 static void
 record_sent(struct notifier *self)
 {
-    report_well(self);
-    self->owes_all_clear = self->trend.verdict == NOT_WELL;
+    report_healthy(self);
+    self->owes_all_clear = self->trend.verdict == UNHEALTHY;
     if (self->owes_all_clear)
         close(open(self->flag_file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     else
         unlink(self->flag_file);
     if (self->reported != self->trend.verdict)
-        LOG(INFO, "notified", "verdict=%s", self->owes_all_clear ? "not_well" : "well");
+        LOG(INFO, "notified", "verdict=%s", self->owes_all_clear ? "unhealthy" : "healthy");
     self->reported = self->trend.verdict;
     for (struct incident *incident = self->incidents; incident; incident = incident->next)
         incident->is_reported |= incident->is_present;
@@ -173,8 +173,9 @@ send_verdict(struct notifier *self, const char *text)
         self->owes_all_clear ? NOTIFICATION_ALL_CLEAR : NOTIFICATION_PING;
     struct report report;
 
-    if (post_notification(self->conf, self->trend.verdict == WELL ? good_kind : NOTIFICATION_FAULT,
-            text, &report) == DONE) {
+    if (post_notification(self->conf,
+            self->trend.verdict == HEALTHY ? good_kind : NOTIFICATION_FAULT, text,
+            &report) == DONE) {
         record_sent(self);
         return;
     }
@@ -186,9 +187,9 @@ send_verdict(struct notifier *self, const char *text)
 }
 
 static bool
-is_message_due(const struct notifier *self, bool is_well)
+is_message_due(const struct notifier *self, bool is_healthy)
 {
-    if (self->trend.verdict != (is_well ? WELL : NOT_WELL) || clock_ms() < self->retry_ms)
+    if (self->trend.verdict != (is_healthy ? HEALTHY : UNHEALTHY) || clock_ms() < self->retry_ms)
         return false;
     return self->reported != self->trend.verdict || has_new_problem(self) ||
         clock_ms() >= self->repeat_ms;
@@ -201,16 +202,16 @@ is_message_due(const struct notifier *self, bool is_well)
 static void
 on_verdict(struct notifier *self, const struct health *health)
 {
-    const bool is_well = health_is_ok(health);
+    const bool is_healthy = health_is_ok(health);
     const bool is_own = !self->is_standby ||
-        (is_well ? self->owes_all_clear : health_has(health, HEALTH_NO_LEADER));
+        (is_healthy ? self->owes_all_clear : health_has(health, HEALTH_NO_LEADER));
     char *summary, *text;
 
-    trend_add(&self->trend, is_well || !is_own);
+    trend_add(&self->trend, is_healthy || !is_own);
     update_incidents(self, health);
     if (self->failing_ms == 0 || !is_own) /* a standby has no message to repeat */
-        report_well(self);
-    if (!is_own || !is_message_due(self, is_well))
+        report_healthy(self);
+    if (!is_own || !is_message_due(self, is_healthy))
         return;
     summary = health_summary(health);
     text = memory_print("%s: %s", health_word(health), summary);

@@ -18,9 +18,9 @@ enum {
 static const struct {
     const char *suffix, *title, *priority;
 } forms[] = {
-    [NOTIFICATION_PING] = { "", "all is well", "Priority: min" },
-    [NOTIFICATION_FAULT] = { "/fail", "not well", "Priority: high" },
-    [NOTIFICATION_ALL_CLEAR] = { "", "well again", "Priority: default" },
+    [NOTIFICATION_PING] = { "", "healthy", "Priority: min" },
+    [NOTIFICATION_FAULT] = { "/fail", "unhealthy", "Priority: high" },
+    [NOTIFICATION_ALL_CLEAR] = { "", "healthy again", "Priority: default" },
     [NOTIFICATION_TEST] = { "/log", "test", "Priority: default" },
 };
 

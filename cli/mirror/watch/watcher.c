@@ -203,7 +203,9 @@ count_failed(const struct watcher *self, const struct watch_job **first)
     return count;
 }
 
-/* Write the worst problem of the folder, and return its code; HEALTH_CODES: the folder is well. */
+/*
+ * Write the worst problem of the folder, and return its code; HEALTH_CODES: the folder is healthy.
+ */
 static enum health_code
 describe(const struct watcher *self, const struct message_folder_report *m,
     char text[FOLDER_TROUBLE_BYTES])
@@ -252,7 +254,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
 static void
 log_state(struct watcher *self, enum health_code code, const char *trouble)
 {
-    const bool is_well = !self->plan.is_aborted && !*trouble;
+    const bool is_healthy = !self->plan.is_aborted && !*trouble;
     char *remedy = *trouble ? health_folder_remedy(code, self->plan.uri, self->top, 0) : NULL,
          *state;
 
@@ -262,9 +264,9 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
         state = memory_print("%s", trouble);
     else
         state =
-            is_well ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
+            is_healthy ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
     if (!self->last_logged || strcmp(state, self->last_logged) != 0)
-        text_advice(stderr, "%sknarr: %s: %s", log_priority(is_well ? LEVEL_INFO : LEVEL_WARN),
+        text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN),
             self->plan.uri, state);
     free(self->last_logged);
     self->last_logged = state;
@@ -408,7 +410,7 @@ begin_flush(struct watcher *self)
     work_retry(self, true);
 }
 
-/* End a flush. The report then tells whether the folder is well. */
+/* End a flush. The report then tells whether the folder is healthy. */
 static void
 end_flush(struct watcher *self)
 {

@@ -369,18 +369,18 @@ a_kept_row_brings_no_path_back(void)
 static void
 only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
 {
-    const struct restore_source well = { .answers = true, .limit = NO_FORK };
+    const struct restore_source healthy = { .answers = true, .limit = NO_FORK };
     const struct {
         const char *reason;
         bool explains;
         uint64_t notes[NOTE_KINDS];
         struct restore_source backup;
     } rows[] = {
-        { "every file is back", true, { 0 }, well },
-        { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, well },
-        { "no backup has a trace of the missing file", true, { [NOTE_MISSING] = 1 }, well },
-        { "the operator may want the unlisted files", false, { [NOTE_UNLISTED] = 1 }, well },
-        { "the operator may want the displaced files", false, { [NOTE_DISPLACED] = 1 }, well },
+        { "every file is back", true, { 0 }, healthy },
+        { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, healthy },
+        { "no backup has a trace of the missing file", true, { [NOTE_MISSING] = 1 }, healthy },
+        { "the operator may want the unlisted files", false, { [NOTE_UNLISTED] = 1 }, healthy },
+        { "the operator may want the displaced files", false, { [NOTE_DISPLACED] = 1 }, healthy },
         { "the backup was not read", false, { 0 }, { .limit = NO_FORK } },
         { "the backup has skipped changes", false, { 0 }, { .answers = true, .limit = 5 } },
         { "the manifest lacks rows", false, { 0 },
@@ -391,7 +391,7 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
         check_row(restore_explains_extras(rows[i].notes, false, &rows[i].backup) ==
                 rows[i].explains,
             rows[i].reason);
-    check(!restore_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &well));
+    check(!restore_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &healthy));
 }
 
 static const struct test tests[] = {

@@ -104,10 +104,10 @@ def only_the_leader(rig):
 
     rig.signal(leader, signal.SIGSTOP)
     api_now = Gateway(rig, rig.write("file", b"new"), "http")
-    until(lambda: 'knarr_place_well{place="%s"} 0' % leader in api_now.expect(200, "GET", "/metrics").body.decode(),
+    until(lambda: 'knarr_place_healthy{place="%s"} 0' % leader in api_now.expect(200, "GET", "/metrics").body.decode(),
           "the metrics show the missing node")
     shown = json.loads(api_now.expect(200, "GET", "/api/v1/observer/backups").body)["result"]["backups"]
-    same([(node["kind"], node["is_well"]) for node in shown if node["name"] == leader], [("standby", False)])
+    same([(node["kind"], node["is_healthy"]) for node in shown if node["name"] == leader], [("standby", False)])
     waiting = send_reads(api, s3)
     rig.signal(leader, signal.SIGCONT)
     same(set(map(status_of, waiting)) - {503, None}, set(), "answers of the woken leader")

@@ -43,7 +43,7 @@ def same_words(site):
     has(check(site), *words)
     has(site.knarr("status", ROOT + "a"), "stalled", "b1: pending", *words)
     has(site.knarr("doctor", code=1), *words)
-    wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_well{place="primary"}': 0, "knarr_ok": 0}
+    wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_healthy{place="primary"}': 0, "knarr_ok": 0}
     metrics_with(site, lambda samples: wanted.items() <= samples.items(), wanted)
     for route in "backups", "system":
         has(ask(site, "GET", "/api/v1/observer/" + route).body.decode(), *words)
@@ -168,7 +168,7 @@ def scheduled(site):
     same((content_of(at(site, PRIMARY, "a")), content_of(at(site, "b1", "a"))), (b"mine", b"good"))
     site.knarr("backup", "pause", "b2")
     await_check(site, "b2: the scan is overdue")
-    same(site.status("b2")["is_well"], False)
+    same(site.status("b2")["is_healthy"], False)
 
 
 def continued(site):
@@ -190,7 +190,7 @@ def continued(site):
     site.steer("control", "read fail retry io path=/a/1")
     site.configure([slow])
     site.start()
-    until(lambda: site.status()["scanned_s"] and site.status()["is_well"], "the scan ends, and repairs")
+    until(lambda: site.status()["scanned_s"] and site.status()["is_healthy"], "the scan ends, and repairs")
     same([content_of(at(site, "b1", name)) for name in ("b/2", "c")], [b"good"] * 2)
 
 

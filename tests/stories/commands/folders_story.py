@@ -39,7 +39,7 @@ def await_finding(site, *parts):
 
 
 def await_ok(site):
-    until(lambda: check(site).startswith("OK"), "all is well")
+    until(lambda: check(site).startswith("OK"), "everything is healthy")
 
 
 def arrives(site, name, content):
@@ -93,7 +93,7 @@ def stopped(site):
 
 
 def is_exact(site):
-    """The folder is well and equal to its copy, without an operator."""
+    """The folder is healthy and equal to its copy, without an operator."""
     site.in_sync()
     assert tree(on(site, "b1")) == tree(site.path("source"))
     has(site.knarr("status", "--check"), "OK")
@@ -261,7 +261,7 @@ def paused_backup(site):
     site.knarr("backup", "pause", "b2")
     site.knarr("folder", "add", "source", URI)
     mirrored(site)
-    until(lambda: "folder" not in check(site), "the folder is well")
+    until(lambda: "folder" not in check(site), "the folder is healthy")
 
 
 def refused_names(site):

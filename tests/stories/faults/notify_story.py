@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A message when the verdict changes, a ping while all is well, and a disk that may be away."""
+"""A message when the verdict changes, a ping while everything is healthy, and a disk that may be away."""
 
 import json
 import os
@@ -48,11 +48,11 @@ def ntfy(site, receiver):
     fail(site)
     same(receiver.next().text, site.knarr("status", "--check", code=1).strip())
     site.knarr("config", "reload")
-    until(lambda: "verdict=not_well" in site.logged(), "the notifier has the answer")
+    until(lambda: "verdict=unhealthy" in site.logged(), "the notifier has the answer")
     site.knarr("backup", "resume", "b1")
     site.stop(signal.SIGKILL)
     site.start()
-    has(receiver.next().title, "well again")
+    has(receiver.next().title, "healthy again")
     same([(post.path, post.priority) for post in receiver.posts], [("/" + SECRET, level) for level in ("min", "high", "default")])
 
 
@@ -62,11 +62,11 @@ def healthchecks(site, receiver):
     start(site, receiver.url + check + "/?create=1", notify_repeat_s=1)
     same([receiver.next().path for _ in range(2)], [check + "?create=1"] * 2)
     fail(site)
-    until(lambda: "NOT WELL" in receiver.next().text, "the fault")
-    has(receiver.next().text, "NOT WELL")
+    until(lambda: "UNHEALTHY" in receiver.next().text, "the fault")
+    has(receiver.next().text, "UNHEALTHY")
     has(site.knarr("doctor", "--notify"), "Healthchecks")
     same({(post.path, post.text[:3]) for post in receiver.posts},
-         {(check + "?create=1", "OK:"), (check + "/fail?create=1", "NOT"), (check + "/log?create=1", "Thi")})
+         {(check + "?create=1", "OK:"), (check + "/fail?create=1", "UNH"), (check + "/log?create=1", "Thi")})
     receiver.answer = 200, b"OK (not found)"
     has(site.refused("doctor", "--notify"), "did not take")
 
@@ -84,7 +84,7 @@ def flickers(site, receiver):
     os.chmod(site.steer("bin/knarr", "#!/bin/sh\nhead -1 results; sed -i 1d results"), 0o755)
     site.programs = site.path("bin")
     start(site, receiver.url)
-    same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "NOT WELL: 23; remedy: wait", "OK: 1 backup, 33 pending"])
+    same([receiver.next().text for _ in range(3)], ["OK: 1 backup, 5 pending", "UNHEALTHY: 23; remedy: wait", "OK: 1 backup, 33 pending"])
 
 
 @with_receiver
@@ -139,7 +139,7 @@ def real_ntfy(site):
         step()
         until(lambda: len(messages()) == count, "message %d" % count)
     same([(message["title"].split(": ")[1], message.get("priority", 3)) for message in messages()],
-         [("all is well", 1), ("not well", 4), ("well again", 3), ("test", 3)])
+         [("healthy", 1), ("unhealthy", 4), ("healthy again", 3), ("test", 3)])
 
 
 # ---- a disk that travels ------------------------------------------------------------------------
@@ -174,7 +174,7 @@ def travels(pauses):
         becomes(site, "away")
         has(site.knarr("status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
-            'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_well{place="b1"} 1')), "the metrics")
+            'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_healthy{place="b1"} 1')), "the metrics")
         clock_story.set_clock(site, "+8d")
         has(site.knarr("status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
         site.refused("wait", "--timeout", "0.5")

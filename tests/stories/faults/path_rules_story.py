@@ -129,7 +129,7 @@ def only_taker_is_paused(site):
     has(site.knarr("status", "--check", code=1), "lacks 2 files that no other backup has", "remedy: knarr backup resume a")
     site.knarr("backup", "resume", "a")
     await_placement(site, "once", WANTED["once"])
-    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
 
 
 def damaged(site):
@@ -186,7 +186,7 @@ def lifted(site):
         same(content_if_there(on(site, "b", folder, "file")), None)
         configure(site, excludes=[rule("reloaded/file")] if folder == "restarted" else [], redirects=[])
         apply()
-        until(lambda: site.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "all is well")
+        until(lambda: site.run("status", "--check").stdout.startswith(b"OK: 2 backups, 0 pending"), "everything is healthy")
         same(content_if_there(on(site, "b", folder, "file")), b"x")
     same(content_if_there(on(site, "b", "reloaded/file")), b"x")  # only config apply takes a copy away
 

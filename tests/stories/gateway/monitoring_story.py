@@ -44,7 +44,7 @@ def metrics_with(site, fits, what):
 
 
 def one_down(site, **settings):
-    """Backup b1 is well, and b2 is down and lacks a file."""
+    """Backup b1 is healthy, and b2 is down and lacks a file."""
     control = site.steer("control", "")
     serve(site, items=[{"name": "b1", "backend": "local", "local": {"local_dir": site.path("b1")}},
                        flaky("b2", site.path("b2"), control)], **settings)

@@ -106,7 +106,7 @@ def operates(site):
             click(tab, css)
         shows(tab, "#problems", "nas:", "missing: viking://resources/" + EVIL)
         shows(tab, "#backup-rows", "just now")
-        same(len(colours | {agrees(site, tab, "NOT WELL")}), 3)
+        same(len(colours | {agrees(site, tab, "UNHEALTHY")}), 3)
         tab.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {"width": 360, "height": 700, "deviceScaleFactor": 1, "mobile": False})
         same(*tab.execute_script("return [document.documentElement.scrollWidth, document.documentElement.clientWidth]"))
 

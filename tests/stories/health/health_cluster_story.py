@@ -79,7 +79,7 @@ def missing_nodes(rig):
         until(lambda: member in receiver.next().text, "the message")
         rig.start_etcd("c")
         ends_ok(rig)
-        until(lambda: "well again" in receiver.next().title, "the all-clear")
+        until(lambda: "healthy again" in receiver.next().title, "the all-clear")
     rig.stop("c")
     has(expect(rig, "node_incomplete", "c"), "start the node c")
     rig.stop("b")
@@ -99,11 +99,11 @@ def no_leader(rig):
         for name in "bc":
             rig.stop(name, "etcd")
         has(expect(rig, "no_leader", "", "etcd"), "start the missing nodes and members of etcd")
-        has(receiver.next().text, "NOT WELL: the cluster has no leader")
+        has(receiver.next().text, "UNHEALTHY: the cluster has no leader")
         for name in "bc":
             rig.start_etcd(name)
         ends_ok(rig)
-        until(lambda: "well again" in receiver.next().title, "the all-clear")
+        until(lambda: "healthy again" in receiver.next().title, "the all-clear")
 
 
 @in_cluster(with_worker, with_own_keys)

@@ -112,7 +112,7 @@ def snapshots(site):
 main([
     ("a refused name, a missing folder, a new exclude and lost files are problems", troubles),
     ("a watcher that hangs or was killed is a problem", silent_watchers),
-    ("a folder is not well before its first comparison", comparing),
+    ("a folder is unhealthy before its first comparison", comparing),
     ("a lack of watches is a problem until the limit is higher", few_watches),
     ("failed or stopped snapshots of OpenViking are a problem", snapshots),
 ])

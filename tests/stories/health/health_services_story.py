@@ -129,7 +129,7 @@ def notifier(site):
         receiver.answer = 200, b"OK"
         follow(site, remedy, "knarr doctor --notify")
         ends_ok(site)
-        assert not any("NOT WELL" in post.text for post in receiver.posts), receiver.posts
+        assert not any("UNHEALTHY" in post.text for post in receiver.posts), receiver.posts
 
 
 if __name__ == "__main__":

@@ -463,7 +463,7 @@ if __name__ == "__main__":
         ("doctor fails if the first start would refuse the existing files", refused_first_start),
         ("doctor fails if the server may not use its directories", closed_directories),
         ("a user sees no name of another account", private_names),
-        ("a replaced server is not well", replaced),
+        ("a replaced server is unhealthy", replaced),
         ("a full workspace is a problem, and one large file is not", full("data")),
         ("a full primary on its own disk is a problem", full("data/viking")),
         ("a moved or replaced primary is a problem", detached),

@@ -57,7 +57,7 @@ def restore(site, *words, catalog=True, code=0):
     return said
 
 
-def is_well(site):
+def await_healthy(site):
     site.in_sync()
     site.knarr("verify")
     site.knarr("status", "--check")
@@ -85,7 +85,7 @@ def restore_again(site):
     said = site.knarr("restore")
     assert "unproved" not in said, said
     site.start()
-    is_well(site)
+    await_healthy(site)
 
 
 # ---- explained files ---------------------------------------------------------------------------
@@ -111,12 +111,12 @@ def returns(site, days, catalog=True, restores=1):
     bring_back(site, "off")
     site.in_sync()
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
-    is_well(site)
+    await_healthy(site)
     same(contents_below(site, "off/.knarr-aside"), [] if days else ["d/e/inside", "gone", "old", "tree/leaf"])
     if days:
         has(site.knarr("versions", ROOT + "gone"), "off")
     assert "unlisted" not in restore(site)
-    is_well(site)
+    await_healthy(site)
     site.knarr("backup", "prune", "off", "--yes")
     until(lambda: not contents_below(site, "off/.knarr-aside"), "the prune removes the files")
 
@@ -139,7 +139,7 @@ def returns_after_transfers(site):
     remove_while_away(site)
     has(die_during_transfers(site, ("put", "-", ROOT + "large"), ("put", "-", ROOT + "stays")), "missing (1)", "older (1)")
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     same(names_on(site, "off"), ["new", "stays", "wood", "wood/leaf"])
 
 
@@ -154,7 +154,7 @@ def excluded_everywhere(site):
     site.knarr("wait", "--on", "a")
     has(restore(site, code=1), "missing (1)")
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     same(names_on(site, "off"), ["stays"])
 
 
@@ -218,7 +218,7 @@ def holder_returns(site):
     site.knarr("rm", ROOT + "gone")
     has(restore(site, catalog=False, code=1), "missing (1)")
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     same(site.knarr("read", ROOT + "only.zip"), "only.zip")
 
 
@@ -233,7 +233,7 @@ def missing_and_a_new_key(site):
     site.knarr("rm", ROOT + "gone")
     has(restore(site, catalog=False, code=1), "missing (1)")
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     site.knarr("backup", "prune", "off", "--yes")
     site.knarr("key", "rotate")
     site.in_sync()
@@ -255,7 +255,7 @@ def redirected(site):
     site.knarr("wait", "--on", "a")
     restore(site, code=1)
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     same((names_on(site, "off"), site.knarr("read", ROOT + "new.zip")), (["new.zip"], "old.zip"))
     assert "gone.zip" in contents_below(site, "off/.knarr-aside")
 
@@ -282,7 +282,7 @@ def taking_turns(site):
         site.write(ROOT + name, name, "--wait")
         site.knarr("rm", ROOT + name, "--wait")
         swap()
-        is_well(site)
+        await_healthy(site)
         same(names_on(site, "b"), ["stays"])
 
 
@@ -298,7 +298,7 @@ def added_again(site):
     site.knarr("rm", ROOT + "after", "--wait")
     site.configure([disk(site, "a"), disk(site, "b")])
     site.knarr("config", "reload")
-    is_well(site)
+    await_healthy(site)
     same(names_on(site, "b"), ["stays"])
 
 
@@ -321,7 +321,7 @@ def added_again_without_restore(site):
         same(site.stop(), 0)
         site.start()
     configure("a", "b")
-    is_well(site)
+    await_healthy(site)
     same(names_on(site, "b"), ["stays"])
 
 
@@ -361,7 +361,7 @@ def longer_term(site):
     site.stop(signal.SIGKILL)
     site.configure([disk(site, "b", 30)])
     site.start()
-    is_well(site)
+    await_healthy(site)
 
 
 def rolled_back(site):
@@ -377,9 +377,9 @@ def rolled_back(site):
     site.write(ROOT + "file", "ransom")
     site.in_sync()
     has(restore(site, "--at", late, code=1), "missing (1)")
-    is_well(site)
+    await_healthy(site)
     restore(site, "--at", early)
-    is_well(site)
+    await_healthy(site)
     same((names_on(site, "a"), contents_below(site, "a/.knarr-aside")), (["file"], []))
     assert {"doubtful", "note", "ransom"} <= set(contents_below(site, "a/.knarr-prior"))
     same(contents_below(site, "zero/.knarr-aside"), ["doubtful", "note"])
@@ -415,7 +415,7 @@ def after_the_point(site):
     site.write(ROOT + "d/later", "later", "--wait")
     for _ in range(2):
         restore(site, "--consistent")
-        is_well(site)
+        await_healthy(site)
         same((names_on(site, "b"), contents_below(site, "b/.knarr-aside")), (["first"], ["later"]))
 
 
@@ -430,7 +430,7 @@ def newer_was_set_aside(site):
     take_away(site, "off")
     restore(site, code=1)
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     same(site.status("off")["set_aside"], 1)
     site.knarr("backup", "prune", "off", "--yes")
     until(lambda: names_on(site, "off") == ["file"], "the prune removes the file")
@@ -443,7 +443,7 @@ def then_encrypted(site):
     remove_while_away(site)
     restore(site, code=1)
     bring_back(site, "off")
-    is_well(site)
+    await_healthy(site)
     has(site.knarr("key", "encrypt"), "Done.")
 
 

@@ -128,7 +128,7 @@ def all_settings(site, encrypts):
     site.knarr("backup", "resume", "b")
     site.knarr("get", "-r", "photos", "photos", "--ignore-existing")
     same([site.knarr("cat", name) for name in ("x", "y.zip", "photos/1.jpg")], ["x", "y.zip", "photo"])
-    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
     assert "key_not_copied" not in site.knarr("status")
 
 

@@ -37,8 +37,8 @@ def kept(bucket):
     return sorted(name for name in objects(bucket.target, KEPT) if name)
 
 
-def is_well(site):
-    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+def await_healthy(site):
+    until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
     site.knarr("verify", "--content")
     site.knarr("drill", "--all")
 
@@ -54,7 +54,7 @@ def stored_once(site, bucket, is_encrypted):
     same(kept(bucket), before)
     write(site, {"b.zip": LARGE[2:]})
     until(lambda: sum(objects(bucket.target, "").values()) <= 1.05 * 2 * len(LARGE), "the bucket has each file once")
-    is_well(site)
+    await_healthy(site)
     site.knarr("backup", "pause", "store")
     clients_see(site, **{"e/a.zip": LARGE, "b.zip": LARGE[2:]})
 
@@ -72,7 +72,7 @@ def without_the_workspace(site, bucket, is_encrypted):
         site.start()
         site.in_sync()
         clients_see(site, **contents)
-        is_well(site)
+        await_healthy(site)
         same(kept(bucket), before, lost)
 
 
@@ -102,7 +102,7 @@ def without_the_manifest(site, bucket, is_encrypted):
         site.start()
         await_released(site, "a.zip")
         clients_see(site, **{"a.zip": "only"})
-        is_well(site)
+        await_healthy(site)
 
 
 def away_during_a_restore(site, bucket, _):
@@ -130,7 +130,7 @@ def repaired(site, bucket, is_encrypted):
         has(site.knarr("verify", "--content", code=1), ROOT + "a.zip")
         site.knarr("verify", "--repair")
         assert len(kept(bucket)) == 1 and kept(bucket) != before
-        is_well(site)
+        await_healthy(site)
 
 
 def new_key(site, bucket, _):
@@ -163,7 +163,7 @@ def from_openviking(site, bucket, _):
     has(site.run("mv", ROOT + "a.zip", ROOT + "t.zip").stderr.decode(), "no backup has confirmed")
     bucket.choose_fault = working
     site.in_sync()
-    is_well(site)
+    await_healthy(site)
     same(kept(bucket), [])
     site.knarr("backup", "pause", "store")
     for old, new in ("a.zip", "t.zip"), ("b.zip", "a.zip"), ("t.zip", "b.zip"):
@@ -173,7 +173,7 @@ def from_openviking(site, bucket, _):
     until(lambda: len(kept(bucket)) == 2, "the changed files have moved")
     same([name for name in objects(bucket.target) if name], ["c.zip"])
     clients_see(site, **{"a.zip": "b.zip", "b.zip": "a.zip", "c.zip": "c.zip"})
-    is_well(site)
+    await_healthy(site)
 
 
 def from_openviking_without_copy(site, bucket, _):
@@ -241,7 +241,7 @@ def lagging_targets(site):
     site.start()
     site.in_sync()
     clients_see(site, **{"b.zip": "new", "c.zip": "renamed"})
-    is_well(site)
+    await_healthy(site)
 
 
 def damaged_part(site):
@@ -268,7 +268,7 @@ def without_hard_links(site):
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip", "--wait")
     same((files_in(site.path("stick/b/default")), glob.glob(site.path("stick/b/.knarr-kept/0*"))), ([], before))
     clients_see(site, **{"b.zip": "only"})
-    is_well(site)
+    await_healthy(site)
 
 
 def in_bucket(story, is_encrypted=False):

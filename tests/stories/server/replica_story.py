@@ -224,7 +224,7 @@ def down_at_start(site):
     one_flaky(site, "open fail retry io")
     site.start()
     site.write("viking://resources/a", "a")
-    until(lambda: site.status()["state"] in ("down", "stalled", "behind"), "not well")
+    until(lambda: site.status()["state"] in ("down", "stalled", "behind"), "unhealthy")
     site.steer("control", "")
     until(lambda: site.status()["state"] == "idle", "idle")
     same(replica(site), {b"a": b"a"})

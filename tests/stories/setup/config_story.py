@@ -213,7 +213,7 @@ def lost_holder(site):
     has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
     site.knarr("backup", "add", "one", "one")
     until(lambda: site.run("read", "a.zip").stdout == b"zip", "the file is back")
-    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
 
 
 def start_without_holder(site):
@@ -224,7 +224,7 @@ def start_without_holder(site):
     has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
     has(site.knarr("drill", code=1), "a.zip")
     site.knarr("rm", "a.zip")
-    until(lambda: site.run("status", "--check").returncode == 0, "all is well")
+    until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
 
 
 def worker_as_holder(site):
@@ -282,7 +282,7 @@ stories = [
     ("of two holders, only one may be removed", two_holders),
     ("a holder that is down, paused or in memory is no second copy", other_holder_is_gone),
     ("a lost holder is given up with --lost, and may return", lost_holder),
-    ("after a start without the holder, the status is not well", start_without_holder),
+    ("after a start without the holder, the status is unhealthy", start_without_holder),
     ("a worker that is the only holder of a file cannot be removed", worker_as_holder),
     ("the first link and the first keys need no editor", first_keys),
 ]
