@@ -42,8 +42,8 @@ recovery_say(const struct recovery *self, const char *format, ...)
 /* ---- the files ----------------------------------------------------------------------------- */
 
 /*
- * Run the ordinary restore, and return its exit status. That process gives up root. A region is
- * promoted, so that the old server refuses changes if it returns.
+ * Run the ordinary restore, and return its exit status. That process gives up root. A worker's
+ * backup is promoted, so that the old server refuses changes if it returns.
  */
 static int
 restore_files(const struct recovery *self)
@@ -51,7 +51,7 @@ restore_files(const struct recovery *self)
     char *program = program_beside("knarr"), time[MOMENT_BYTES];
     const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name,
         "--pause-others", "--config", self->file };
-    const char *const more[] = { self->was_region ? "--fence" : NULL,
+    const char *const more[] = { self->had_worker ? "--fence" : NULL,
         self->is_consistent ? "--consistent" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
         self->is_unverified ? "--unverified" : NULL, self->overwrites ? "--overwrite" : NULL,
         self->wants_json ? "--json" : NULL, self->at ? "--at" : NULL,

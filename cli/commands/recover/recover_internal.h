@@ -51,7 +51,7 @@ struct recovery {
     bool is_service;
     bool keeps_file;       /* the present ov.conf has this backup, and counts instead of the kit */
     bool replaces_package; /* the present ov.conf is the unedited file of the package */
-    bool was_region;       /* a worker has kept the backup */
+    bool had_worker;       /* a worker has kept the backup */
     uid_t owner;           /* the user of the server */
 
     struct report report;

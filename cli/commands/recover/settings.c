@@ -323,7 +323,7 @@ move_backup(struct recovery *self)
             self->draft.name);
     free(self->draft.name);
     self->draft.name = memory_print("%s", backup->name);
-    self->was_region = backup_has_worker(backup);
+    self->had_worker = backup_has_worker(backup);
     if (backup == find_place(self, self->conf) && is_reachable(self, backup))
         return DONE;
     return backup->bucket && self->draft.bucket ? update_bucket(self, backup)
@@ -387,7 +387,7 @@ adapt_kit(struct recovery *self, const char *workspace)
 
 /* Return true if a worker has kept the backup, as far as the directory shows that. */
 static bool
-looks_like_region(const struct recovery *self)
+looks_like_worker(const struct recovery *self)
 {
     char *index = memory_print("%s" INDEX_DIRECTORY, self->probe->backups->place);
     const bool has_index = self->draft.disk && places_exists(index);
@@ -402,7 +402,7 @@ write_minimal(struct recovery *self, const char *workspace)
     struct draft *draft = &self->draft;
     enum outcome outcome;
 
-    self->was_region = recovery_suspects_kit(self) && looks_like_region(self);
+    self->had_worker = recovery_suspects_kit(self) && looks_like_worker(self);
     free(draft->directory);
     draft->directory = memory_print("%s", workspace);
     draft->key_file = draft_key_file(self->file);
@@ -480,7 +480,7 @@ show_backup(const struct recovery *self, const struct conf_backend *backup)
     if (backup->keep_days > 0)
         snprintf(days, sizeof days, ", versions for %" PRIu64 " days", backup->keep_days);
     recovery_say(self, "    backup      %s: %s%s%s%s", backup->name,
-        backup_has_worker(backup) ? "a region" : backup->place, days,
+        backup_has_worker(backup) ? "at a worker" : backup->place, days,
         backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
 }
 

@@ -16,7 +16,7 @@ from health_support import ends_ok, expect
 from support import content_of, has, main, replace, same, until
 
 
-def with_region(rig, name, conf):
+def with_worker(rig, name, conf):
     agfs = conf["storage"]["agfs"]
     agfs["backups"] = {"items": [{"name": "far", "backend": "remote"}]}
     agfs["knarr"].update(worker_endpoint="tcp://*:1935", worker_curve_dir=rig.path(name, "workers"))
@@ -59,7 +59,7 @@ def switch(rig, name):
 
 
 @in_cluster(starts=False)
-def first_region(rig):
+def first_worker(rig):
     """The nodes are not root, and the commands are. The order of the nodes does not matter."""
     rig.configure()
     subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
@@ -80,7 +80,7 @@ def first_region(rig):
 
 
 @in_cluster()
-def region_on_one_node(rig):
+def worker_on_one_node(rig):
     """The next leader names the backup that has ended. The same command there brings the worker back."""
     same(rig.await_complete(), "a")
     with rig.net.inside("a"), socket.create_server(("", 1935)):
@@ -96,7 +96,7 @@ def region_on_one_node(rig):
     reaches_worker(rig, "second")
 
 
-@in_cluster(with_region)
+@in_cluster(with_worker)
 def open_invitation(rig):
     same(rig.await_complete(), "a")
     has(rig.knarr("backup", "invite", "far", at="b", code=1), "nothing was changed", "'a' is the leader")
@@ -116,7 +116,7 @@ def open_invitation(rig):
     same(keys_at(rig, "a"), ["far", "server", "server_secret"])
 
 
-@in_cluster(with_region)
+@in_cluster(with_worker)
 def revocation(rig):
     """The node c is away during the revocation, and its directory is later set back."""
     same(rig.await_complete(), "a")
@@ -159,7 +159,7 @@ def revoke_alone(rig):
     replace(rig.path("a/ov.conf"), original.decode())
 
 
-@in_cluster(with_region)
+@in_cluster(with_worker)
 def revoked_alone(rig):
     revoke_alone(rig)
     for name in NAMES:
@@ -168,7 +168,7 @@ def revoked_alone(rig):
     same([keys_at(rig, name) for name in NAMES], [["server", "server_secret"]] * 3)
 
 
-@in_cluster(with_region)
+@in_cluster(with_worker)
 def revoked_alone_and_late(rig):
     revoke_alone(rig)
     for name in "bc":
@@ -178,7 +178,7 @@ def revoked_alone_and_late(rig):
     until(lambda: "'a' is ahead" in rig.run("status", "--check", at="b").stdout.decode(), "the node is ahead")
 
 
-@in_cluster(with_region)
+@in_cluster(with_worker)
 def set_back_leader(rig):
     """No file ever changes. The nodes die right after the revocation, and the node that was set back leads first."""
     same(rig.await_complete(), "a")
@@ -199,7 +199,7 @@ def set_back_leader(rig):
         until(lambda: keys_at(rig, name) == ["server", "server_secret"], name + " has no key of the worker")
 
 
-@in_cluster(with_region, starts=False)
+@in_cluster(with_worker, starts=False)
 def unwritable_directory(rig):
     rig.configure()
     subprocess.run(["chown", "-R", "65534:65534", rig.directory], check=True)
@@ -220,7 +220,7 @@ def unwritable_directory(rig):
     same(keys_at(rig, "a"), ["far", "server", "server_secret"])
 
 
-@in_cluster(with_region, with_encryption)
+@in_cluster(with_worker, with_encryption)
 def recovery_kit(rig):
     """A key that only the second leader has allowed shows that the kit is new."""
     def kit():
@@ -248,8 +248,8 @@ def recovery_kit(rig):
 
 if __name__ == "__main__":
     main([
-        ("a first region takes one command on each node, and its worker follows the leader", first_region),
-        ("a region on only one node is a problem before and after a failover", region_on_one_node),
+        ("a first worker takes one command on each node, and follows the leader", first_worker),
+        ("a worker on only one node is a problem before and after a failover", worker_on_one_node),
         ("an invitation outlives its leader, and a join needs two nodes", open_invitation),
         ("a revoked worker stays revoked at a node that was away", revocation),
         ("a revocation on a node that serves alone holds after the return", revoked_alone),

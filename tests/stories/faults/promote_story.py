@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The server's machine is lost, `knarr promote` replaces the server in a region, and the old machine returns."""
+"""The server's machine is lost, `knarr promote` replaces the server at a worker, and the old machine returns."""
 
 import contextlib
 import json
@@ -56,7 +56,7 @@ def is_replaced(old):
         has(refusal, "this server takes no changes", "knarr restore " + name, "knarr backup accept " + name)
 
 
-def in_a_region(old):
+def at_a_worker(old):
     configure(old, EU, backup("nas", old.path("nas")),
               agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["eu"]}]})
     with other_machine(old) as new:
@@ -185,7 +185,7 @@ def as_root(old):
 
 
 if __name__ == "__main__":
-    main([("a region serves encrypted and redirected files, and the old server refuses changes, also after a restart", in_a_region),
+    main([("a worker's machine serves encrypted and redirected files, and the old server refuses changes, also after a restart", at_a_worker),
           ("a woken server refuses changes before the new server starts, until accept", before_the_new_start),
           ("a restore on the old machine brings the changes of both servers", the_way_back),
           ("a server without the promoted backup takes changes again", without_that_backup),

@@ -399,11 +399,11 @@ def from_vault(site):
     vault.stop()
 
 
-# ---- regions -----------------------------------------------------------------------------------
+# ---- workers -----------------------------------------------------------------------------------
 
 @contextlib.contextmanager
-def region(site, *items):
-    """Start a server with the region `eu`, whose worker has joined with an invitation."""
+def joined_worker(site, *items):
+    """Start a server with the backup `eu`, whose worker has joined with an invitation."""
     configure(site, *items, {"name": "eu", "backend": "remote"}, encrypts=True, knarr={
         "worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("machine/workers")})
     site.knarr("access", "keygen", site.path("machine/workers/server"))
@@ -419,8 +419,8 @@ def region(site, *items):
         terminate_or_kill(worker)
 
 
-def with_a_region(site):
-    with region(site, backup("a", site.path("a"))):
+def with_a_worker(site):
+    with joined_worker(site, backup("a", site.path("a"))):
         same(sorted(kit_of(site, "a")["files"]), ["workers/eu", "workers/server", "workers/server_secret"])
         key, text = copy_key(site), content_of(site.conf)
         burn(site)
@@ -437,8 +437,8 @@ def with_a_region(site):
         until(lambda: "workers/eu" not in kit_of(site, "a")["files"], "the kit lacks the revoked key")
 
 
-def at_a_region(site):
-    with region(site):
+def at_a_worker(site):
+    with joined_worker(site):
         key = copy_key(site)
         has(recover(site, "--key", key, "--config", "new.conf", "--dir", "new", source="eu", code=1), "still writes")
         site.in_sync()
@@ -450,8 +450,8 @@ def at_a_region(site):
     same(site.knarr("cat", "x"), "x")
 
 
-def region_after_an_intruder(site):
-    with region(site):
+def worker_after_an_intruder(site):
+    with joined_worker(site):
         key, before = copy_key(site), moment(site)
         site.write("x", "ransom", "--wait")
         site.in_sync()
@@ -692,9 +692,9 @@ if __name__ == "__main__":
         ("a primary that has survived keeps its files, and other files are refused", surviving_primary),
         ("the kit has the retired keys", retired_keys),
         ("the key may be in Vault", from_vault),
-        ("the kit has the present keys of the regions", with_a_region),
-        ("a region becomes the server's backup, and is promoted", at_a_region),
-        ("after an intruder, too, and the workers' keys stay away", region_after_an_intruder),
+        ("the kit has the present keys of the workers", with_a_worker),
+        ("a worker's backup becomes the server's, and is promoted", at_a_worker),
+        ("after an intruder, too, and the workers' keys stay away", worker_after_an_intruder),
         ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
         ("--to decrypts the files", lambda site: only_files(site, True)),
         ("--to gives the same tree as get -r", odd_tree),

@@ -147,7 +147,7 @@ def advice(site):
         same("saw no change" in warnings(site, "--config", conf, "backup", "add", "b2", "b2"), conf == "copy.conf")
 
 
-def region(site):
+def invited_worker(site):
     packaged(site)
     site.start()
     with socket.create_server(("", 0)) as taken:
@@ -277,7 +277,7 @@ stories = [
     ("commands at the same time lose no change", at_once),
     ("settings are set and unset, or refused", settings),
     ("new rules, a readable secret, an old pause and an unused file are pointed out", advice),
-    ("a region gets a port, keys and an invitation", region),
+    ("a worker gets a port, keys and an invitation", invited_worker),
     ("the only holder of a file stays until the file has moved", only_holder),
     ("of two holders, only one may be removed", two_holders),
     ("a holder that is down, paused or in memory is no second copy", other_holder_is_gone),
