@@ -399,7 +399,7 @@ struct knarr_backup_status {
     uint64_t pending_bytes; /* their content */
     uint64_t lag_ms;        /* age of the oldest pending change */
     uint64_t quarantined;   /* paths that wait for a retry after repeated failures */
-    uint64_t dead;          /* paths that need an operator before a retry can succeed */
+    uint64_t refused;       /* paths that need an operator before a retry can succeed */
 
     /* Changes since the start of the server. */
     uint64_t promised;   /* applied + superseded + excluded + pending */

@@ -289,7 +289,7 @@ assess_failures(const struct backup_facts *backup, struct health *health)
             backup->name, is_down ? ", and does not answer" : "");
     else if (is_down)
         add_state(health, HEALTH_BACKUP_DOWN, backup);
-    else if (backup->failing > 0 || is_stuck)
+    else if (backup->stuck > 0 || is_stuck)
         add_state(health, HEALTH_COPIES_FAILING, backup);
 }
 

@@ -47,7 +47,7 @@ struct backup_facts {
     const char *reason;  /* of the state */
     const char *absence; /* for STATE_AWAY: "away since DATE, due back by DATE" */
     uint64_t pending, lag_ms;
-    uint64_t failing; /* pending paths that have failed often, or were refused */
+    uint64_t stuck;   /* pending paths that are quarantined or refused */
     uint64_t away_ms; /* away_days */
     /* Pending files that no other backup has. */
     struct file_facts unprotected;

@@ -77,13 +77,14 @@ status_backup(void *context, const struct knarr_backup_status *status)
     char bytes[TEXT_FIELD_BYTES], point[TEXT_FIELD_BYTES];
 
     if (!self->has_begun)
-        puts("STATE       PENDING        BYTES        LAG      FAILING  REFUSED  RECOVERY POINT  "
+        puts("STATE       PENDING        BYTES        LAG  QUARANTINED  REFUSED  RECOVERY POINT  "
              "BACKUP");
     self->has_begun = true;
     colour_print(stdout, status->state, 8);
     text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
         status->pending, size_text(status->pending_bytes, bytes), (double) status->lag_ms / 1000,
-        status->quarantined, status->dead, point_text(status, point), status->backup, status->kind);
+        status->quarantined, status->refused, point_text(status, point), status->backup,
+        status->kind);
     print_oldest(status);
     print_older(status);
     print_reads(status);
@@ -110,7 +111,7 @@ state_of(const struct knarr_path_status *path_status)
 {
     if (*path_status->excluded)
         return path_status->in_sync ? "excluded" : "excluded, still to be removed";
-    return path_status->in_sync ? "in sync" : path_status->quarantined ? "failing" : "pending";
+    return path_status->in_sync ? "in sync" : path_status->quarantined ? "quarantined" : "pending";
 }
 
 bool

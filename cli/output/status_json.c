@@ -81,7 +81,7 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_text(json, "oldest_uri", status->oldest_uri);
     json_text(json, "reason", status->reason);
     json_number(json, "quarantined", status->quarantined);
-    json_number(json, "dead", status->dead);
+    json_number(json, "refused", status->refused);
     json_number(json, "applied", status->applied);
     json_number(json, "superseded", status->superseded);
     json_number(json, "failures", status->failures);

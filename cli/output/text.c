@@ -180,8 +180,8 @@ static const struct {
         { "filling", "syncing", "behind", "paused", "away", "pending", "starting", "comparing",
             "WARN" } },
     { RED,
-        { "stalled", "down", "failing", "failed", "alarm", "held", "stopped", "UNHEALTHY",
-            "FAIL" } },
+        { "stalled", "down", "quarantined", "failing", "failed", "alarm", "held", "stopped",
+            "UNHEALTHY", "FAIL" } },
 };
 
 static enum colour

@@ -45,7 +45,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .pending_bytes = m->pending_bytes,
         .lag_ms = m->lag_ms,
         .quarantined = m->quarantined,
-        .dead = m->dead,
+        .refused = m->refused,
         .applied = m->applied,
         .superseded = m->superseded,
         .failures = m->failures,

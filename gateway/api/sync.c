@@ -44,7 +44,8 @@ add_backup(void *context, const struct knarr_backup_status *status)
             text_json(status->backup), "kind", status->kind, "state", status->state, "pending",
             (json_int_t) status->pending, "pending_bytes", (json_int_t) status->pending_bytes,
             "lag_ms", (json_int_t) status->lag_ms, "reason", text_json(status->reason),
-            "quarantined", (json_int_t) status->quarantined, "dead", (json_int_t) status->dead));
+            "quarantined", (json_int_t) status->quarantined, "refused",
+            (json_int_t) status->refused));
     return true;
 }
 

@@ -25,7 +25,7 @@
     "+----------------------+----------+------------+-------------+------------+----------+\n"
 
 struct totals {
-    uint64_t waiting, working, refused, lag_ms;
+    uint64_t waiting, working, stuck, lag_ms;
 };
 
 static void
@@ -41,19 +41,19 @@ add_row(struct bytes *out, const char *name, const char *state, const struct tot
     add(out,
         memory_print("| %-20s | %-8s | %10" PRIu64 " | %11" PRIu64 " | %10" PRIu64 " | %6" PRIu64
                      " s |\n",
-            name, state, row->waiting, row->working, row->refused, row->lag_ms / 1000));
+            name, state, row->waiting, row->working, row->stuck, row->lag_ms / 1000));
 }
 
 static struct totals
 totals_of(const struct knarr_backup_status *status)
 {
-    const uint64_t refused = status->quarantined + status->dead;
-    const uint64_t others = status->pending > refused ? status->pending - refused : 0;
+    const uint64_t stuck = status->quarantined + status->refused;
+    const uint64_t others = status->pending > stuck ? status->pending - stuck : 0;
     const bool waits = strcmp(status->state, "down") == 0 ||
         strcmp(status->state, "stalled") == 0 || strcmp(status->state, "paused") == 0 ||
         lag_is_away(status);
 
-    return (struct totals){ waits ? others : 0, waits ? 0 : others, refused, status->lag_ms };
+    return (struct totals){ waits ? others : 0, waits ? 0 : others, stuck, status->lag_ms };
 }
 
 static json_t *
@@ -73,7 +73,7 @@ queue_text(const struct monitor_view *view)
         add_row(&out, status->backup, status->state, &row);
         sum.waiting += row.waiting;
         sum.working += row.working;
-        sum.refused += row.refused;
+        sum.stuck += row.stuck;
         sum.lag_ms = row.lag_ms > sum.lag_ms ? row.lag_ms : sum.lag_ms;
     }
     add_row(&out, "TOTAL", "-", &sum);

@@ -15,7 +15,7 @@ export const versionedBackups = () => shown.filter((backup) => backup.keep_days 
 export const backupName = () => shown.find((backup) => ["local", "s3"].includes(backup.kind))?.name;
 
 const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
-const refused = (backup) => backup.quarantined + backup.dead;
+const stuck = (backup) => backup.quarantined + backup.refused;
 
 /* ---- the sentence ------------------------------------------------------------------------- */
 
@@ -192,5 +192,5 @@ export function show(state, faults) {
     byId("watched").hidden = !admin?.folders?.length;
     byId("problems").hidden = list.length === 0;
     byId("scan").hidden = !admin;
-    byId("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || refused(backup) > 0);
+    byId("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || stuck(backup) > 0);
 }

@@ -36,9 +36,9 @@ function showNoAnswer(error) {
 
 /* Fetch findings and failures. The server may scan many rows, so the page asks seldom and does not wait. */
 async function findFaults(isDue) {
-    const refused = state.backups.reduce((sum, backup) => sum + backup.quarantined + backup.dead, 0);
+    const stuck = state.backups.reduce((sum, backup) => sum + backup.quarantined + backup.refused, 0);
     const faulty = [{ name: "primary", faults: state.primary_faults }, ...state.backups].filter((one) => one.faults > 0);
-    const now = [refused, ...faulty.map((one) => one.name + one.faults)].join(), found = new Map();
+    const now = [stuck, ...faulty.map((one) => one.name + one.faults)].join(), found = new Map();
 
     if (isFinding || (!isDue && now === faultsKey))
         return;
@@ -46,7 +46,7 @@ async function findFaults(isDue) {
     faultsKey = now;
     for (const { name } of faulty)
         found.set(name, await fetchResult("GET", `api/v1/observer/findings/${encodeURIComponent(name)}`).catch(() => []));
-    faults = { found, failures: refused > 0 ? await fetchResult("GET", "api/v1/observer/failures").catch(() => faults.failures) : [] };
+    faults = { found, failures: stuck > 0 ? await fetchResult("GET", "api/v1/observer/failures").catch(() => faults.failures) : [] };
     isFinding = false;
 }
 

@@ -4,7 +4,7 @@
 /*
  * counters - every item ends in exactly one state, so the numbers add up.
  *
- *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED DEAD PENDING      one line per backup
+ *     BACKUP ACCEPTED APPLIED SUPERSEDED EXCLUDED REFUSED PENDING   one line per backup
  */
 
 #include "tests/history/violations.h"

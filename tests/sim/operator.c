@@ -138,7 +138,7 @@ static bool
 lacks_only_large(const struct message_lag *lag, uint64_t waited_ms)
 {
     return world->settings.cache_bytes > 0 && view_is(lag->kind, "memory") &&
-        lag->pending == lag->dead && waited_ms > TRIED_MS;
+        lag->pending == lag->refused && waited_ms > TRIED_MS;
 }
 
 /* Return the time since the last progress. */

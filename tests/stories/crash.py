@@ -460,7 +460,7 @@ class Lane:
         with open(self.counters, "w") as file:
             for one in json.loads(done.stdout)["backups"]:
                 print(one["name"], one["promised"], one["applied"], one["superseded"],
-                      one["excluded"], one["dead"], one["pending"] - one["dead"], file=file)
+                      one["excluded"], one["refused"], one["pending"] - one["refused"], file=file)
 
     def check(self, at_rest=True, more=()):
         """Run history_check. Return its totals as a dict, and its complaints."""

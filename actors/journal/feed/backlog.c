@@ -166,7 +166,7 @@ count_failed(void *context, const struct catalog_failed *failed)
     backlog->bytes += failed->size;
     backlog->faults += failed->failures > 0;
     backlog->quarantined += failed->is_quarantined;
-    backlog->dead += failed->is_refused;
+    backlog->refused += failed->is_refused;
     note_oldest(backlog, failed->path, failed->since_ns);
     if (catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row) &&
         !feed_excludes(count->journal, count->backup, &row))

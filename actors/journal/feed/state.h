@@ -42,7 +42,7 @@ struct file_count {
 };
 
 struct backlog {
-    uint64_t rows, bytes, faults, quarantined, dead;
+    uint64_t rows, bytes, faults, quarantined, refused;
     struct file_count unprotected, moved; /* as in struct backup_facts */
     bool blocks_writes;                   /* the same */
     bool hides_change; /* the oldest row has replaced a change that the backup never got */

@@ -62,7 +62,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
         backup->absence = away_describe(self, b, &all->absences[b]);
     backup->pending = backlog->rows;
     backup->lag_ms = status_lag_ms(self, b, backlog);
-    backup->failing = backlog->quarantined + backlog->dead;
+    backup->stuck = backlog->quarantined + backlog->refused;
     backup->unprotected =
         (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };
     backup->moved = (struct file_facts){ backlog->moved.count, backlog->moved.example };

@@ -93,7 +93,7 @@ pack_lag(struct packing *p, unsigned b)
                 view_of(backlog->oldest[0] ? path_to_uri_or_path(backlog->oldest, uri) : ""),
             .reason = view_of(reason.text),
             .quarantined = backlog->quarantined,
-            .dead = backlog->dead,
+            .refused = backlog->refused,
             .read_hits = reads.hits,
             .read_misses = reads.misses,
             .read_failures = reads.failures,

@@ -96,7 +96,7 @@ def refused_names(site, service):
             site.knarr("mv", ROOT + "moved", long + ".b")
             site.knarr("rm", ROOT + "old")
             site.write(ROOT + "later", code)
-            until(lambda: site.status("store")["dead"] == 4, "only the bad names are refused", 30)
+            until(lambda: site.status("store")["refused"] == 4, "only the bad names are refused", 30)
             until(lambda: "old" not in objects(service), "the removal is applied", 30)
             same(content(service, "moved"), b"x", "the only copy of the renamed file stays")
             has(site.run("status").stdout.decode(), "x" * 40)
@@ -125,7 +125,7 @@ def refused_files(methods, status, code):
             for name, size in ("a.php", 2 * MIB), ("b.php", 6 * MIB):
                 site.knarr("put", "-", ROOT + name, stdin=b"x" * size)
             site.knarr("rm", ROOT + "old")
-            until(lambda: site.status("store")["dead"] == 2, "both files are refused", 30)
+            until(lambda: site.status("store")["refused"] == 2, "both files are refused", 30)
             until(lambda: b"would bring 1 file," in site.run("drill").stdout, "a recovery point passes the removal", 30)
             has(site.knarr("drill", code=1), "missing", "a.php", "b.php")
             site.knarr("rm", ROOT + "a.php")
@@ -144,7 +144,7 @@ def not_the_name(site, service):
         habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > MIB and error(403, "AccessDenied"))
         site.knarr("put", "-", ROOT + "new", stdin=b"x" * 2 * MIB)
         until(lambda: "s3:PutObject" in site.run("status").stdout.decode(), "the status names the right")
-        same(site.status("store")["dead"], 0)
+        same(site.status("store")["refused"], 0)
         site.knarr("rm", ROOT + "new")
         site.in_sync()
         habit(proxy, lambda method, path, ask: int(ask.headers.get("content-length", 0)) > MIB and error(413, "EntityTooLarge"))
@@ -191,7 +191,7 @@ def limited_bodies(site, service):
         site.knarr("put", "-", ROOT + "large", stdin=b"x" * 7 * MIB)
         site.write(ROOT + "small", "x", "--wait")
         until(lambda: "answers 413" in site.run("status").stdout.decode(), "the status has the reason")
-        same(site.status("store")["dead"], 1)
+        same(site.status("store")["refused"], 1)
 
 
 # ---- listings ----------------------------------------------------------------------------

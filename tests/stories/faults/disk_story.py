@@ -89,7 +89,7 @@ def backup_full(site):
         site.knarr("wait", "--on", "b2")
         status = until(lambda: site.status("b1")["reason"] and site.status("b1"), "a reason")
         has(status["reason"], "No space left")
-        same(status["dead"], 0)
+        same(status["refused"], 0)
         disk.empty()
         site.in_sync()
         same(replica(site, "b1"), replica(site, "b2"))

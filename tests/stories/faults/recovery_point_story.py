@@ -80,7 +80,7 @@ def refused_removal(site):
     site.steer("control", "remove fail refused permission_denied path=/resources/a")
     site.knarr("rm", "a")
     put(site, "b", b"2")
-    until(lambda: site.status()["dead"] == 1, "the removal fails")
+    until(lambda: site.status()["refused"] == 1, "the removal fails")
     await_point(site)
     same((point_files(site), content_of(on(site, "b1", "a"))), ({"b": b"2"}, b"1"))
 

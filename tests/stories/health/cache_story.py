@@ -97,7 +97,7 @@ def evicts(site, operations):
     site.knarr("mv", ROOT + "b", ROOT + "evicted")
     site.in_sync()
     status = site.status("cache")
-    same((status["state"], status["pending"], status["dead"]), ("idle", 0, 0))
+    same((status["state"], status["pending"], status["refused"]), ("idle", 0, 0))
     site.knarr("verify")
     site.knarr("status", "--check")
 

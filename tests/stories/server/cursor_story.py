@@ -114,7 +114,7 @@ def junk_on_the_primary(site):
     site.knarr("chmod", "600", ROOT + "same/scrambled")
     for command in ("backup", "resume", "b1"), ("backup", "accept", "b1"):
         site.knarr(*command)
-        until(lambda: [site.status()[key] for key in ("pending", "dead")] == [3, 3], "only the unsent versions fail")
+        until(lambda: [site.status()[key] for key in ("pending", "refused")] == [3, 3], "only the unsent versions fail")
         same(sorted(filter(None, tree(site.path("b1")).values())), sorted(good))
 
 
@@ -133,7 +133,7 @@ def rotated(site):
         os.remove(on(site, "data/viking", name + ".1"))
     site.write(ROOT + "b", "the next log")
     site.knarr("backup", "resume", "b1")
-    until(lambda: [site.status()[key] for key in ("pending", "dead")] == [2, 2], "only the lost files fail")
+    until(lambda: [site.status()[key] for key in ("pending", "refused")] == [2, 2], "only the lost files fail")
     same(site.stop(), 0)
     site.start()  # looks for content to release
     site.write(ROOT + "c", "x", "--wait")

@@ -135,7 +135,7 @@ def quarantined(site):
     site.write(ROOT + "bad", "one", "--wait")
     site.steer("control", "put fail refused permission_denied path=bad")
     site.write(ROOT + "bad", "two")
-    until(lambda: site.status()["dead"] == 1, "the path is dead")
+    until(lambda: site.status()["refused"] == 1, "the path is refused")
     site.write(ROOT + "good", "x", "--wait")
     same((read(site, "bad"), read(site, "good"), hits(site)), ("two", "x", 1))
 

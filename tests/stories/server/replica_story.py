@@ -195,7 +195,7 @@ def dead_backup(site):
     site.steer("control", "change down")
     write_many(site, 200)
     status = until(lambda: site.status()["state"] == "down" and site.status(), "the backup is down")
-    same((status["quarantined"], status["dead"]), (0, 0))
+    same((status["quarantined"], status["refused"]), (0, 0))
     assert status["pending"] >= 200, status
     has(status["reason"], "was told to fail")
     before = status["failures"]
@@ -300,7 +300,7 @@ def one_bad_path(site):
     target = site.entries("viking://resources/bad")[0]["targets"][0]
     same((target["quarantined"], target["in_sync"]), (True, False))
     has(target["reason"], "was told to fail")
-    has(site.knarr("status", "viking://resources/bad"), "b1: failing")
+    has(site.knarr("status", "viking://resources/bad"), "b1: quarantined")
     site.steer("control", "")
     time.sleep(0.5)
     assert b"bad" not in replica(site)  # no retry comes before the quarantine ends
@@ -432,7 +432,7 @@ def memory_full(site):
     for i in range(40):
         site.write("viking://resources/f%d" % i, "x" * 5000, "--wait")
     status = site.status("cache")
-    same((status["state"], status["quarantined"], status["dead"]), ("idle", 0, 0))
+    same((status["state"], status["quarantined"], status["refused"]), ("idle", 0, 0))
 
 
 # ---- operations ------------------------------------------------------------------------------------

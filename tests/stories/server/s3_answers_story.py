@@ -268,7 +268,7 @@ def error_without_a_body(site, service):
         proxy.choose_fault = lambda method, path: (lambda ask: (400, [], b"")) if method in ("GET", "HEAD") else None
         site.run("chmod", "600", ROOT + "a")
         until(lambda: "answers 400 to GET" in site.logged(), "the log has the error")  # the next try may need no HEAD
-        same(site.status("store")["dead"], 0)
+        same(site.status("store")["refused"], 0)
         proxy.choose_fault = lambda method, path: None
         site.in_sync()
 

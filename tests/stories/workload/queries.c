@@ -51,7 +51,7 @@ take_lag(void *context, const struct knarr_backup_status *lag)
 {
     struct query *self = context;
 
-    if (!*lag->state || (lag->pending == 0 && lag->quarantined + lag->dead > 0))
+    if (!*lag->state || (lag->pending == 0 && lag->quarantined + lag->refused > 0))
         self->wrong = "a backup whose numbers disagree";
     return true;
 }
