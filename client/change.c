@@ -208,9 +208,9 @@ knarr_prune(struct knarr *self, const char *backup, struct knarr_result *result)
 }
 
 enum knarr_outcome
-knarr_arrange(struct knarr *self, bool begin, struct knarr_result *result)
+knarr_config_apply(struct knarr *self, bool begin, struct knarr_result *result)
 {
-    struct message message = { .tag = ARRANGE, .arrange = { .begin = begin } };
+    struct message message = { .tag = CONFIG_APPLY, .config_apply = { .begin = begin } };
 
     return pages_ask(self, &message, result);
 }

@@ -572,7 +572,7 @@ enum knarr_outcome knarr_accept(struct knarr *, const char *backup, bool forced,
  * result->count is the number of misplaced files. The cause "permission_denied" means that the work
  * has ended, but some directories could not be listed.
  */
-enum knarr_outcome knarr_arrange(struct knarr *, bool begin, struct knarr_result *);
+enum knarr_outcome knarr_config_apply(struct knarr *, bool begin, struct knarr_result *);
 
 #ifdef __cplusplus
 }

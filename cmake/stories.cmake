@@ -180,7 +180,7 @@ story(disk server)
 story(file_system server)
 story(clock server)
 story(pause server)
-story(migrate server)
+story(config_apply server)
 story(vault server)
 story(s3 buckets)
 story(s3_primary buckets)
@@ -232,7 +232,7 @@ function(worker_stories part)
     story(at_workers/${name} ${part} env KNARR_STORY_WORKERS=1 /usr/bin/python3 ${script} ${programs})
   endforeach()
 endfunction()
-worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits migrate
+worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits config_apply
                outage pause places policy read redirect redirect_map reload findings repair replica restore
                restore_others explained snapshot times versions recovery_point neighbours)
 

@@ -324,7 +324,7 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
         return moved_unblock(job, outcome, report);
     outcome = bring_content(job, here, report);
     assert(outcome != DONE || (job->item.copy.exists && job->item.copy.seq == job->item.row.seq));
-    job->result.rearranged = outcome == DONE && row_is_comparison(&job->facts);
+    job->result.moved_copy = outcome == DONE && row_is_comparison(&job->facts);
     job->result.orphaned = job->item.copy.exists && is_absent(outcome, report);
     return outcome;
 }
@@ -354,7 +354,7 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
         outcome = give_up_file(job, here, report);
     if (outcome != DONE || !may_be_occupied(job, &here->occupant))
         return outcome;
-    job->result.rearranged = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
+    job->result.moved_copy = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
     return remove_path(job, is_no_directory(job, &here->occupant), report);
 }
 

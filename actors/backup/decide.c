@@ -19,7 +19,7 @@ is_not_newer_than_copy(const struct row_facts *f)
 
 /* Return true if a known change comes again because of new rules or a new key. */
 static bool
-is_migration(const struct row_facts *f)
+is_config_apply(const struct row_facts *f)
 {
     const bool is_known_change = f->row->kind != REMOVE && f->row->seq == f->old->row.seq;
     const bool must_replace_copy = f->old->row.state != ITEM_APPLIED && f->old->copy.exists;
@@ -29,7 +29,7 @@ is_migration(const struct row_facts *f)
 
 /*
  * Return true if the place had files before this series, and the row may be as old as these files.
- * During the first pass, a late position says little: a migration renews old rows.
+ * During the first pass, a late position says little: `config apply` renews old rows.
  */
 static bool
 is_first_pass(const struct row_facts *f)
@@ -47,7 +47,7 @@ is_first_pass(const struct row_facts *f)
 bool
 row_is_comparison(const struct row_facts *f)
 {
-    return is_repair(f) || is_not_newer_than_copy(f) || is_migration(f) || is_first_pass(f);
+    return is_repair(f) || is_not_newer_than_copy(f) || is_config_apply(f) || is_first_pass(f);
 }
 
 bool
@@ -214,9 +214,9 @@ is_known_absent(const struct row_facts *f, const struct occupant *here)
     return here->kind == NOT_LOOKED_UP && had_no_file && !f->old->copy.exists && !f->head->compares;
 }
 
-/* Return true if a new rule excludes an unchanged file. The copy stays until a migration. */
+/* Return true if a new rule excludes an unchanged file. The copy stays until `config apply`. */
 static bool
-awaits_migration(const struct row_facts *f, const struct occupant *here)
+awaits_config_apply(const struct row_facts *f, const struct occupant *here)
 {
     const bool is_excluded_file = f->row->kind == PUT && f->row->excluded;
 
@@ -268,7 +268,7 @@ decide_disposal(const struct row_facts *f, const struct occupant *here)
 {
     if (f->row->kind == REMOVE || f->row->kind == NO_ROW)
         return decide_removal(f, here);
-    if (awaits_migration(f, here))
+    if (awaits_config_apply(f, here))
         return DISPOSAL_NONE;
     if (here->is_right || !is_unexplained(f, here) ||
         (is_rolled_back(f) && can_become_version(f, here)))

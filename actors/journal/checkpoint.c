@@ -42,7 +42,7 @@ static bool
 is_awaited(const struct journal *self)
 {
     const bool by_supervisor = self->is_finishing || reload_awaits_checkpoint(self);
-    const bool by_client = migrate_awaits_checkpoint(self) || limits_are_unsaved(self);
+    const bool by_client = config_apply_awaits_checkpoint(self) || limits_are_unsaved(self);
 
     return by_supervisor || by_client || self->awaits_commit;
 }
@@ -118,7 +118,7 @@ complete(struct journal *self, struct report *report)
     feeds_save(self);
     node_save(self);
     holders_save(self);
-    migrate_save(self);
+    config_apply_save(self);
     maps_save(self);
     outcome = rollback_commit(self, report);
     if (outcome == DONE)
@@ -159,7 +159,7 @@ on_flushed(struct journal *self, struct step *flush)
     metrics_note_checkpoint(self, clock_ns() - self->checkpoint->began_ns);
     changes_drop_stages(self);
     offload_soon(self);
-    migrate_committed(self);
+    config_apply_committed(self);
     feeds_committed(self);
     limits_committed(self);
     reload_committed(self);

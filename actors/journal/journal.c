@@ -40,7 +40,7 @@ own_work(struct journal *self)
 
     due = earlier(due, space_work(self));
     due = earlier(due, stagings_work(self));
-    due = earlier(due, migrate_work(self));
+    due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
     due = earlier(due, censuses_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
@@ -132,7 +132,7 @@ journal_close(void *arg)
     journal_health_close(self);
     scans_close(self);
     changes_close(self);
-    migrate_close(self);
+    config_apply_close(self);
     redirects_close(self);
     feeds_close(self);
     inspection_close(self);
@@ -195,7 +195,7 @@ static const struct handler handlers[] = {
     { RETRY_PATHS, on_retry_paths },
     { PRUNE_FILES, on_prune_files },
     { WORKER_CONNECTED, on_worker_connected },
-    { ARRANGE, on_migrate },
+    { CONFIG_APPLY, on_config_apply_request },
     { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },

@@ -201,7 +201,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
         journal_break(self, &report);
     offload_forget_backups(self);
     redirects_configure(self);
-    migrate_open(self);
+    config_apply_open(self);
 }
 
 /* Pass the reload on to the other actors. */

@@ -274,14 +274,15 @@ on_snapshot_state(void *arg, struct envelope *envelope)
 }
 
 void
-on_arrange(void *arg, struct envelope *envelope)
+on_config_apply(void *arg, struct envelope *envelope)
 {
-    const struct message_arrange *m = &envelope_message(envelope)->arrange;
+    const struct message_config_apply *m = &envelope_message(envelope)->config_apply;
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r)
         send_journal(r->router,
-            &(struct message){ .tag = ARRANGE, .arrange = { r->number, m->begin } }, NULL);
+            &(struct message){ .tag = CONFIG_APPLY, .config_apply = { r->number, m->begin } },
+            NULL);
 }
 
 void

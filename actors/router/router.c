@@ -394,7 +394,7 @@ static const struct handler handlers[] = {
     { SNAPSHOT_REPORT, on_snapshot_state },
     { VERIFY, on_verify },
     { WAIT_SYNC, on_wait_sync },
-    { ARRANGE, on_arrange },
+    { CONFIG_APPLY, on_config_apply },
     { RELOAD, on_reload },
     { DRILL, on_drill_request },
     { ACCEPT, on_accept },

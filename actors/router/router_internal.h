@@ -232,7 +232,7 @@ void on_folders(void *, struct envelope *);
 void on_watcher_report(void *, struct envelope *);
 void on_snapshot_state(void *, struct envelope *);
 void on_verify(void *, struct envelope *);
-void on_arrange(void *, struct envelope *);
+void on_config_apply(void *, struct envelope *);
 void on_wait_sync(void *, struct envelope *);
 void on_admin_response(void *, struct envelope *);
 void on_reload(void *, struct envelope *);

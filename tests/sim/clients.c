@@ -191,7 +191,7 @@ reload(void (*change)(struct settings *, uint64_t), uint64_t amount)
 {
     change(&world->settings, amount);
     world->has_other_conf = true;
-    world->needs_migration |= change != settings_change;
+    world->needs_config_apply |= change != settings_change;
     world_write_conf();
     sim_signal(SIGHUP);
 }
@@ -221,9 +221,10 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_CONF: reload(settings_change, action->amount); return;
     case ACTION_RULES: reload(settings_change_policies, action->amount); return;
     case ACTION_PLACES: reload(settings_change_backups, action->amount); return;
-    case ACTION_ARRANGE:
+    case ACTION_CONFIG_APPLY:
         sim_send(peer_of(client),
-            &(struct message){ .tag = ARRANGE, .arrange = { client->action + 1, true } }, NULL);
+            &(struct message){ .tag = CONFIG_APPLY, .config_apply = { client->action + 1, true } },
+            NULL);
         return;
     case ACTION_NETWORK: workers_disturb_network(action->amount, action->lasts_ms); return;
     case ACTION_WORKER: workers_disturb_machine(action->amount, action->lasts_ms); return;

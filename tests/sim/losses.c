@@ -213,7 +213,7 @@ lose(enum end end)
     char lost[32];
 
     *noted = (struct noted_loss){ { .coverage = coverage }, world->settings,
-        .have_rules_changed = world->needs_migration };
+        .have_rules_changed = world->needs_config_apply };
     survey_backups(noted);
     if (noted->loss.point_seq <= self->restored_seq)
         return; /* there is no backup to speak of */

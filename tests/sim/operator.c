@@ -25,7 +25,7 @@ enum {
     LATE_WRITE_MS = 20000,
     READBACK_MS = 600000, /* for clients to read every file */
     STATUS_ID = 1,
-    ARRANGE_ID = 2,
+    CONFIG_APPLY_ID = 2,
     REMEDY_ID = 3,  /* of a PRUNE or an ACCEPT */
     SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
 };
@@ -34,7 +34,7 @@ static enum {
     AWAITING,
     SCANNING,
     REPAIRING,
-    ARRANGING,
+    APPLYING_CONFIG,
     CHECKING,
     RESTING,
     READING_BACK
@@ -42,7 +42,7 @@ static enum {
 static uint64_t since_ns;                /* the start of the task */
 static uint64_t least_pending, moved_ns; /* the fewest pending paths since then, and when */
 static uint64_t opened_ns;               /* every healthy place is open by then */
-static bool is_arranged;
+static bool is_config_applied;
 static uint64_t verify_id = REMEDY_ID; /* of the last VERIFY */
 static bool is_asking;
 static unsigned failed_scans;
@@ -72,10 +72,12 @@ begin_task(int next_task)
 }
 
 static void
-send_arrange(bool begin)
+send_config_apply(bool begin)
 {
     sim_send(view_of("op"),
-        &(struct message){ .tag = ARRANGE, .arrange = { .id = ARRANGE_ID, .begin = begin } }, NULL);
+        &(struct message){ .tag = CONFIG_APPLY,
+            .config_apply = { .id = CONFIG_APPLY_ID, .begin = begin } },
+        NULL);
 }
 
 static void
@@ -110,7 +112,7 @@ operator_poll(void)
     case SCANNING:
     case REPAIRING:
     case CHECKING: send_verify(VERIFY_REPORT); break;
-    case ARRANGING: send_arrange(false); break;
+    case APPLYING_CONFIG: send_config_apply(false); break;
     case RESTING:
         if (sim_now_ns() > since_ns + REST_MS * (uint64_t) MS_NS) {
             begin_task(READING_BACK);
@@ -251,7 +253,7 @@ may_get_late_writes(struct view lags)
 
 /* Delete the old root key. The server may be killed directly afterwards. */
 static void
-check_arranged(void)
+check_config_applied(void)
 {
     if (!world->has_old_key)
         return;
@@ -312,11 +314,11 @@ on_status(struct envelope *envelope)
     if (!is_idle)
         return;
     world->catch_up_ms = (sim_now_ns() - since_ns) / MS_NS;
-    if (world->rotten && !is_arranged) {
+    if (world->rotten && !is_config_applied) {
         add_rot_and_scan();
-    } else if ((world->needs_migration || world->has_old_key) && !is_arranged) {
-        begin_task(ARRANGING);
-        send_arrange(true);
+    } else if ((world->needs_config_apply || world->has_old_key) && !is_config_applied) {
+        begin_task(APPLYING_CONFIG);
+        send_config_apply(true);
     } else if (!world->has_other_conf) {
         begin_task(CHECKING);
         send_verify(VERIFY_CONTENT);
@@ -345,7 +347,7 @@ check_verified(struct view places)
             world_fail("I8 old key", "%.*s has %" PRIu64 " files that need key %.*s", VIEW(place),
                 m.counter.value, VIEW(m.counter.subject));
     }
-    check_arranged();
+    check_config_applied();
     begin_readback();
 }
 
@@ -373,14 +375,14 @@ on_verified(struct envelope *envelope)
         begin_task(REPAIRING);
         send_verify(VERIFY_REPAIR);
     } else if (task == REPAIRING) {
-        begin_task(ARRANGING);
-        send_arrange(true);
+        begin_task(APPLYING_CONFIG);
+        send_config_apply(true);
     } else {
         check_verified(places);
     }
 }
 
-/* Kill the server once during the migration. The next run continues the migration. */
+/* Kill the server once during `config apply`. The next run continues it. */
 static void
 may_kill(void)
 {
@@ -389,17 +391,17 @@ may_kill(void)
     if (!world->has_old_key || world->is_interrupted || !random_chance(&ahead, 50))
         return;
     world->is_interrupted = true;
-    sim_trace("KILL, while files are arranged");
+    sim_trace("KILL, during config apply");
     run_end(END_KILL);
 }
 
 static void
-on_arranged(const struct message_answer *m)
+on_config_applied(const struct message_answer *m)
 {
     if (m->is_busy)
         may_kill();
     if (m->outcome == DONE && !m->is_busy) {
-        is_arranged = true;
+        is_config_applied = true;
         begin_task(AWAITING);
     } else if (sim_now_ns() - since_ns > PROGRESS_MS * (uint64_t) MS_NS) {
         world_fail("I5 no progress", "files are not where they belong after %d s: %.*s",
@@ -417,8 +419,8 @@ operator_receive(struct envelope *envelope)
         on_status(envelope);
     else if (is_asking && (m->tag == PAGE || m->tag == ANSWER) && m->ping.id == verify_id)
         on_verified(envelope);
-    else if (task == ARRANGING && m->tag == ANSWER && m->answer.id == ARRANGE_ID)
-        on_arranged(&m->answer);
+    else if (task == APPLYING_CONFIG && m->tag == ANSWER && m->answer.id == CONFIG_APPLY_ID)
+        on_config_applied(&m->answer);
     else if (task == READING_BACK && readback_receive(envelope))
         end_when_idle();
 }

@@ -188,7 +188,7 @@ void
 world_capture_backups(bool is_busy)
 {
     const bool has_policies =
-        world->settings.excludes || world->settings.has_redirected || world->needs_migration;
+        world->settings.excludes || world->settings.has_redirected || world->needs_config_apply;
     const bool must_be_busy =
         has_policies || world->settings.in_memory || world->settings.in_buckets;
 

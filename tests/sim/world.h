@@ -42,7 +42,7 @@ struct simulation {
     struct script script;
     struct settings settings; /* as the operator wants them now */
     bool has_other_conf;      /* the running server may still use an older configuration */
-    bool needs_migration;     /* files may follow old policies, or be missing on a new backup */
+    bool needs_config_apply;  /* files may follow old policies, or be missing on a new backup */
     bool has_old_key;         /* files may be encrypted with a replaced root key */
     bool is_interrupted;      /* the server was killed while moving files to the new key */
     bool is_damaged;          /* backups may have content that never should exist */

@@ -321,7 +321,7 @@ write_file(struct job *job, const struct search *search, const struct occupant *
     else if (!search->is_name_free)
         record(job, job->content_path, NULL);
     job->result.hashed = outcome == DONE;
-    job->result.rearranged = outcome == DONE && row_is_comparison(&job->facts) && !here->is_right;
+    job->result.moved_copy = outcome == DONE && row_is_comparison(&job->facts) && !here->is_right;
     if (outcome == DONE && here->is_right && !backup_is_bucket(job->backup))
         outcome = job_await_round(job, report); /* the file at the path may go next */
     return outcome;

@@ -16,7 +16,11 @@
 #include "base/wal/wal.h"
 #include "transport/commit.h"
 
-enum migration_phase { NO_MIGRATION, MIGRATION_REQUESTED /* not durable yet */, MIGRATION_RUNS };
+enum config_apply_phase {
+    CONFIG_APPLY_IDLE,
+    CONFIG_APPLY_REQUESTED, /* not durable yet */
+    CONFIG_APPLY_RUNS,
+};
 
 struct journal {
     struct host *host;
@@ -52,7 +56,7 @@ struct journal {
     bool is_finishing;     /* the supervisor waits for the last checkpoint */
     bool is_broken;        /* see journal_break() */
     bool has_unknown_maps; /* a map may name files for which no target could be asked */
-    enum migration_phase migration_phase;
+    enum config_apply_phase config_apply_phase;
 
     /* The private state of the parts, from the bottom up. */
     struct findings *findings;
@@ -62,7 +66,7 @@ struct journal {
     struct feeds *feeds;
     struct leader *leader; /* NULL unless this server leads a cluster */
     struct redirects *redirects;
-    struct migration *migration;
+    struct config_apply *config_apply;
     struct changes *changes;
     struct scans *scans;
     struct node *node;

@@ -46,7 +46,7 @@ decide_may_evict(struct eviction_facts f)
 {
     const bool is_only_older = f.is_left_out && !f.is_excluded_by_rule;
 
-    return f.is_migrating && !f.is_lost && !is_only_older;
+    return f.is_applying_config && !f.is_lost && !is_only_older;
 }
 
 enum offload_step

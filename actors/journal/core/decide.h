@@ -78,7 +78,7 @@ enum repair_action decide_repair(struct repair_facts f);
 /* ---- a row for a backup: feed/offers.c ------------------------------------------------------- */
 
 struct eviction_facts {
-    bool is_migrating;
+    bool is_applying_config;
     bool is_lost;     /* the primary has no file since a restore */
     bool is_left_out; /* the backup does not get the file, for any reason */
     bool is_excluded_by_rule;

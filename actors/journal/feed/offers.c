@@ -121,13 +121,13 @@ note_offer(struct feed *feed, uint64_t position, bool is_in_turn, size_t bytes)
 static bool
 may_evict(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
-    const bool is_migrating = self->migration_phase != NO_MIGRATION;
+    const bool is_applying_config = self->config_apply_phase != CONFIG_APPLY_IDLE;
 
     return decide_may_evict((struct eviction_facts){
-        .is_migrating = is_migrating,
+        .is_applying_config = is_applying_config,
         .is_lost = row->position <= self->lost_position,
-        .is_left_out = is_migrating && feed_excludes(self, b, row),
-        .is_excluded_by_rule = is_migrating && feed_rules_exclude(self, b, row),
+        .is_left_out = is_applying_config && feed_excludes(self, b, row),
+        .is_excluded_by_rule = is_applying_config && feed_rules_exclude(self, b, row),
     });
 }
 

@@ -31,7 +31,7 @@ bool
 feed_excludes(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
     const bool is_older = row->seq < self->feeds->at[b].record.older_seq &&
-        (self->backups[b].is_fresh || self->migration_phase == NO_MIGRATION);
+        (self->backups[b].is_fresh || self->config_apply_phase == CONFIG_APPLY_IDLE);
 
     return row->kind != REMOVE &&
         (is_older || row->position <= self->lost_position || feed_rules_exclude(self, b, row));

@@ -26,7 +26,7 @@ struct step {
     const char *path, *to;                                /* or NULL; primary_start() copies both */
     bool is_long;
     struct op *op;   /* a client's change; or NULL */
-    uint64_t number; /* of the task, or the epoch of a migration */
+    uint64_t number; /* of the task, or the epoch of `config apply` */
     uint64_t content_id;
     char *text; /* the step frees the text */
 

@@ -153,14 +153,14 @@ offload_answered(struct journal *self, uint64_t place, const struct message_resu
         feed_log_failure(self, (unsigned) task->place - 1, m->outcome, m->reason);
     switch (task->kind) {
     case RECALLING: recall_ended(self, task, m); break;
-    case CHECKING: migrate_checked(self, task, m); break;
+    case CHECKING: config_apply_checked(self, task, m); break;
     case CLEARING_PATH:
         if (m->outcome == RETRY) {
             task->until_ms = clock_ms() + CLEAR_AGAIN_MS;
             return true;
         }
         break;
-    case VERIFYING: migrate_verified(self, task, m); break;
+    case VERIFYING: config_apply_verified(self, task, m); break;
     case RELEASING: /* the router notices a file that is gone or replaced */
         if (m->outcome == DONE || is_gone_or_other(m->cause))
             ask_router(self, task->path, task->content_id, false);

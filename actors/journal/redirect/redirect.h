@@ -4,16 +4,16 @@
 /*
  * redirect - files whose content is on backups instead of the primary.
  *
- *     redirected.c  the table of these files follows each change
- *     crossing.c    a renamed directory brings its files under other rules
- *     offload.c     content leaves the primary
- *     recall.c      content returns; a damaged file is repaired in the same way
- *     holders.c     backups confirm content, and former targets give content up
- *     remainders.c  files at released paths of the primary
- *     migrate.c     existing files move to match new rules
- *     locate.c      where the reader finds content
- *     maps.c        the same table in OpenViking's form
- *     tasks.c       unanswered requests to places
+ *     redirected.c    the table of these files follows each change
+ *     crossing.c      a renamed directory brings its files under other rules
+ *     offload.c       content leaves the primary
+ *     recall.c        content returns; a damaged file is repaired in the same way
+ *     holders.c       backups confirm content, and former targets give content up
+ *     remainders.c    files at released paths of the primary
+ *     config_apply.c  existing files move to match new rules
+ *     locate.c        where the reader finds content
+ *     maps.c          the same table in OpenViking's form
+ *     tasks.c         unanswered requests to places
  *
  * Only a leader moves content. A standby gets the result with the rows (cluster/mirror.c).
  *
@@ -75,16 +75,16 @@ void remainder_remove(struct journal *, const char *path, uint64_t content_id);
 /* The same after a failed change, if the path is released. */
 void remainder_note_refused(struct journal *, const char *path);
 
-/* migrate.c */
-void migrate_open(struct journal *); /* at a start, and after a reload */
-void migrate_close(struct journal *);
-bool migrate_is_requested(struct catalog *); /* and is not complete */
-void migrate_count_moved(struct journal *);  /* a backup has changed a copy */
-bool migrate_awaits_checkpoint(const struct journal *);
-void migrate_save(struct journal *); /* before a checkpoint commits */
-void migrate_committed(struct journal *);
-uint64_t migrate_work(struct journal *); /* returns the next due time */
-void on_migrate(void *, struct envelope *);
+/* config_apply.c */
+void config_apply_open(struct journal *); /* at a start, and after a reload */
+void config_apply_close(struct journal *);
+bool config_apply_is_requested(struct catalog *); /* and is not complete */
+void config_apply_count_moved(struct journal *);  /* a backup has changed a copy */
+bool config_apply_awaits_checkpoint(const struct journal *);
+void config_apply_save(struct journal *); /* before a checkpoint commits */
+void config_apply_committed(struct journal *);
+uint64_t config_apply_work(struct journal *); /* returns the next due time */
+void on_config_apply_request(void *, struct envelope *);
 
 /* locate.c */
 /* A released file whose content is only on backups that are not configured. */

@@ -22,10 +22,10 @@ enum offload_task_kind {
     CLEARING_PATH, /* the primary removes a file at a released path */
     RECALLING,     /* see recall.c */
     ASKED,         /* the router locks the path, for a release or a recall */
-    CHECKING,      /* a migration renews the encryption */
+    CHECKING,      /* `config apply` renews the encryption */
     PRUNING,       /* a place removes a file that is held or set aside */
     RELEASING,     /* the primary verifies its file, before the content leaves */
-    VERIFYING,     /* for a migration; see migrate_verified() */
+    VERIFYING,     /* for `config apply`; see config_apply_verified() */
 };
 
 struct offload_task {
@@ -111,9 +111,11 @@ void offload_free(struct journal *);
 bool remainders_may_exist(const struct journal *);
 bool remainders_work(struct journal *); /* one batch; true if more remains */
 
-/* migrate.c */
-void migrate_verified(struct journal *, const struct offload_task *, const struct message_result *);
-void migrate_checked(struct journal *, const struct offload_task *, const struct message_result *);
+/* config_apply.c */
+void config_apply_verified(struct journal *, const struct offload_task *,
+    const struct message_result *);
+void config_apply_checked(struct journal *, const struct offload_task *,
+    const struct message_result *);
 
 /* recall.c */
 void recall_ended(struct journal *, const struct offload_task *, const struct message_result *);

@@ -65,8 +65,8 @@ offload_free(struct journal *self)
 }
 
 /*
- * Drop the tasks and the hashes of all backups, and the checks of a migration. Late answers find no
- * task, and the work is repeated.
+ * Drop the tasks and the hashes of all backups, and the checks of `config apply`. Late answers find
+ * no task, and the work is repeated.
  */
 void
 offload_forget_backups(struct journal *self)

@@ -39,7 +39,7 @@ journal_has_stopped_cleanly(struct catalog *catalog)
     const uint64_t epoch = catalog_number(catalog, EPOCH);
 
     return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
-        catalog_number(catalog, RESTORED) == 0 && !migrate_is_requested(catalog) &&
+        catalog_number(catalog, RESTORED) == 0 && !config_apply_is_requested(catalog) &&
         maps_are_current(catalog);
 }
 
@@ -223,7 +223,7 @@ replay_open(struct journal *self, const struct journal_args *args, struct report
         self->next_seq = args->since + 1;
     redirects_configure(self);
     maps_open(self);
-    migrate_open(self);
+    config_apply_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */
         outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
     return outcome == DONE ? replay_begin(self, report) : outcome;

@@ -249,7 +249,7 @@ rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t
 
     if (catalog_row_get(self->catalog, path, &row) && row.seq == seq) {
         row.mtime_ns = mtime_ns;
-        row.position = self->migration_phase == MIGRATION_RUNS ? 0 : row.position;
+        row.position = self->config_apply_phase == CONFIG_APPLY_RUNS ? 0 : row.position;
         catalog_row_put(self->catalog, &row);
     }
     journal_touch(self);

@@ -11,7 +11,7 @@
 enum { POLL_MS = 100 }; /* between two requests for the progress */
 
 static void
-print_arranged(const struct knarr_result *result)
+print_applied(const struct knarr_result *result)
 {
     struct json json = { stdout, false };
 
@@ -40,14 +40,14 @@ run_config_apply(struct call *call)
 
     if (!call_connect(call))
         return call->status;
-    knarr_arrange(call->knarr, true, &result);
+    knarr_config_apply(call->knarr, true, &result);
     while (result.outcome == KNARR_DONE && result.is_busy && options.wait) {
         knarr_result_clear(&result);
         nanosleep(&pause, NULL);
-        knarr_arrange(call->knarr, false, &result);
+        knarr_config_apply(call->knarr, false, &result);
     }
     if (result.outcome == KNARR_DONE)
-        print_arranged(&result);
+        print_applied(&result);
     return call_end(&result);
 }
 

@@ -67,7 +67,7 @@ conversion_convert(struct conversion *self)
 
     progress_begin_files(&primary, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     progress_begin(&backups, "", 0);
-    knarr_arrange(knarr, true, &result);
+    knarr_config_apply(knarr, true, &result);
     while (result.outcome == KNARR_DONE && result.is_busy && !waits) {
         if (result.count > primary.files) {
             progress_set(&primary, result.count, 0);
@@ -78,7 +78,7 @@ conversion_convert(struct conversion *self)
         waits = is_blocked(self, &quiet_ms);
         knarr_result_clear(&result);
         usleep(POLL_MS * 1000);
-        knarr_arrange(knarr, false, &result);
+        knarr_config_apply(knarr, false, &result);
     }
     progress_end(&primary);
     progress_end(&backups);

@@ -22,7 +22,7 @@ enum {
     FROM_SCAN = 1 << 8,
     /* the offer */
     FOR_REPAIR = 1 << 9,
-    FOR_MIGRATION = 1 << 10,
+    APPLYING = 1 << 10,
     INLINED = 1 << 11,
     /* the manifest's item */
     NO_COPY = 1 << 12,
@@ -105,7 +105,7 @@ facts_of(unsigned flags)
     row = row_of(flags);
     old = item_of(flags);
     offer = (struct message_offer){ .checks = flags & FOR_REPAIR,
-        .evicts = flags & FOR_MIGRATION,
+        .evicts = flags & APPLYING,
         .inlined = flags & INLINED };
     head = (struct message_segment){ .series = 2,
         .compares = flags & HAD_FILES,
@@ -153,12 +153,12 @@ only_a_new_change_of_a_client_is_no_comparison(void)
         { FOR_REPAIR, true, "a repair" },
         { SAME_SEQ, true, "the copy is of this change" },
         { SAME_SEQ | NO_COPY, false, "a second attempt" },
-        { FOR_MIGRATION, false, "a new change during a migration" },
-        { FOR_MIGRATION | SAME_SEQ | NO_COPY, true, "a file that is no longer excluded" },
-        { FOR_MIGRATION | SAME_SEQ | NO_COPY | ANNOUNCED, true, "the same after a crash" },
-        { FOR_MIGRATION | SAME_SEQ | OLDER_COPY, true, "a migration of a left copy" },
-        { FOR_MIGRATION | SAME_SEQ | OLDER_COPY | ANNOUNCED, false, "an unfinished overwrite" },
-        { FOR_MIGRATION | SAME_SEQ | NO_COPY | TOMBSTONE, false, "removals do not migrate" },
+        { APPLYING, false, "a new change during config apply" },
+        { APPLYING | SAME_SEQ | NO_COPY, true, "a file that is no longer excluded" },
+        { APPLYING | SAME_SEQ | NO_COPY | ANNOUNCED, true, "the same after a crash" },
+        { APPLYING | SAME_SEQ | OLDER_COPY, true, "config apply, for a left copy" },
+        { APPLYING | SAME_SEQ | OLDER_COPY | ANNOUNCED, false, "an unfinished overwrite" },
+        { APPLYING | SAME_SEQ | NO_COPY | TOMBSTONE, false, "a removal is no backfill" },
         { HAD_FILES | PASS_HAS_ROW, true, "the first pass" },
         { PASS_HAS_ROW, false, "the first pass over an empty place" },
         { HAD_FILES | OLD_SERIES, false, "a change after the first pass" },
@@ -200,8 +200,8 @@ a_file_is_hashed_if_the_hash_matters(void)
         { 0, IDENTIFY_NOT, "the file is replaced anyway" },
         { FOR_REPAIR | IS_DIRECTORY, IDENTIFY_NOT, "no file" },
         { FOR_REPAIR | WITHOUT_ROW, IDENTIFY_NOT, "the file is held anyway" },
-        { SAME_SEQ | EXCLUDED, IDENTIFY_NOT, "the copy stays until a migration" },
-        { SAME_SEQ | EXCLUDED | FOR_MIGRATION, IDENTIFY_BY_HASH, "that migration" },
+        { SAME_SEQ | EXCLUDED, IDENTIFY_NOT, "the copy stays until config apply" },
+        { SAME_SEQ | EXCLUDED | APPLYING, IDENTIFY_BY_HASH, "that config apply" },
         { SAME_CONTENT | SAME_SEQ, IDENTIFY_BY_MANIFEST, "the copy only stays" },
         { SAME_CONTENT | NEW_MODE, IDENTIFY_BY_MANIFEST, "only a new mode" },
         { SAME_CONTENT | SAME_SEQ | LATER_TIME, IDENTIFY_BY_HASH, "the copy was touched" },
@@ -266,8 +266,8 @@ a_comparison_destroys_only_files_that_the_backup_can_explain(void)
         { NEVER_COPIED | HAD_FILES, DISPOSAL_DESTROY, "the file may be older than the manifest" },
         { EXCLUDED, DISPOSAL_DESTROY, "a change brings the file under a rule" },
         { EXCLUDED | SAME_SEQ, DISPOSAL_NONE, "a new rule alone removes nothing" },
-        { EXCLUDED | SAME_SEQ | FOR_MIGRATION | RIGHT, DISPOSAL_DESTROY, "a migration" },
-        { EXCLUDED | SAME_SEQ | FOR_MIGRATION | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
+        { EXCLUDED | SAME_SEQ | APPLYING | RIGHT, DISPOSAL_DESTROY, "config apply" },
+        { EXCLUDED | SAME_SEQ | APPLYING | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -484,7 +484,7 @@ a_path_below_a_file_destroys_no_version(void)
 
 /* The file of the first row has arrived, but a crash has lost its item. */
 static void
-a_migration_keeps_an_unrecorded_version(void)
+config_apply_keeps_an_unrecorded_version(void)
 {
     struct message_item next;
 
@@ -505,8 +505,8 @@ a_migration_keeps_an_unrecorded_version(void)
 }
 
 static const struct test tests[] = {
-    { "a migration keeps a version whose item a crash has lost",
-        a_migration_keeps_an_unrecorded_version },
+    { "config apply keeps a version whose item a crash has lost",
+        config_apply_keeps_an_unrecorded_version },
     { "a version without an item survives a later session",
         a_version_without_an_item_survives_a_later_session },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },

@@ -413,7 +413,7 @@ the_recovery_point_keeps_a_renamed_file_through_new_rules_and_keys(void)
         bool is_excluded;
         const char *content;
     } rows[] = {
-        { 3, true, "old" },        /* a migration evicts the copy */
+        { 3, true, "old" },        /* `config apply` evicts the copy */
         { 5, true, "old" },        /* a new mode brings the file under a new rule */
         { 3, false, "other key" }, /* a new key changes the hash */
     };

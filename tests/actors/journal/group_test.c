@@ -134,7 +134,7 @@ a_slow_checkpoint_limits_the_log(void)
     uint64_t request = 1;
 
     journal_begin();
-    journal_send((struct message){ .tag = ARRANGE, .arrange.begin = true });
+    journal_send((struct message){ .tag = CONFIG_APPLY, .config_apply.begin = true });
     flush = gate_flush();
     do {
         commit(request, PUT, "/f");

@@ -116,7 +116,7 @@ a_repair_destroys_no_bytes(void)
 }
 
 static void
-only_a_migration_evicts_a_copy(void)
+only_config_apply_evicts_a_copy(void)
 {
     static const struct {
         const char *why;
@@ -126,11 +126,13 @@ only_a_migration_evicts_a_copy(void)
         { "a new rule alone removes no copy", { .is_left_out = true, .is_excluded_by_rule = true },
             false },
         { "the operator applies the rule",
-            { .is_migrating = true, .is_left_out = true, .is_excluded_by_rule = true }, true },
-        { "the copy may have an old form", { .is_migrating = true }, true },
-        { "no rule excludes the older file", { .is_migrating = true, .is_left_out = true }, false },
+            { .is_applying_config = true, .is_left_out = true, .is_excluded_by_rule = true },
+            true },
+        { "the copy may have an old form", { .is_applying_config = true }, true },
+        { "no rule excludes the older file", { .is_applying_config = true, .is_left_out = true },
+            false },
         { "the copy may be the last copy",
-            { .is_migrating = true,
+            { .is_applying_config = true,
                 .is_lost = true,
                 .is_left_out = true,
                 .is_excluded_by_rule = true },
@@ -314,7 +316,7 @@ static const struct test tests[] = {
     { "a change builds only on the recorded bytes", a_change_builds_only_on_the_recorded_bytes },
     { "only an uncertain row follows the primary", only_an_uncertain_row_follows_the_primary },
     { "a repair destroys no bytes", a_repair_destroys_no_bytes },
-    { "only a migration evicts a copy", only_a_migration_evicts_a_copy },
+    { "only config apply evicts a copy", only_config_apply_evicts_a_copy },
     { "the primary releases only content that a backup holds",
         the_primary_releases_only_content_that_a_backup_holds },
     { "an extra file counts as lost if a client may have written the file",

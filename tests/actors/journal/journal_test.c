@@ -162,7 +162,8 @@ one_checkpoint_ends_before_the_next_begins(void)
     struct gate_call *flush;
 
     journal_begin();
-    journal_send((struct message){ .tag = ARRANGE, .arrange = { .id = 1, .begin = true } });
+    journal_send(
+        (struct message){ .tag = CONFIG_APPLY, .config_apply = { .id = 1, .begin = true } });
     flush = gate_flush();
     commit_mkdirs(1);
     applied();
@@ -426,7 +427,7 @@ offer_after_checkpoint(struct backup_work work)
     return envelope_message(journal_received)->offer;
 }
 
-/* A later change, or a migration, moves the rows of a rename behind the cursor. */
+/* A later change, or `config apply`, moves the rows of a rename behind the cursor. */
 static void
 a_rename_is_kept_until_the_backup_has_all_its_rows(void)
 {

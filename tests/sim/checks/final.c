@@ -121,13 +121,13 @@ compare(struct replay *replay, unsigned place, const struct snapshot *everything
 
 /*
  * Compare each place with the files that its rules want.  Redirected files leave the primary last,
- * but before the migration is reported as complete.  A file that the disk fails to remove stays,
+ * but before `config apply` is reported as complete.  A file that the disk fails to remove stays,
  * but is invisible.
  */
 static void
 compare_all(struct replay *replay, const struct snapshot *everything)
 {
-    if (world->settings.has_redirected && world->needs_migration && !world->may_end_itself)
+    if (world->settings.has_redirected && world->needs_config_apply && !world->may_end_itself)
         compare(replay, 0, everything);
     for (unsigned i = 1; i <= world->settings.backups; i++)
         if (settings_has(&world->settings, i))

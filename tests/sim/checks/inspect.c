@@ -168,7 +168,7 @@ inspect_recovery_point(unsigned place, struct snapshot *snapshot)
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
-        if (world->needs_migration && strstr(row->path, POINT_ROOT) &&
+        if (world->needs_config_apply && strstr(row->path, POINT_ROOT) &&
             settings_is_ruled(&world->settings, row->path))
             row->mode = 0; /* new rules have excluded or included the file since */
 }

@@ -61,7 +61,7 @@ is_checked_world(void)
         !settings_encrypts(settings, 0) && !settings_is_in_bucket(settings, 0);
     const bool has_rules = settings->excludes || settings->has_redirected;
 
-    return has_plain_disk && !has_rules && !world->needs_migration;
+    return has_plain_disk && !has_rules && !world->needs_config_apply;
 }
 
 /* Return true for the backup's own files, except complete priors. */

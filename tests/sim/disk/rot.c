@@ -106,7 +106,7 @@ rot_strike(unsigned backup, uint64_t chance)
     }
     sim_trace("%s rots", path);
     world->rotten |= 1U << backup;
-    world->needs_migration = world->is_damaged = true;
+    world->needs_config_apply = world->is_damaged = true;
     sim_disk_at_change = NULL;
     switch (chance % 4) {
     case 0: change_bytes(path, false); break;

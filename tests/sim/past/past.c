@@ -123,7 +123,7 @@ is_ended_by_rules(const struct message_item *old)
     const bool is_ruled = *path && settings_is_ruled(&world->settings, path);
 
     free(path);
-    return world->needs_migration && is_ruled && old->until == old->seq;
+    return world->needs_config_apply && is_ruled && old->until == old->seq;
 }
 
 /* Claim the rows of a point, as docs/reference/manifest.md defines these rows. */

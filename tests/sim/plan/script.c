@@ -9,7 +9,8 @@ enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 #define BIT(kind) (1U << (kind))
 #define ENDS (BIT(ACTION_CUT) | BIT(ACTION_KILL) | BIT(ACTION_STOP))
 #define CONF BIT(ACTION_CONF)
-#define OPERATIONS (BIT(ACTION_RULES) | BIT(ACTION_PLACES) | BIT(ACTION_ARRANGE) | BIT(ACTION_KEY))
+#define OPERATIONS \
+    (BIT(ACTION_RULES) | BIT(ACTION_PLACES) | BIT(ACTION_CONFIG_APPLY) | BIT(ACTION_KEY))
 
 /* Every kind of event, in the usual share of the worlds. */
 #define ANYTHING                                                                                \

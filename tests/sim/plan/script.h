@@ -16,27 +16,27 @@
 enum { ACTIONS_MAX = 1024 };
 
 enum action_kind {
-    ACTION_CHANGE,    /* a change */
-    ACTION_READ,      /* read the path of `step` */
-    ACTION_CUT,       /* cut the power after `amount` more changes of disks */
-    ACTION_KILL,      /* likewise, kill the server */
-    ACTION_STOP,      /* a normal stop by operators */
-    ACTION_CLOCK,     /* turn the wall clock by `amount` ms; back if odd */
-    ACTION_CONF,      /* reload a new configuration, generated from `amount` */
-    ACTION_SLOW,      /* for `lasts_ms`, each call at the device takes `amount` ns longer */
-    ACTION_HANG,      /* calls at the device block for `lasts_ms` */
-    ACTION_FAIL,      /* `amount` of a thousand calls fail */
-    ACTION_DENY,      /* likewise, with access denied */
-    ACTION_FAIL_SYNC, /* `amount` of a thousand syncs fail and drop their data */
-    ACTION_SHORT,     /* `amount` of a thousand writes are partial */
-    ACTION_FILL,      /* the device is full */
-    ACTION_RULES,     /* new policies, generated from `amount` */
-    ACTION_PLACES,    /* likewise, add a backup and remove a backup */
-    ACTION_ARRANGE,   /* migrate existing files to their current places */
-    ACTION_ROT,       /* rot on a backup's disk, chosen by `amount` */
-    ACTION_NETWORK,   /* a worker's network breaks or is partitioned, by `amount`, for `lasts_ms` */
-    ACTION_WORKER,    /* likewise, a worker freezes, loses power, or is killed */
-    ACTION_KEY,       /* a new root key encrypts stored files from the next start on */
+    ACTION_CHANGE,       /* a change */
+    ACTION_READ,         /* read the path of `step` */
+    ACTION_CUT,          /* cut the power after `amount` more changes of disks */
+    ACTION_KILL,         /* likewise, kill the server */
+    ACTION_STOP,         /* a normal stop by operators */
+    ACTION_CLOCK,        /* turn the wall clock by `amount` ms; back if odd */
+    ACTION_CONF,         /* reload a new configuration, generated from `amount` */
+    ACTION_SLOW,         /* for `lasts_ms`, each call at the device takes `amount` ns longer */
+    ACTION_HANG,         /* calls at the device block for `lasts_ms` */
+    ACTION_FAIL,         /* `amount` of a thousand calls fail */
+    ACTION_DENY,         /* likewise, with access denied */
+    ACTION_FAIL_SYNC,    /* `amount` of a thousand syncs fail and drop their data */
+    ACTION_SHORT,        /* `amount` of a thousand writes are partial */
+    ACTION_FILL,         /* the device is full */
+    ACTION_RULES,        /* new policies, generated from `amount` */
+    ACTION_PLACES,       /* likewise, add a backup and remove a backup */
+    ACTION_CONFIG_APPLY, /* move existing files to where the rules put them */
+    ACTION_ROT,          /* rot on a backup's disk, chosen by `amount` */
+    ACTION_NETWORK,      /* a worker's network breaks or splits, by `amount`, for `lasts_ms` */
+    ACTION_WORKER,       /* likewise, a worker freezes, loses power, or is killed */
+    ACTION_KEY,          /* a new root key encrypts stored files from the next start on */
     /* Only some scenarios have the following kinds. */
     ACTION_BLOCK,  /* for `lasts_ms`, the device fails for files with the name in `step` */
     ACTION_LOSS,   /* the primary or its catalog is lost when this run ends, by `amount` */

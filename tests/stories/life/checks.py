@@ -35,7 +35,7 @@ def lagging_in_a_pause(life, found):
 
 def names_a_paused_new_disk(life, text):
     """A pause may come before a new disk has a manifest. A restore must then name that backup, and end with 1."""
-    return life.is_rearranged and any(life.has_done("replace_disk", name) and "the manifest of '%s' is missing" % name in text
+    return life.is_reconfigured and any(life.has_done("replace_disk", name) and "the manifest of '%s' is missing" % name in text
                                       for name in life.paused)
 
 

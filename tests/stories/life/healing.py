@@ -88,7 +88,7 @@ def heal(life):
         await_ok(life)
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
-    life.has_damage = life.is_rearranged = False
+    life.has_damage = life.is_reconfigured = False
     life.remedies = {(verb, name) for verb, name in life.remedies if verb != "verify" and name not in life.model.backups}  # for its return
     life.recent = [Files(life.model.files)]
 

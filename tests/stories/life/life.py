@@ -19,7 +19,7 @@ class Life:
         self.remedies = set()  # the words of each command that a fault justifies; see healing.py
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
-        self.is_rearranged = False  # backups or rules have changed since all backups were last complete
+        self.is_reconfigured = False  # backups or rules have changed since all backups were last complete
         self.needs_plan = False  # existing files await `config apply`
 
     def available(self):

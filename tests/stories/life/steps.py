@@ -310,7 +310,7 @@ def remove_backup(life, name):
     require(life.real.succeeds("backup", "remove", name, *(["--force"] if is_last_backup else [])))
     model.backups.remove(name)
     model.excludes.pop(name, None)
-    life.is_rearranged = True
+    life.is_reconfigured = True
 
 
 def add_cache(life):
@@ -358,7 +358,7 @@ def set_rule(life, setting, rule, **more):
     """The command refuses rules that contradict each other."""
     rules = [] if rule == "none" else [{**RULES[rule].setting, **more}]
     require(life.real.succeeds("config", "set", setting, json.dumps(rules)))
-    life.needs_plan = life.is_rearranged = True
+    life.needs_plan = life.is_reconfigured = True
 
 
 def exclude(life, name, rule):
@@ -538,7 +538,7 @@ def replace_disk(life, name):
     if code != 0:
         life.fail("new disk is refused", text)
     life.forget_past_of(name)
-    life.is_rearranged = True
+    life.is_reconfigured = True
 
 
 def flip_last_bit(path):
@@ -572,7 +572,7 @@ def damage(life, place, path, how):
 
 def prepare_loss(life, timing):
     require(not life.model.excluded_everywhere() and not (timing == "racing" and life.has_done("exclude")))
-    if timing == "settled" or life.has_damage or life.is_rearranged or life.has_done("exclude"):
+    if timing == "settled" or life.has_damage or life.is_reconfigured or life.has_done("exclude"):
         heal(life)
     else:  # changes may vanish without a trace
         life.marks = [earlier for earlier in life.marks if earlier.witnesses]
@@ -602,7 +602,7 @@ def lose(life, part, timing, command, is_consistent=False):
     checks.loss_is_within_the_lag(life, found)
     if race and is_consistent:
         race.check_recovery_point(found)
-    life.model.files, life.is_rearranged = found, True
+    life.model.files, life.is_reconfigured = found, True
     folder.settle(life, may_be_held=is_lagging)
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A primary in a bucket: concurrency, the lease, redirects and migrations."""
+"""A primary in a bucket: concurrency, the lease, redirects and `config apply`."""
 
 import concurrent.futures
 import json
@@ -12,7 +12,7 @@ import threading
 import time
 
 import paths  # noqa: F401
-import migrate_story as migrate
+import config_apply_story as config_apply
 import buckets_story as buckets
 import redirect_map_story as maps
 import redirect_story as redirect
@@ -179,10 +179,10 @@ def only_in_a_bucket(site):
 
 def other_on_a_backup(site):
     """The copy has the right size. Only its time differs, and a listing of the bucket has no file times."""
-    migrate.begin(site)
+    config_apply.begin(site)
     with open(site.path("one/default/resources/c.txt"), "w") as file:
         file.write("other")
-    same(migrate.apply(site, "--wait"), {"status": "done", "moved": 1})
+    same(config_apply.apply(site, "--wait"), {"status": "done", "moved": 1})
     same(open(site.path("one/default/resources/c.txt")).read(), "xxxxx")
 
 
@@ -317,9 +317,9 @@ def in_a_bucket(story):
 
 REUSED = (redirect.on_its_targets, redirect.all_targets_are_down, redirect.across_a_limit, redirect.with_its_directory,
           redirect.unused_content, redirect.repeated_kills, maps.without_the_catalog,
-          migrate.there_and_back, migrate.damaged_long_ago, other_on_a_backup)
+          config_apply.there_and_back, config_apply.damaged_long_ago, other_on_a_backup)
 
-stories = [*redirect.stories, *maps.stories, *migrate.stories, ("a differing copy on a backup is replaced", other_on_a_backup)]
+stories = [*redirect.stories, *maps.stories, *config_apply.stories, ("a differing copy on a backup is replaced", other_on_a_backup)]
 
 if __name__ == "__main__":
     main([("clients do not wait for each other", side_by_side),

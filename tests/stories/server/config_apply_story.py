@@ -54,7 +54,7 @@ def places_have(site, **names):
 
 
 def there_and_back(site):
-    """A reload moves nothing. The migrations move the files to targets, to other targets, and back."""
+    """A reload moves nothing. `config apply` moves the files to targets, to other targets, and back."""
     everything = " ".join(FILES)
     begin(site)
     reload(site, ZIP, excludes=[NO_TMP])
@@ -83,7 +83,7 @@ def killed(site):
     site.start()
     has_only(site, "primary", "c.txt", "e.tmp")
     site.steer("two.control", "")
-    until(lambda: b"arranged moved=" in content_of(site.path("log")), "the migration ends", 60)
+    until(lambda: b"config_applied moved=" in content_of(site.path("log")), "config apply ends", 60)
     await_both_hold(site, 2)
 
 
@@ -97,7 +97,7 @@ def damaged_long_ago(site):
 
 
 def damaged_on_the_next_target(site):
-    """The backup "two" misses the first migration, and so still has its old copy for the second."""
+    """The backup "two" misses the first `config apply`, and so still has its old copy for the second."""
     begin(site)
     rot(site.path("two/default/resources/a.zip"))
     site.knarr("backup", "pause", "two")
@@ -151,7 +151,7 @@ def drop_root_file_access():
 
 
 def unreadable_directory(site):
-    """The migration names the directory, and the backups keep their copies of its files."""
+    """`config apply` names the directory, and the backups keep their copies of its files."""
     drop_root_file_access()
     old, new = backup("old", site.path("old")), reading(backup("new", site.path("new")))
     site.configure([old])
@@ -181,7 +181,7 @@ stories = [
     ("a target gets a fresh copy before the primary releases the content", damaged_long_ago),
     ("a new target gets a fresh copy before the old target removes the content", damaged_on_the_next_target),
     ("an old copy is used if the first target is gone", old_copy_replaces_a_lost_target),
-    ("a migration survives a kill and a target that is down", killed),
+    ("config apply survives a kill and a target that is down", killed),
 ]
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 /*
- * migrate - migrate existing files to match the current policies.
+ * config_apply - moves existing files to where the current rules put them.
  *
  * After a reload, a file stays in place until its next write. On request, the journal checks every
  * file of the catalog, page by page. One walk of the rows is a "pass".
@@ -14,11 +14,11 @@
  *                                 a retired key or layout
  *
  * First each row gets a new position. So every backup gets all rows again, under the
- * current rules and keys, and makes its place equal to them. The request to migrate
- * is durable, too, until a pass finds nothing wrong. Recalled content is not in the
- * journal, and a crash can lose it. So the migration ends only with the next checkpoint.
+ * current rules and keys, and makes its place equal to them. The request is durable, too, until a
+ * pass finds nothing wrong. Recalled content is not in the journal, and a crash can lose it. So the
+ * work ends only with the next checkpoint.
  *
- * A file that the server may not look at does not block the migration. The answer to the client
+ * A file that the server may not look at does not block the others. The answer to the client
  * reports the file, and the next start tries again. A file edited by another program stays
  * unchanged in every place, and the answer counts such files.
  */
@@ -47,13 +47,13 @@ enum {
     BACKOFF_MAX_MS = 10 * 60 * 1000,
 };
 
-#define REQUESTED "arrange" /* a number in the catalog: 1 until the migration is complete */
+#define REQUESTED "config_apply" /* a number in the catalog: 1 until the work is complete */
 
-/* The progress of a migration. Its phase is in struct journal. */
-struct migration {
-    bool is_at_end; /* the last page has arrived */
-    bool is_right;  /* this pass has found no wrong file so far */
-    bool is_over;   /* the last pass is done; the next checkpoint ends the migration */
+/* The progress of the work. Its phase is in struct journal. */
+struct config_apply {
+    bool is_at_end;                 /* the last page has arrived */
+    bool is_right;                  /* this pass has found no wrong file so far */
+    bool is_over;                   /* the last pass is done; the next checkpoint ends the work */
     char after[PATH_BYTES_MAX + 1]; /* the last path of the last page */
     size_t checks;                  /* in progress */
     uint64_t moved;
@@ -74,78 +74,79 @@ struct migration {
 static void
 reset(struct journal *self)
 {
-    migrate_close(self);
-    self->migration = memory_new(sizeof *self->migration);
-    self->migration->is_right = !form_may_be_outdated(self->conf);
+    config_apply_close(self);
+    self->config_apply = memory_new(sizeof *self->config_apply);
+    self->config_apply->is_right = !form_may_be_outdated(self->conf);
 }
 
-/* Begin a migration. The client gets its answer after a checkpoint has saved the request. */
+/* Begin the work. The client gets its answer after a checkpoint has saved the request. */
 static void
 begin(struct journal *self, uint64_t request)
 {
     struct report report;
 
     reset(self);
-    self->migration_phase = request > 0 ? MIGRATION_REQUESTED : MIGRATION_RUNS;
-    self->migration->request = request;
+    self->config_apply_phase = request > 0 ? CONFIG_APPLY_REQUESTED : CONFIG_APPLY_RUNS;
+    self->config_apply->request = request;
     catalog_set_number(self->catalog, REQUESTED, 1, &report);
     journal_touch(self); /* a client waits, so a checkpoint is due */
 }
 
 bool
-migrate_is_requested(struct catalog *catalog)
+config_apply_is_requested(struct catalog *catalog)
 {
     return catalog_number(catalog, REQUESTED) > 0;
 }
 
 void
-migrate_open(struct journal *self)
+config_apply_open(struct journal *self)
 {
     reset(self);
-    self->migration_phase = migrate_is_requested(self->catalog) ? MIGRATION_RUNS : NO_MIGRATION;
+    self->config_apply_phase =
+        config_apply_is_requested(self->catalog) ? CONFIG_APPLY_RUNS : CONFIG_APPLY_IDLE;
 }
 
 void
-migrate_close(struct journal *self)
+config_apply_close(struct journal *self)
 {
-    if (self->migration)
-        free(self->migration->denied_last);
-    free(self->migration);
-    self->migration = NULL;
+    if (self->config_apply)
+        free(self->config_apply->denied_last);
+    free(self->config_apply);
+    self->config_apply = NULL;
 }
 
 void
-migrate_count_moved(struct journal *self)
+config_apply_count_moved(struct journal *self)
 {
-    self->migration->moved += self->migration_phase != NO_MIGRATION;
+    self->config_apply->moved += self->config_apply_phase != CONFIG_APPLY_IDLE;
 }
 
 bool
-migrate_awaits_checkpoint(const struct journal *self)
+config_apply_awaits_checkpoint(const struct journal *self)
 {
-    return self->migration_phase == MIGRATION_REQUESTED || self->migration->is_over;
+    return self->config_apply_phase == CONFIG_APPLY_REQUESTED || self->config_apply->is_over;
 }
 
 static void
 send_answer(struct journal *self, uint64_t request)
 {
-    const struct migration *migration = self->migration;
+    const struct config_apply *work = self->config_apply;
     const bool is_partial =
-        self->migration_phase == NO_MIGRATION && migration->denied + migration->edited > 0;
+        self->config_apply_phase == CONFIG_APPLY_IDLE && work->denied + work->edited > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
-    if (is_partial && migration->denied == 0)
+    if (is_partial && work->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
             "To find and repair them: knarr verify --repair",
-            migration->edited);
+            work->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%" PRIu64 " files and copies were not where the rules put them, and are moved; but "
             "the server may not look at %" PRIu64 " files, the last one is %s",
-            migration->moved, migration->denied,
-            path_to_uri(view_of(migration->denied_last), uri) ? uri : migration->denied_last);
+            work->moved, work->denied,
+            path_to_uri(view_of(work->denied_last), uri) ? uri : work->denied_last);
     host_post(self->host, "router",
         &(struct message){
             .tag = ADMIN_RESPONSE,
@@ -153,52 +154,53 @@ send_answer(struct journal *self, uint64_t request)
                 .outcome = is_partial ? REFUSED : DONE,
                 .cause = report.cause,
                 .reason = view_of(report.text),
-                .is_busy = self->migration_phase != NO_MIGRATION,
-                .count = migration->moved },
+                .is_busy = self->config_apply_phase != CONFIG_APPLY_IDLE,
+                .count = work->moved },
         },
         NULL);
 }
 
 void
-on_migrate(void *arg, struct envelope *envelope)
+on_config_apply_request(void *arg, struct envelope *envelope)
 {
-    const struct message_arrange *m = &envelope_message(envelope)->arrange;
+    const struct message_config_apply *m = &envelope_message(envelope)->config_apply;
     struct journal *self = arg;
 
-    if (m->begin && self->migration_phase == NO_MIGRATION) {
+    if (m->begin && self->config_apply_phase == CONFIG_APPLY_IDLE) {
         begin(self, m->id);
         return;
     }
     if (m->begin) { /* files already checked may be wrong now: start another pass soon */
-        self->migration->is_right = false;
-        self->migration->renewed = self->migration->backoff_ms = 0;
-        self->migration->due_ms = 0;
+        self->config_apply->is_right = false;
+        self->config_apply->renewed = self->config_apply->backoff_ms = 0;
+        self->config_apply->due_ms = 0;
     }
     send_answer(self, m->id);
 }
 
-/* Clear the request of a complete migration. The same checkpoint makes the results durable. */
+/* Clear the request once the work is complete. The same checkpoint makes the results durable. */
 void
-migrate_save(struct journal *self)
+config_apply_save(struct journal *self)
 {
     struct report report;
 
-    if (self->migration->is_over && self->migration->is_right && self->migration->denied == 0)
+    if (self->config_apply->is_over && self->config_apply->is_right &&
+        self->config_apply->denied == 0)
         catalog_set_number(self->catalog, REQUESTED, 0, &report);
 }
 
 void
-migrate_committed(struct journal *self)
+config_apply_committed(struct journal *self)
 {
-    if (self->migration->is_over && self->migration->is_right) {
-        self->migration_phase = NO_MIGRATION;
-        self->migration->is_over = false;
-        LOG(INFO, "arranged", "moved=%" PRIu64 " not_listed=%" PRIu64, self->migration->moved,
-            self->migration->denied);
+    if (self->config_apply->is_over && self->config_apply->is_right) {
+        self->config_apply_phase = CONFIG_APPLY_IDLE;
+        self->config_apply->is_over = false;
+        LOG(INFO, "config_applied", "moved=%" PRIu64 " not_listed=%" PRIu64,
+            self->config_apply->moved, self->config_apply->denied);
     }
-    if (self->migration_phase == MIGRATION_REQUESTED) {
-        self->migration_phase = MIGRATION_RUNS;
-        send_answer(self, self->migration->request);
+    if (self->config_apply_phase == CONFIG_APPLY_REQUESTED) {
+        self->config_apply_phase = CONFIG_APPLY_RUNS;
+        send_answer(self, self->config_apply->request);
     }
 }
 
@@ -211,8 +213,8 @@ migrate_committed(struct journal *self)
 static void
 note_wrong(struct journal *self)
 {
-    self->migration->is_right = false;
-    self->migration->moved += self->migration->backoff_ms == 0;
+    self->config_apply->is_right = false;
+    self->config_apply->moved += self->config_apply->backoff_ms == 0;
     journal_touch(self);
 }
 
@@ -240,24 +242,24 @@ write_again(struct journal *self, const char *path)
 static void
 end_check(struct journal *self)
 {
-    assert(self->migration_phase == MIGRATION_RUNS && self->migration->checks > 0);
-    self->migration->checks--;
+    assert(self->config_apply_phase == CONFIG_APPLY_RUNS && self->config_apply->checks > 0);
+    self->config_apply->checks--;
 }
 
 /* Take the verification of a primary's file with another size or time. */
 void
-migrate_verified(struct journal *self, const struct offload_task *task,
+config_apply_verified(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
     end_check(self);
     if (m->cause == CAUSE_DAMAGED)
         journal_repair_primary(self, task->path);
     if (m->outcome != REFUSED || cause_is_absent(m->cause)) {
-        self->migration->is_right = false;
+        self->config_apply->is_right = false;
         return;
     }
-    self->migration->edited++;
-    LOG(WARN, "not_arranged", "path=%s reason=edited", log_quote(task->path));
+    self->config_apply->edited++;
+    LOG(WARN, "config_not_applied", "path=%s reason=edited", log_quote(task->path));
 }
 
 /* ---- one file: encryption ---------------------------------------------------------------- */
@@ -273,16 +275,16 @@ static void
 renew_key(struct journal *self, const char *path)
 {
     offload_task_start(self, CHECKING, (struct step){ .run = wrap_key_again, .path = path });
-    self->migration->checks++;
+    self->config_apply->checks++;
 }
 
 void
-migrate_checked(struct journal *self, const struct offload_task *task,
+config_apply_checked(struct journal *self, const struct offload_task *task,
     const struct message_result *m)
 {
     end_check(self);
     if (m->outcome == RETRY)
-        self->migration->is_right = false;
+        self->config_apply->is_right = false;
     else if (m->outcome == REFUSED)
         write_again(self, task->path);
 }
@@ -316,12 +318,12 @@ is_edited(struct journal *self, const char *path, const struct entry *entry)
     if (!fingerprint_is_known(&recorded) ||
         fingerprint_fits(&recorded, entry->size, entry->mtime_ns))
         return false;
-    if (row.seq > self->migration->since || journal_is_changing(self, path)) {
-        self->migration->is_right = false; /* the walk may be older than a client's change */
+    if (row.seq > self->config_apply->since || journal_is_changing(self, path)) {
+        self->config_apply->is_right = false; /* the walk may be older than a client's change */
         return true;
     }
     offload_task_verify(self, VERIFYING, path, 0);
-    self->migration->checks++;
+    self->config_apply->checks++;
     return true;
 }
 
@@ -333,18 +335,18 @@ check_stored(struct journal *self, const char *path, const struct entry *entry, 
     if (rules_redirect_targets(self->conf, path, entry->size))
         redirect(self, path, entry);
     else if (catalog_redirected_get(self->catalog, path, &(struct catalog_redirected){ 0 }))
-        self->migration->is_right = false; /* the row still names its former holders */
+        self->config_apply->is_right = false; /* the row still names its former holders */
     else if (is_outdated)
         renew_key(self, path);
 }
 
 static void
-note_denied(struct migration *self, const char *path)
+note_denied(struct config_apply *self, const char *path)
 {
     free(self->denied_last);
     self->denied_last = view_dup(view_of(path));
     if (self->denied++ == 0 && self->backoff_ms == 0) /* log only in the first pass */
-        LOG(WARN, "not_arranged", "path=%s", log_quote(path));
+        LOG(WARN, "config_not_applied", "path=%s", log_quote(path));
 }
 
 static enum outcome
@@ -367,16 +369,16 @@ on_examined(struct journal *self, struct step *step)
     if (step->number != self->epoch)
         return; /* the step began before a reload */
     end_check(self);
-    if (redirects_are_used(self) && self->migration->renewed == UINT64_MAX)
-        self->migration->position = catalog_head(self->catalog); /* new holders mean a new row */
+    if (redirects_are_used(self) && self->config_apply->renewed == UINT64_MAX)
+        self->config_apply->position = catalog_head(self->catalog); /* new holders mean a new row */
     if (catalog_redirected_get(self->catalog, step->path, &redirected) && redirected.is_released)
         check_released(self, &redirected);
     else if (step->outcome == DONE)
         check_stored(self, step->path, &step->entry, step->is_outdated);
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
-        note_denied(self->migration, step->path);
+        note_denied(self->config_apply, step->path);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
-        self->migration->is_right = false;
+        self->config_apply->is_right = false;
 }
 
 static void
@@ -384,10 +386,10 @@ check_row(void *journal, const struct catalog_row *row)
 {
     struct journal *self = journal;
 
-    strcpy(self->migration->after, row->path);
+    strcpy(self->config_apply->after, row->path);
     if (row->kind == MKDIR)
         return;
-    self->migration->checks++;
+    self->config_apply->checks++;
     primary_start(self,
         (struct step){ .run = examine_file,
             .ended = on_examined,
@@ -399,33 +401,32 @@ static void
 check_page(struct journal *self)
 {
     const size_t limit = 1 + CHECKS_MAX / (self->backup_count + 1);
-    struct migration *migration = self->migration;
+    struct config_apply *work = self->config_apply;
 
-    migration->is_at_end =
-        catalog_rows(self->catalog, "/", migration->after, limit, check_row, self) < limit;
-    if (migration->is_at_end)
-        migration->after[0] = '\0';
+    work->is_at_end = catalog_rows(self->catalog, "/", work->after, limit, check_row, self) < limit;
+    if (work->is_at_end)
+        work->after[0] = '\0';
 }
 
 /* End a pass. If the pass found nothing wrong, a checkpoint is due; otherwise repeat. */
 static void
 conclude(struct journal *self)
 {
-    struct migration *migration = self->migration;
+    struct config_apply *work = self->config_apply;
 
-    if (migration->is_right && !remainders_may_exist(self)) {
-        migration->is_over = true;
+    if (work->is_right && !remainders_may_exist(self)) {
+        work->is_over = true;
         journal_touch(self);
         return;
     }
-    migration->is_at_end = migration->is_over = false;
-    migration->is_right = true;
-    migration->denied = migration->edited = 0;
-    migration->since = self->next_seq - 1;
-    migration->backoff_ms = migration->backoff_ms ? 2 * migration->backoff_ms : BACKOFF_MIN_MS;
-    if (migration->backoff_ms > BACKOFF_MAX_MS)
-        migration->backoff_ms = BACKOFF_MAX_MS;
-    migration->due_ms = clock_ms() + migration->backoff_ms;
+    work->is_at_end = work->is_over = false;
+    work->is_right = true;
+    work->denied = work->edited = 0;
+    work->since = self->next_seq - 1;
+    work->backoff_ms = work->backoff_ms ? 2 * work->backoff_ms : BACKOFF_MIN_MS;
+    if (work->backoff_ms > BACKOFF_MAX_MS)
+        work->backoff_ms = BACKOFF_MAX_MS;
+    work->due_ms = clock_ms() + work->backoff_ms;
 }
 
 struct renewal {
@@ -452,15 +453,15 @@ add_path(void *context, const struct catalog_row *row)
 static bool
 renew_rows(struct journal *self)
 {
-    struct migration *migration = self->migration;
-    struct renewal renewal = { .last = migration->renewed, .until = migration->position };
+    struct config_apply *work = self->config_apply;
+    struct renewal renewal = { .last = work->renewed, .until = work->position };
     struct catalog_row row;
 
-    if (migration->renewed == UINT64_MAX)
+    if (work->renewed == UINT64_MAX)
         return false;
-    if (migration->renewed == 0) {
+    if (work->renewed == 0) {
         renewal.last = self->lost_position;
-        renewal.until = migration->position = catalog_head(self->catalog);
+        renewal.until = work->position = catalog_head(self->catalog);
     }
     catalog_outline_after(self->catalog, renewal.last, add_path, &renewal);
     for (size_t at = 0; at < renewal.paths.length; at += strlen(renewal.paths.at + at) + 1)
@@ -468,9 +469,9 @@ renew_rows(struct journal *self)
             row.position = 0;
             catalog_row_put(self->catalog, &row);
         }
-    migration->renewed = renewal.paths.length > 0 ? renewal.last : UINT64_MAX;
+    work->renewed = renewal.paths.length > 0 ? renewal.last : UINT64_MAX;
     if (renewal.paths.length == 0)
-        migration->position = catalog_head(self->catalog);
+        work->position = catalog_head(self->catalog);
     bytes_free(&renewal.paths);
     journal_touch(self);
     return true;
@@ -484,8 +485,8 @@ note_transient(void *context, const struct catalog_failed *failed)
 }
 
 /*
- * Return true if some backup has not yet applied the renewed rows. Only during the migration does a
- * row take away the copy of an excluded file.
+ * Return true if some backup has not yet applied the renewed rows. Only during `config apply` does
+ * a row take away the copy of an excluded file.
  */
 static bool
 awaits_backups(struct journal *self)
@@ -496,8 +497,8 @@ awaits_backups(struct journal *self)
         const struct place_record *record = &feed_of(self, b)->record;
 
         awaits = self->backups[b].receives &&
-            (record->saved < self->migration->position ||
-                record->complete < self->migration->position);
+            (record->saved < self->config_apply->position ||
+                record->complete < self->config_apply->position);
         if (!awaits && feed_of(self, b)->failed > 0)
             catalog_failed_each(self->catalog, self->ids[b], "/", note_transient, &awaits);
     }
@@ -505,27 +506,27 @@ awaits_backups(struct journal *self)
 }
 
 uint64_t
-migrate_work(struct journal *self)
+config_apply_work(struct journal *self)
 {
-    struct migration *migration = self->migration;
+    struct config_apply *work = self->config_apply;
 
-    if (self->migration_phase == NO_MIGRATION || migration->checks > 0 ||
+    if (self->config_apply_phase == CONFIG_APPLY_IDLE || work->checks > 0 ||
         self->redirects->recalls >= RECALLS_MAX || !journal_is_serving(self))
         return UINT64_MAX;
-    if (self->migration_phase == MIGRATION_REQUESTED)
+    if (self->config_apply_phase == CONFIG_APPLY_REQUESTED)
         return UINT64_MAX; /* the request must be durable first */
     if (renew_rows(self))
         return clock_ms();
-    if (migration->is_at_end && migration->is_right && awaits_backups(self))
+    if (work->is_at_end && work->is_right && awaits_backups(self))
         return UINT64_MAX;
-    if (migration->is_at_end && self->is_checkpointing)
+    if (work->is_at_end && self->is_checkpointing)
         return UINT64_MAX; /* only a new checkpoint covers the whole pass */
-    if (migration->is_at_end)
+    if (work->is_at_end)
         conclude(self);
-    if (migration->is_over)
+    if (work->is_over)
         return UINT64_MAX;
-    if (clock_ms() < migration->due_ms)
-        return migration->due_ms;
+    if (clock_ms() < work->due_ms)
+        return work->due_ms;
     check_page(self);
     return clock_ms();
 }
