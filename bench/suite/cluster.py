@@ -15,7 +15,7 @@ from suite.catalog import ROOT
 from suite.pairs import Row, interleave, number, row
 from suite.server import Server
 
-sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../docker/cluster'))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../packaging/examples/cluster'))
 from one_machine import NAMES, Cluster  # noqa: E402
 
 

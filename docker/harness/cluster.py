@@ -1,4 +1,4 @@
-"""cluster - the compose files in docker/cluster, with the commands in their first lines."""
+"""cluster - the compose files in packaging/examples/cluster, with the commands in their first lines."""
 
 import os
 import random
@@ -20,7 +20,7 @@ class Cluster:
             self.port, self.s3_port = one.getsockname()[1], other.getsockname()[1]
         self.tool = [*(["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]), "-p", PROJECT]
         self.environment = {
-            **os.environ, "COMPOSE_FILE": ":".join(os.path.join(ROOT, "docker/cluster", file) for file in files),
+            **os.environ, "COMPOSE_FILE": ":".join(os.path.join(ROOT, "packaging/examples/cluster", file) for file in files),
             "KNARR_IMAGE": STAGES["knarr"], "KNARR_CLUSTER_TOOLS_IMAGE": STAGES["cluster-tools"],
             "KNARR_CLUSTER_STORE_IMAGE": STAGES["cluster-store"], "KNARR_PORT": str(self.port),
             "KNARR_S3_PORT": str(self.s3_port), "KNARR_ROOT_KEY": "for a test"}

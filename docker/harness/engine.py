@@ -123,7 +123,7 @@ tar -C "$1/root" -c . | docker import - "$3"
 
 def build_stage(stage, image):
     proxies = [word for name in ("http_proxy", "https_proxy") if name in os.environ for word in ("--build-arg", name)]
-    file = "docker/cluster/Dockerfile" if stage.startswith("cluster-") else "docker/Dockerfile"
+    file = "packaging/examples/cluster/Dockerfile" if stage.startswith("cluster-") else "docker/Dockerfile"
     must("docker", "build", "--network", "host", "--build-arg", "BASE=" + base(), *proxies, "--target", stage, "-t", image,
          "-f", os.path.join(ROOT, file), ROOT, env={"DOCKER_BUILDKIT": "0", **os.environ})
 

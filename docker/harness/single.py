@@ -1,4 +1,4 @@
-"""single - the image as a newcomer starts it: with one command, and with the compose files in docker/single and docker/backups."""
+"""single - the image as a newcomer starts it: with one command, and with the compose files in packaging/examples."""
 
 import http.client
 import os
@@ -50,7 +50,7 @@ class Project:
     """A compose file of at most `lines` lines, with a free port."""
 
     def __init__(self, directory, lines, image):
-        self.file = os.path.join(ROOT, "docker", directory, "compose.yaml")
+        self.file = os.path.join(ROOT, "packaging/examples", directory, "compose.yaml")
         with open(self.file) as file:
             assert len(file.readlines()) <= lines
         with socket.create_server(("127.0.0.1", 0)) as free:

@@ -96,7 +96,7 @@ def rolling_restart(rig):
 @in_cluster(with_gateways)
 def balancer(rig):
     """Without --retry, curl repeats no request."""
-    assert content_of(one_machine.HERE + "/haproxy.cfg") in content_of(one_machine.HERE + "/../../docs/users/cluster.md")
+    assert content_of(one_machine.HERE + "/haproxy.cfg") in content_of(one_machine.HERE + "/../../../docs/users/cluster.md")
     start_balancer(rig)
     rig.knarr("write", "s3://photos/a", "--content", "hello")
     link = shell(rig, "aws --endpoint-url $S3 s3 presign s3://photos/a").decode().strip()

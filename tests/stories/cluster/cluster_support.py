@@ -1,4 +1,4 @@
-"""cluster_support - the cluster of docker/cluster/one_machine.py, with each node and its etcd in a network namespace.
+"""cluster_support - the cluster of packaging/examples/cluster/one_machine.py, with each node and its etcd in a network namespace.
 
     @in_cluster()
     def story(rig):

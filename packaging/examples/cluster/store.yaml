@@ -23,7 +23,7 @@ services:
   store:
     image: ${KNARR_CLUSTER_STORE_IMAGE:-knarr-cluster-store}
     pull_policy: never
-    build: { context: ../.., dockerfile: docker/cluster/Dockerfile, target: cluster-store }
+    build: { context: ../../.., dockerfile: packaging/examples/cluster/Dockerfile, target: cluster-store }
     command: python3 -B /src/store.py
     environment:
       S3_SECRET_KEY: ${KNARR_ROOT_KEY}
@@ -32,6 +32,6 @@ services:
     restart: unless-stopped
     networks: { default: { ipv4_address: 198.18.4.31 } }
     tmpfs: [/tmp]
-    volumes: ["store:/store", "./store.py:/src/store.py:ro", "../../tests/services/services.py:/src/services.py:ro"]
+    volumes: ["store:/store", "./store.py:/src/store.py:ro", "../../../tests/services/services.py:/src/services.py:ro"]
 
 volumes: { store: {} }

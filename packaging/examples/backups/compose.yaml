@@ -3,7 +3,7 @@ x-knarr: &knarr { image: "${KNARR_IMAGE:-knarr}", read_only: true, cap_drop: [AL
 services:
   knarr:
     <<: *knarr
-    build: { context: ../.., dockerfile: docker/Dockerfile }
+    build: { context: ../../.., dockerfile: docker/Dockerfile }
     environment:
       { OPENVIKING_CONFIG_FILE: /etc/openviking/backups.conf, KNARR_ROOT_KEY: "${KNARR_ROOT_KEY:?choose a long random key}",
         S3_ENDPOINT: "${S3_ENDPOINT:-http://bucket:9000}", S3_BUCKET: "${S3_BUCKET:-backup}", S3_REGION: "${S3_REGION:-us-east-1}",

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The cluster of compose.yaml without containers: three nodes, three members of etcd, and HAProxy.
 
-    docker/cluster/one_machine.py DIRECTORY [--programs build/release/bin] [--port 19400]
+    packaging/examples/cluster/one_machine.py DIRECTORY [--programs build/release/bin] [--port 19400]
 
 Ctrl-C ends all processes. The files stay in DIRECTORY, and a second start goes on with these files.
 The tests of the cluster import this file.
@@ -174,7 +174,7 @@ Now kill the leader, and repeat the commands. A killed node starts again after {
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("directory")
-    parser.add_argument("--programs", default=os.path.join(HERE, "../../build/release/bin"))
+    parser.add_argument("--programs", default=os.path.join(HERE, "../../../build/release/bin"))
     parser.add_argument("--port", type=int, default=19400, help="the first of 40 ports")
     options = parser.parse_args()
     os.umask(0o077)  # each ov.conf has the key of the clients

@@ -43,14 +43,14 @@ x-etcd: &etcd
 services:
   key: # makes the cluster's key once, and ends
     <<: *tools
-    build: { context: ../.., dockerfile: docker/cluster/Dockerfile, target: cluster-tools }
+    build: { context: ../../.., dockerfile: packaging/examples/cluster/Dockerfile, target: cluster-tools }
     command: sh -ec 'cd /key; umask 077; test -s cluster.key || head -c 32 /dev/urandom | base64 >cluster.key; chown 1934 cluster.key'
     network_mode: none
     volumes: ["key:/key"]
 
   a:
     <<: *node
-    build: { context: ../.., dockerfile: docker/Dockerfile }
+    build: { context: ../../.., dockerfile: docker/Dockerfile }
     hostname: a
     networks: { default: { ipv4_address: 198.18.4.11 } }
     volumes: ["node-a:/var/lib/knarr", "key:/etc/knarr:ro", "./ov.conf:/etc/openviking/ov.conf:ro"]

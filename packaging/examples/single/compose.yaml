@@ -2,7 +2,7 @@
 services:
   knarr:
     image: ${KNARR_IMAGE:-knarr}
-    build: { context: ../.., dockerfile: docker/Dockerfile }
+    build: { context: ../../.., dockerfile: docker/Dockerfile }
     environment:
       OPENVIKING_CONFIG_FILE: /etc/openviking/http.conf
       KNARR_ROOT_KEY: ${KNARR_ROOT_KEY:?choose a long random key}
