@@ -51,6 +51,7 @@ endfunction()
 
 story(commands quick)
 story(usability quick)
+story(table quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   sampled_story(s3_api "is a dictionary")
   story(s3_web quick)

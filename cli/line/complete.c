@@ -147,7 +147,9 @@ suggest_commands(struct completion *self, const char **words)
             continue;
         snprintf(word, sizeof word, "%.*s", (int) strcspn(rest, " "), rest);
         if (strcmp(word, previous) != 0)
-            suggest(self, word, count == 0 && table_group(rest) ? table_group(rest)->summary : table_at(i)->summary);
+            suggest(self, word,
+                count == 0 && table_group(rest) ? table_group(rest)->summary
+                                                : table_at(i)->summary);
         strcpy(previous, word);
     }
 }

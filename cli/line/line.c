@@ -30,11 +30,13 @@ static const char *
 find_advice(const struct command *command, const char *option)
 {
     static const struct {
-        const char *command, *option, *advice;
+        const char *command; /* NULL: any command */
+        const char *option, *advice;
     } rows[] = {
         { "init", "--openviking", "use knarr openviking attach or detach" },
         { "init", "--undo", "use knarr openviking detach" },
         { "config plan", "--apply", "did you mean 'config apply'?" },
+        { NULL, "--whole", "did you mean '--consistent'?" },
         { "restore", "--to", "did you mean 'recover'?" },
         { "restore", "--key", "did you mean 'recover'?" },
         { "restore", "--dir", "did you mean 'recover'?" },
@@ -46,7 +48,8 @@ find_advice(const struct command *command, const char *option)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        if (strcmp(rows[i].command, command->name) == 0 && strcmp(rows[i].option, option) == 0)
+        if ((!rows[i].command || strcmp(rows[i].command, command->name) == 0) &&
+            strcmp(rows[i].option, option) == 0)
             return rows[i].advice;
     return NULL;
 }

@@ -46,7 +46,7 @@ burn() { # leaves a new installation, the disks, and the workers
     sudo install -m 644 /usr/share/knarr/ov.conf /etc/openviking/ && sudo systemctl start knarr
 }"""
 
-# Every command of `knarr --help`, in an order that works.  A command with "sudo" must ask for sudo.
+# Every command of the manual's synopsis, in an order that works.  A command with "sudo" must ask for sudo.
 COMMANDS = """
 write a --content abc --wait; read a; cat a; truncate a 2; put photos/1.jpg b; get b fetched; put -r photos more; ls; tree
 stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; wait; versions a; config explain a
@@ -69,7 +69,8 @@ sudo config set backup.disk.name usb; sudo backup rename disk usb
 WITH_KEY = "sudo key encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
 REFUSED = {"init --dir own": "the service has the configuration", "cluster status": "cluster", "key init": "with sudo",
            "folder watch photos": "is no watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
-           "cluster invite b": "is for a single server"}
+           "cluster invite b": "is for a single server", "cluster switch b": "is for a single server",
+           "openviking attach none.conf": "none.conf", "openviking detach none.conf": "none.conf"}
 MISUSED = {"cluster join LINE": "the line is damaged"}
 
 
@@ -96,7 +97,7 @@ def run_all(shell, commands):
 def every_command(_, shell):
     shell.compare(beginning)
     tried = [line.removeprefix("sudo ") + " " for line in (*lines_of(COMMANDS + WITHOUT_SERVER + WITH_KEY), *REFUSED, *MISUSED)]
-    names = re.findall(r"^  ((?:[a-z][-a-z0-9]*\b ?)+)", run_ok(shell, "knarr --help"), re.M)
+    names = re.findall(r"^\.Cm (.*)", run_ok(shell, "zcat -f /usr/share/man/man1/knarr.1*").split("\n.Sh ")[2], re.M)
     assert len(names) > 50, names
     same([name for name in names if not any(line.startswith(name.strip() + " ") for line in tried)], [])
     for status, reasons in (1, REFUSED), (2, MISUSED):

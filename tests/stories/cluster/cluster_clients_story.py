@@ -66,7 +66,7 @@ def rolling_restart(rig):
     def copy(name, command, remote):
         for turn in itertools.count():
             there, back = "%s%s-%d" % (remote, name, turn), rig.path("back-" + name)
-            shell(rig, "%s files %s" % (command.replace("COPY", "import"), there))
+            shell(rig, "%s files %s" % (command.replace("COPY", "put -r"), there))
             shell(rig, "%s %s %s" % (command.replace("COPY", "get -r"), there, back))
             assert tree(back) == tree(rig.path("files")), name
             shutil.rmtree(back)

@@ -33,9 +33,8 @@ FILES = [
 TRANSFERS = [
     (0, "put", "source/f", A),
     (0, "put", "-r", "source", D),
-    (0, "import", "source", D, "--exclude", "g", "--wait"),
-    (0, "import", "source", E, "--dry-run", "--json"),
-    (1, "import", "source/f", D),
+    (0, "put", "-r", "source", D, "--exclude", "g", "--wait"),
+    (0, "put", "-r", "source", E, "--dry-run", "--json"),
     (1, "put", "nowhere", A),
     (1, "put", "source", A),
     (0, "get", A, "got"),
@@ -92,7 +91,7 @@ REPLICATION = [
     (0, "system", "backend", "sync-retry", A),
     (2, "system", "backend", "sync-status"),
     (0, "health"),
-    (0, "ping", "--json"),
+    (0, "health", "--json"),
 ]
 WITHOUT_A_SERVER = [
     (0, "--help"),
@@ -108,15 +107,17 @@ WITHOUT_A_SERVER = [
     (1, "init", "--dir", "source", "--config", "new.conf"),
     (0, "init", "--dir", "new", "--disk", "disk", "--port", "0", "--config", "new.conf"),
 ]
+STOPPED = [
+    (2, "backup", "rename", "b1"),
+    (1, "backup", "rename", "b9", "b8"),
+    (1, "backup", "accept", "b9"),
+    (0, "backup", "accept", "b1"),
+]
 SERVER = [
     (0, "--help"),
     (0, "--version"),
     (2, "fly"),
     (2, "--no-such-option"),
-    (2, "backup", "rename", "b1"),
-    (1, "backup", "rename", "b9", "b8"),
-    (1, "backup", "accept", "b9"),
-    (0, "backup", "accept", "b1"),
     (0, "doctor"),
     (0, "doctor", "--json"),
     (2, "doctor", "twice"),
@@ -161,6 +162,7 @@ def server_words(site):
     prepare(site)
     site.start()
     same(site.stop(), 0)
+    check_statuses(site, STOPPED)
     check_statuses(site, SERVER, "knarrd")
 
 

@@ -20,9 +20,9 @@ PROMPTS = {"bash": "PS1=rea'dy>'", "zsh": "PS1=rea'dy>'",
            "fish": "set fish_autosuggestion_enabled 0; function fish_prompt; echo rea'dy>'; end"}
 # The keys after "knarr ", and the resulting words.
 ROWS = [
-    ("syn\tst\t", ["status"]),
+    ("clu\tst\t", ["cluster", "status"]),
     ("ls --recu\t", ["ls", "--recursive"]),
-    ("prune b\t", ["prune", "b1"]),
+    ("backup prune b\t", ["backup", "prune", "b1"]),
     ("cat pho\ta\t", ["cat", "photos/a.jpg"]),
     ("cat viking://res\tpho\ta\t", ["cat", "viking://resources/photos/a.jpg"]),
     ("cat two\\ w\t", ["cat", "two words"]),

@@ -1,10 +1,9 @@
 #!/usr/bin/python3
-"""The usability of the command line: short paths, several sources, help, suggestions, colours, completion."""
+"""The usability of the command line: short paths, several sources, colours."""
 
 import datetime
 import json
 import os
-import re
 
 import paths  # noqa: F401
 from support import backup, content_of, has, main, same, tree, until
@@ -88,7 +87,7 @@ def one_mistake(site):
     has(one_error(site, "rm", "a", "b", "--timeout", "soon", code=2), "'soon'")
     has(one_error(site, "--config", "nowhere", "rm", "a", "b", code=2), "nowhere")
     has(one_error(site, "--endpoint", "nonsense", "rm", "a", "b"), "nonsense")
-    has(one_error(site, "mv", "a", code=2), "missing argument NEW-URI")
+    has(one_error(site, "mv", "a", code=2), "missing argument NEW-PATH")
     has(one_error(site, "tree", "a", "b", code=2), "unexpected argument 'b'")
     same(stored(site), {"file": b"x"})
 
@@ -136,40 +135,6 @@ def sizes(site):
     has(site.knarr("ls", "-l", "d"), " 1536 ")
 
 
-def command_names(site):
-    """All commands, from the help text."""
-    names = re.findall(r"^  ((?:[a-z][-a-z]*)(?: [a-z][-a-z0-9]*| --apply)*)(?: .*)?\n      [A-Z]", site.knarr("--help"), re.M)
-    assert {"cp", "key audit", "system backend sync-status"} <= set(names), names
-    return names
-
-
-def helps(site):
-    """No configuration exists, so a command that runs would fail."""
-    names = command_names(site)
-    for name in names:
-        has(site.knarr(*name.split(), "--help"), "Usage: knarr " + name, "--config")
-    for group in {name.rsplit(" ", 1)[0] for name in names if " " in name} - set(names):
-        text = site.knarr(*group.split(), "--help")
-        has(text, *["  " + name for name in names if name.startswith(group + " ")])
-        same(site.knarr("help", *group.split()), text)
-    text = site.knarr("verify", "-h")
-    has(text, "compare every byte")
-    assert "--unlisted" not in text, text
-
-
-def suggestions(site):
-    prepare(site)
-    for words, meant in [(("snyc",), "sync"), (("sync", "stauts"), "status"), (("pause",), "backup pause"),
-                         (("key", "rotat"), "key rotate"), (("ls", "--recursiv"), "--recursive"),
-                         (("--confg=x", "ls"), "--config"), (("verify", "--contnt"), "--content")]:
-        has(one_error(site, *words, code=2), "did you mean '%s'?" % meant)
-    has(site.run("docter", name="knarrd").stderr.decode(), "did you mean 'doctor'?")
-    has(site.run("doctor", "--jsno", name="knarrd").stderr.decode(), "did you mean '--json'?")
-    for words in ("prune", "b2"), ("backup", "accept", "b2"), ("wait", "--on", "b2"):
-        has(site.refused(*words), "did you mean 'b1'?")
-    assert "did you mean" not in site.refused("xylophone", code=2)
-
-
 def colours(site):
     prepare(site)
     until(lambda: site.status()["state"] == "idle", "the backup is idle")
@@ -182,32 +147,6 @@ def colours(site):
     for plain in (Terminal(site, status, NO_COLOR="1").end()[1], Terminal(site, status, TERM="dumb").end()[1],
                   Terminal(site, status + ["--json"]).end()[1], site.knarr(*status[1:])):
         assert "b1" in plain and "\033" not in plain, plain
-
-
-def candidates(site):
-    """completion_story.py has the real shells."""
-    def offered(*arguments):
-        return [line.split("\t")[0] for line in site.knarr("complete", *arguments).splitlines()]
-
-    site.configure()
-    first = offered("knarr ")
-    same(sorted(first), sorted({name.split()[0] for name in command_names(site)}))
-    for line, expected in [("knarr key ", ["init", "rotate", "audit"]), ("TZ=UTC knarr help sync st", ["status"]),
-                           ("knarr config plan --a", ["--apply"]), ("knarr verify --cont", ["--content"]),
-                           ("knarr backup accept ", ["primary", "b1"]), ("knarr wait --on ", ["b1"]),
-                           ("knarr --config nowhere prune ", []), ("knarr --account ", []), ("knarr fly ", []), ("", [])]:
-        same(offered(line), expected, line)
-    for line in "knarr put ", "knarr get a ", "knarr ls --config ", "knarr config plan ":
-        same(site.knarr("complete", line, code=1), "", line)
-    site.start()
-    for path in "d/a $b", "d/.hidden", "d/e/f", "d/line\nbreak":
-        site.write(path, "x")
-    for arguments, expected in [(["knarr ls -l d/"], ["d/a $b", "d/e/"]), (["knarr rm x d/."], ["d/.hidden"]),
-                                (["knarr restore b1 --missing "], ["d/"]), (["knarr put a d/e"], ["d/e/"]),
-                                (["knarr ls viking://resources/d/a", "//resources/d/a"], [r"//resources/d/a\ \$b"]),
-                                (["knarr ls 'd/a ", "d/a "], ["d/a $b"]), (['knarr ls "d/', "d/"], ["d/e/"]),
-                                (["knarr --config no --endpoint=%s prune " % site.endpoint()], ["b1"])]:
-        until(lambda: sorted(offered(*arguments)) == expected, arguments)  # completion waits only for a second
 
 
 def signs_in_names(site):
@@ -233,27 +172,15 @@ def signs_in_names(site):
         has(site.knarr("restore", "b1", uri, "--at", before), output)
 
 
-def options_of_the_client(site):
-    site.configure()
-    for command, option in ("restore", "--at"), ("restore", "--overwrite"), ("restore", "--dry-run"):
-        has(site.knarr(command, "--help"), "\n  %s " % option)
-        has(site.knarr("complete", "knarr %s %s" % (command, option)), option + "\t")
-    same(site.knarr("complete", "knarr restore b1 --at 2h --overwrite --dry"), site.knarr("complete", "knarr restore --dry"))
-
-
 stories = [
     ("names with # and ? work as typed in short paths, and in cp", signs_in_names),
-    ("help and completion describe the options that knarrd does not know", options_of_the_client),
     ("a short path is below viking://resources", short_paths),
     ("commands take several sources", several_sources),
     ("one mistake gives one error", one_mistake),
     ("cp copies files and directories", copies),
     ("cp into a parent does not overwrite the source", copy_to_parent),
     ("du and ls -lh print sizes", sizes),
-    ("every command and every group has --help", helps),
-    ("a misspelt word gets a suggestion", suggestions),
     ("states have colours on a terminal only", colours),
-    ("completion knows commands, options, backups and paths", candidates),
 ]
 
 if __name__ == "__main__":

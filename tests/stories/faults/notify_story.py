@@ -111,7 +111,7 @@ def secret(site, receiver):
     until(lambda: len(children(server)) == 2, "one gateway and one notifier")
     for child in children(server):
         assert SECRET.encode() not in content_of("/proc/%s/cmdline" % child)
-        if b"notify" in content_of("/proc/%s/cmdline" % child).split(b"\0"):
+        if b"--notify-for" in content_of("/proc/%s/cmdline" % child).split(b"\0"):
             os.kill(int(child), signal.SIGKILL)
         elif os.geteuid() == 0:
             excerpt = content_of("/proc/%s/fd/0" % child)

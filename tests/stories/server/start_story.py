@@ -237,22 +237,6 @@ def rename_mistakes(site):
 # ---- running, stopping --------------------------------------------------------------------------
 
 
-def no_such_command(site):
-    """Status 2, and the commands of the group.  The help of a group is no error."""
-    site.configure()
-    has(site.refused("sync", code=2), "knarr status", "knarr wait")
-    has(site.knarr("help", "sync"), "status", "wait")
-    for words in (("snyc",), ("help", "snyc")):
-        has(site.refused(*words, code=2), "'snyc' is not a command", "--help")
-    has(site.knarr("help"), "backup retry")
-    has(site.knarr("help", "backup", "retry"), "Usage: knarr backup retry")
-
-
-def server_help(site):
-    for words in ("doctor", "accept NAME|primary", "backup rename OLD NEW", "--config"):
-        has(site.knarr("--help", name="knarrd"), words)
-
-
 def stops(site):
     """The signal comes during many writes."""
     site.configure()
@@ -476,8 +460,6 @@ stories = [
     ("a catalog that was moved away is rebuilt", catalog_moved_away),
     ("a backup that returns to the configuration catches up", left_out),
     ("mistakes in backup commands are explained", rename_mistakes),
-    ("an unknown command points to the valid commands", no_such_command),
-    ("the server's help lists its commands", server_help),
     ("SIGTERM stops within ten seconds and loses nothing", stops),
     ("a start after SIGTERM redoes nothing", clean_start),
     ("a directory that replaced a file survives a crash", a_name_of_two_kinds),
