@@ -69,7 +69,7 @@ struct conf_backend {
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
     bool is_encrypted; /* files are encrypted */
-    bool is_read_only; /* no setting: `knarr restore --to` changes no byte of the place */
+    bool is_read_only; /* no setting: `knarr recover --to` changes no byte of the place */
     /*
      * Names the backup's actor in a server: the slot, plus a multiple of BACKUPS_MAX.
      * At a start, the index. A reload keeps the number as long as this actor continues.

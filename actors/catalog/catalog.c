@@ -112,7 +112,7 @@ static enum outcome
 damaged(const struct catalog *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s is damaged (%s). Rebuild it from the backups: knarr restore. Without a backup, give "
+        "%s is damaged (%s). Rebuild it from the backups: knarr recover. Without a backup, give "
         "the file another name, and start again",
         self->file, sqlite3_errmsg(self->db));
 }

@@ -180,7 +180,7 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
             "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Name the backup that "
             "counts, for example: knarr %s %s",
             line->name, line->marker.used_by, source->name, source->marker.used_by,
-            self->destination ? "restore" : "drill", line->name);
+            self->destination ? "recover --from" : "drill", line->name);
     source->limit = shared_seq(line, source);
     source->has_rows = action == FORK_SKIP_CHANGES;
     if (self->is_recheck)
@@ -188,11 +188,12 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
     if (action == FORK_SKIP_CHANGES)
         summary_warn(self,
             "'%s' has changes of another server, or from before a snapshot or a restore. These are "
-            "left out. To add them: knarr restore %s",
+            "left out. To add them: knarr recover --from %s",
             source->name, source->name);
     else
         summary_warn(self,
-            "'%s' belongs to the workspace at %s, and is left out. To add its files: knarr restore "
+            "'%s' belongs to the workspace at %s, and is left out. To add its files: knarr recover "
+            "--from "
             "%s",
             source->name, source->marker.used_by, source->name);
     return DONE;
@@ -311,7 +312,7 @@ check_sources(const struct restore_run *self, struct report *report)
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
         first ? json_string_value(first) : "the configuration has no lasting backup",
         is_seen && !self->is_beside_server
-            ? ". To take the files as they are: knarr restore --unlisted"
+            ? ". To take the files as they are: knarr recover --unlisted"
             : "");
 }
 

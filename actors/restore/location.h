@@ -2,7 +2,7 @@
 #define ACTORS_RESTORE_LOCATION_H
 
 /*
- * location - how a new machine finds a backup, with nothing but the words of `restore --from`. A drill
+ * location - how a new machine finds a backup, with nothing but the words of `recover --location`. A drill
  * takes the same way, so it cannot pass because of a setting that the new machine lacks.
  *
  *     DIRECTORY

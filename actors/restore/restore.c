@@ -178,7 +178,7 @@ refuse_empty(const struct restore_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "nothing can be restored: no row has a right MAC%s%.300s. The rows are forged, from "
             "another root key, or from before the encryption. If you trust the backups: "
-            "knarr restore --unverified",
+            "knarr recover --unverified",
             unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "nothing can be restored: the backups that were seen have no file and no recovery point");

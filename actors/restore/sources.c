@@ -478,7 +478,8 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     if (source == self->named && (run_takes_unlisted(self) || run_time(self)))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr restore "
+        "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr recover "
+        "--from "
         "%s --unlisted",
         source->backup->place, source->name);
 }

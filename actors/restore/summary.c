@@ -22,7 +22,7 @@ static const struct {
     [NOTE_BACKUP] = { "backups", "files may be missing or old because of these backups" },
     [NOTE_FORGED] = { "forged",
         "these rows have no right MAC, and are ignored. For the rows of a removed key, or from "
-        "before the encryption: knarr restore --unverified" },
+        "before the encryption: knarr recover --unverified" },
     [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open every backup" },
     [NOTE_NO_KIT] = { "no_kit", "no backup that was seen has the settings for a new machine" },
     [NOTE_UNREACHABLE] = { "unreachable", "a new machine could not open these buckets" },
@@ -42,7 +42,7 @@ static const struct {
     [NOTE_DISPLACED] = { "displaced",
         "a newer file has the name of a removed directory, whose files stay away" },
     [NOTE_UNLISTED] = { "unlisted",
-        "in no manifest, and left out. To take them: knarr restore --unlisted" },
+        "in no manifest, and left out. To take them: knarr recover --unlisted" },
     [NOTE_SET_ASIDE] = { "aside",
         "the primary had other files here, which were set aside. To list them: knarr backup prune "
         "primary" },

@@ -76,7 +76,7 @@ print_command(const struct restore_options *options)
 {
     char time[MOMENT_BYTES], uri[URI_BYTES_MAX + 1];
 
-    return memory_print("knarr restore%s%s%s%s%s%s%s%s%s%s", *options->backup ? " " : "",
+    return memory_print("knarr recover%s%s%s%s%s%s%s%s%s%s", *options->backup ? " --from " : "",
         options->backup, options->path ? " " : "",
         options->path ? shell_word(path_to_uri_or_path(options->path, uri)).text : "",
         options->at_ns ? " --at " : "", options->at_ns ? moment_print(options->at_ns, time) : "",

@@ -129,7 +129,7 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
         if (!self->backup->may_have_missing || !is_from_before_restore(self))
             return if_same;
         UNUSABLE("'%s' may have the files that the last restore reported as missing. To get them, "
-                 "stop the server, run knarr restore, and start the server. To give them up: knarr "
+                 "stop the server, run knarr recover, and start the server. To give them up: knarr "
                  "backup accept %s",
             name, name);
         return PLACE_AHEAD;
@@ -138,14 +138,15 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
             snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
         UNUSABLE("'%s' has changes up to %" PRIu64
                  " (%s), this primary %s: it was set back. To get them, stop the server, run knarr "
-                 "restore %s, and start the server. To give them up: knarr backup accept %s",
+                 "recover --from %s, and start the server. To give them up: knarr backup accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return PLACE_AHEAD;
     case FORKED: break;
     }
     return UNUSABLE(
         "another server wrote to '%s' since %s. Stop it, then run knarr backup accept %s. If this "
-        "primary was set back instead, stop the server, run knarr restore %s, and start the server",
+        "primary was set back instead, stop the server, run knarr recover --from %s, and start the "
+        "server",
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -154,7 +155,8 @@ ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
-        "server. To return to this machine, stop both servers, and run: knarr restore %.100s. To "
+        "server. To return to this machine, stop both servers, and run: knarr recover --from "
+        "%.100s. To "
         "give up the new server's changes: knarr backup accept %.100s",
         backup, backup, backup);
 }
@@ -272,14 +274,14 @@ ownership_decide_start(const struct known_primary *known, const char *where,
 
     if (found->name[0])
         return REFUSE_START("%.200s: these are the files of backup '%s'. Give the primary an empty "
-                            "directory, and run: knarr restore",
+                            "directory, and run: knarr recover",
             where, found->name);
     if (!known->is_known)
         return decide_for_new_workspace(known, place);
     if (!found->id[0] && place->is_empty)
         return REFUSE_START(
             "there is nothing at %.200s, where files were. Is the disk mounted? If they "
-            "are lost: knarr restore",
+            "are lost: knarr recover",
             where);
     if (is_other_place)
         return REFUSE_START("at %.200s are other files than before. Correct the path, or take "
@@ -290,7 +292,7 @@ ownership_decide_start(const struct known_primary *known, const char *where,
         return by_age;
     return REFUSE_START(
         "the files at %.200s are older than the journal: was a snapshot restored? Add "
-        "what backups have since: knarr restore. Without a backup: knarr backup accept primary",
+        "what backups have since: knarr recover. Without a backup: knarr backup accept primary",
         where);
 }
 
@@ -304,11 +306,11 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "this node's catalog is %s. To get the files from the leader again, run: mv %s "
             "%s.old && knarr backup accept primary. If no other node has its catalog, rebuild it "
-            "from the backups: knarr restore",
+            "from the backups: knarr recover",
             state, shell_word(where).text, shell_word(where).text);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. Rebuild "
-        "it from the backups, which also keeps the writes that they lack: knarr restore",
+        "it from the backups, which also keeps the writes that they lack: knarr recover",
         where, state);
 }
 
@@ -320,7 +322,7 @@ ownership_refuse_empty_start(const char *where, const char *backup, const struct
 
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%.150s is new and empty, but backup '%s' has files of a workspace (last used %s). Is a "
-        "disk not mounted? To get the files back: knarr restore. To begin anew: knarr backup "
+        "disk not mounted? To get the files back: knarr recover. To begin anew: knarr backup "
         "accept primary",
         where, backup, print_time(marker->used_s, time));
 }

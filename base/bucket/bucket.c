@@ -132,7 +132,7 @@ bucket_way_back(const struct bucket *bucket, const char *place)
     /* No option takes a session token, so temporary keys come from the variables of the AWS tools. */
     const char *key = bucket && !bucket->session_token ? bucket->access_key : NULL;
 
-    return memory_print("knarr restore --from %s%s%s%s%s --key -", shell_word(place).text,
+    return memory_print("knarr recover --location %s%s%s%s%s --key -", shell_word(place).text,
         bucket ? " --region " : "", bucket ? shell_word(bucket->region).text : "",
         key ? " --access-key " : "", key ? shell_word(key).text : "");
 }

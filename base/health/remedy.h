@@ -7,10 +7,10 @@
  * Whoever writes a message knows the cause, but not who will read it. So a message names the plain
  * command, with shell_word() around each path, and the program that prints it adds the rest:
  *
- *     To get them, stop the server, then knarr restore usb. To give them up: knarr backup accept usb
+ *     To get them, stop the server, then knarr recover --from usb. To give them up: knarr backup accept usb
  *
  *     To get them, stop the server: sudo systemctl stop knarr
- *       then sudo knarr restore usb
+ *       then sudo knarr recover --from usb
  *       To give them up: sudo knarr backup accept usb
  *
  * A command begins the message, or follows a colon, "run", "see" or "then". It ends with the

@@ -110,7 +110,7 @@ def with_backups(world, pace):
         must("docker", "volume", "rm", NAME + "_data")
         project.compose("up", "-d", "--no-build", "worker", "bucket")
         ready(project.container("bucket"))
-        project.compose("run", "--rm", "-T", "knarr", "knarr", "restore")
+        project.compose("run", "--rm", "-T", "knarr", "knarr", "recover")
         project.up()
         assert project.knarr("read", URI) == "again"
     return "the gateways are confined, and both backups outlive a restart and the server's volume"

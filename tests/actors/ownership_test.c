@@ -142,7 +142,7 @@ the_primarys_marker_decides_how_the_server_starts(void)
         { false, PRIMARY, 2, 2, PRIMARY, "", "1,2,3", false, START_UNRECORDED, "" },
         { false, "", 0, 0, B, "b", "1,2", false, START_REFUSE,
             "these are the files of backup 'b'" },
-        { true, PRIMARY, 2, 2, B, "b", "1,2", false, START_REFUSE, "knarr restore" },
+        { true, PRIMARY, 2, 2, B, "b", "1,2", false, START_REFUSE, "knarr recover" },
         { true, PRIMARY, 2, 2, PRIMARY, "", "1,2", false, START_CONTINUE, "" },
         { true, PRIMARY, 2, 2, PRIMARY, "", "1,2", true, START_CONTINUE, "" },
         { true, PRIMARY, 2, 3, PRIMARY, "", "1,2", false, START_CONTINUE, "" },

@@ -129,7 +129,7 @@ def suffer(ann, original):
 def recover(ann, original):
     """The disk `second` has burnt with the machine. Besides the recipe, ann types only what the command prints."""
     ann.installs()
-    output = ann.types("sudo knarr restore --from /mnt/usb/knarr --key /mnt/stick/knarr.key")
+    output = ann.types("sudo knarr recover --location /mnt/usb/knarr --key /mnt/stick/knarr.key")
     print(output, flush=True)
     has(output, "encryption  on", "backup 'second' was not seen", "The service runs")
     assert "backup 'eu' was not seen" not in output and "backup 'cloud' was not seen" not in output
@@ -145,7 +145,7 @@ def recover(ann, original):
     ann.does("rm Pictures/4.jpg")
     until(lambda: ann.shell.run("knarr wait && ! knarr stat Pictures/4.jpg")[0] == 0, "the removal has followed")
     until(lambda: "a recovery point" in ann.types("knarr drill"), "a recovery point has followed")
-    ann.types("sudo knarr restore --from /mnt/usb/knarr --key /mnt/stick/knarr.key --to restored")
+    ann.types("sudo knarr recover --location /mnt/usb/knarr --key /mnt/stick/knarr.key --to restored")
     same(ann.does("sudo find restored -name '*.jpg' | wc -l; sudo cmp restored/default/resources/Pictures/1.jpg Pictures/1.jpg"), "3\n")
 
 

@@ -2,7 +2,7 @@
 #define TESTS_SIM_LOSSES_H
 
 /*
- * losses - the primary's disk or its catalog is lost, and the operator runs `knarr restore`.
+ * losses - the primary's disk or its catalog is lost, and the operator runs `knarr recover`.
  *
  *     server ──crash──▶ loss ──▶ restore ──▶ server
  *                                 ▲   │ a crash: the same command again

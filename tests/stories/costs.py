@@ -143,7 +143,7 @@ class Knarr:
 
     def restore(self, *options):
         shutil.rmtree(self.site.path("data"))
-        self.site.knarr("restore", *options)
+        self.site.knarr("recover", *options)
 
     def begin_failure(self):
         self.site.write("denied", "text")

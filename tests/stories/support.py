@@ -239,7 +239,7 @@ class Site:
     def rebuild_catalog(self, code=0):
         """Lose .knarr of a stopped server, and get it back from the backups."""
         shutil.rmtree(self.path("data/.knarr"))
-        return self.knarr("restore", code=code)
+        return self.knarr("recover", code=code)
 
     def import_without_backups(self):
         """Lose .knarr of a stopped server. The backups leave ov.conf for one start, so they later meet a new catalog."""

@@ -161,7 +161,7 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
     if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
     return report_other_server(self, marker.used_by, REFUSED,
-        conf && conf_keeps_manifests(conf) ? TAKE_OVER "knarr restore"
+        conf && conf_keeps_manifests(conf) ? TAKE_OVER "knarr recover"
                                            : TAKE_OVER "knarr backup accept primary",
         report);
 }

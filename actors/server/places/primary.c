@@ -581,7 +581,7 @@ check_acceptable(const struct startup *self, struct report *report)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "%.200s has this server's own files, and only the backups can tell whether they are right. "
-        "If the server does not start, %srun: knarr restore",
+        "If the server does not start, %srun: knarr recover",
         conf->primary.place,
         conf->cluster.name ? "move them away and repeat this command, or " : "");
 }

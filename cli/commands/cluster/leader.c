@@ -244,7 +244,7 @@ check_promotion(const struct run *self, struct report *report)
         return REFUSE("'%s' does not run; start the node first", name);
     if (action == PROMOTION_EMPTY)
         return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run there: "
-                      "knarr restore",
+                      "knarr recover",
             name);
     if (action == PROMOTION_ALLOWED)
         return DONE;

@@ -303,7 +303,7 @@ doctor_check_catalog(struct doctor *self)
         remedy = memory_print("set it aside: find %s -maxdepth 1 -name 'catalog.db*' ! -name "
                               "'*.damaged' -exec mv {} {}.damaged ';'. Then %s",
             shell_word(self->directory).text,
-            conf_keeps_manifests(self->conf) ? "run: knarr restore" : "start the server");
+            conf_keeps_manifests(self->conf) ? "run: knarr recover" : "start the server");
         checks_fail(self->checks, "Catalog",
             report.cause == CAUSE_DAMAGED ? remedy : remedy_of(report.cause), "%s", report.text);
         free(remedy);

@@ -209,7 +209,7 @@ recover(struct move *self, bool allows_new_index)
     reason = move_text(self, "%.300s", self->report.text);
     if (!allows_new_index)
         return MOVE_FAIL(self,
-            "%s. Stop knarr, connect all backups, and run `knarr restore --consistent`. If no "
+            "%s. Stop knarr, connect all backups, and run `knarr recover --consistent`. If no "
             "backup has a recovery point, add --new-index to this command",
             reason);
     printf("warning: %s. The tags are lost, and search needs `ov reindex`.\n", reason);

@@ -25,7 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define RESTORE_HINT "After a lost disk, first run: knarr restore --config %s"
+#define RESTORE_HINT "After a lost disk, first run: knarr recover --config %s"
 
 enum { POLL_US = 100000, POLLS_MAX = 3000, POLLS_AFTER_END = 100 };
 

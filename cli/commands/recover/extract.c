@@ -1,5 +1,5 @@
 /*
- * extract - `restore --from PLACE --to DIR [PATH]`: only the files, without a server.
+ * extract - `recover --location PLACE --to DIR [PATH]`: only the files, without a server.
  *
  * An ordinary restore runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
  * moves the files up. The workspace stays until nothing is missing, and allows the next run in DIR.
@@ -257,7 +257,7 @@ restore_files(struct recovery *self, struct extraction *extraction, struct resto
     free(copy);
     progress_end(&restored->progress);
     if (options.has_hung) {
-        fputs("knarr restore: the backup hangs. Repeat the command.\n", stderr);
+        fputs("knarr recover: the backup hangs. Repeat the command.\n", stderr);
         fflush(NULL);
         _exit(EXIT_FAILURE);
     }

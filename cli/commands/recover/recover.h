@@ -2,9 +2,9 @@
 #define CLI_COMMANDS_RECOVER_RECOVER_H
 
 /*
- * recover - `knarr restore --from PLACE`: a server on a new machine, from one backup and the key.
+ * recover - `knarr recover --location PLACE`: a server on a new machine, from one backup and the key.
  *
- *     the backup ──key──▶ its kit ──▶ settings for this machine ──▶ ov.conf, keys ──▶ knarr restore
+ *     the backup ──key──▶ its kit ──▶ settings for this machine ──▶ ov.conf, keys ──▶ knarr recover
  *                            └──────▶ --to DIR: only the files
  *
  * With --at, an intruder may have written the kit. The settings are then minimal, and no service

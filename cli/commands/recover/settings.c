@@ -144,7 +144,8 @@ keep_file(struct recovery *self, const struct conf *present)
     if (kit_has_more(self, present))
         return recovery_refuse(self,
             "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
-            "that file away, and repeat the command. To keep the file, run: knarr restore %s",
+            "that file away, and repeat the command. To keep the file, run: knarr recover --from "
+            "%s",
             self->file, find_place(self, present)->name);
     self->keeps_file = true;
     self->text = memory_print("%s", present->text);

@@ -1,5 +1,5 @@
 /*
- * tree - the directory of `restore --to`, which gets the tree that `knarr get -r` would give.
+ * tree - the directory of `recover --to`, which gets the tree that `knarr get -r` would give.
  *
  * The restore writes into a hidden primary. A primary stores a symbolic link as a small file,
  * escapes some parts of S3 keys, and leaves the times of most directories to the catalog. So we
@@ -151,7 +151,7 @@ warn(const struct tree *self, const struct spot *spot, const char *text, int err
     char *path = memory_print("%s%s", self->top, spot->path + 1);
 
     utf8_make_printable(path);
-    fprintf(stderr, "knarr restore: %s %s%s\n", path, text, error ? strerror(error) : "");
+    fprintf(stderr, "knarr recover: %s %s%s\n", path, text, error ? strerror(error) : "");
     free(path);
 }
 

@@ -80,7 +80,7 @@ a_file_that_is_no_database_is_refused(void)
     check(catalog_open(&catalog, catalog_directory, &catalog_report) == REFUSED);
     check(!catalog && catalog_report.cause == CAUSE_DAMAGED);
     check(
-        strstr(catalog_report.text, catalog_file) && strstr(catalog_report.text, "knarr restore"));
+        strstr(catalog_report.text, catalog_file) && strstr(catalog_report.text, "knarr recover"));
     end_catalog();
 }
 

@@ -51,7 +51,7 @@ def doctor_passes(site):
 
 
 def recover(site, service, *words):
-    return site.knarr("restore", *words, stdin=service.secret.encode() + b"\n")
+    return site.knarr("recover", *words, stdin=service.secret.encode() + b"\n")
 
 
 # ---- single requests ---------------------------------------------------------------------
@@ -151,7 +151,7 @@ def not_the_name(site, service):
         site.knarr("put", "-", ROOT + "grown", stdin=b"x" * 2 * MIB)
         site.write(ROOT + "later", "x", "--wait")
         site.stop()
-        recover(site, service, "--from", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
+        recover(site, service, "--location", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
                 "--consistent", "--to", "out")
         same(content_of(site.path("out", RESOURCES, "grown")), b"small")
 
@@ -223,7 +223,7 @@ def no_tokens(site, service):
             site.write(ROOT + "a", text, "--wait")
         habit(proxy, list_briefly)
         has(site.knarr("verify"), "7 files, no findings")
-        recover(site, service, "--from", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
+        recover(site, service, "--location", "%s/%s/openviking" % (proxy.url, proxy.bucket), "--access-key", proxy.key,
                 "--at", before, "--to", "out")
         same([content_of(site.path("out", RESOURCES, name)) for name in names], [b"old"] * len(names))
         ignored += ["start-after", "marker"]
@@ -274,15 +274,15 @@ def in_the_host_name(site):
                    stdin=proxy.secret.encode() + b"\n")
         site.write(ROOT + "x", "precious")
         site.in_sync()
-        command = re.search(r"knarr restore (--from .* --key -)", site.knarr("drill", "--key", copy_key(site))).group(1)
+        command = re.search(r"knarr recover (--location .* --key -)", site.knarr("drill", "--key", copy_key(site))).group(1)
         burn(site)
         words = [*shlex.split(command)[:-1], site.path("copy.key")]
-        has(site.run("restore", *words, stdin=b"wrong\n").stderr.decode(), "SignatureDoesNotMatch")
+        has(site.run("recover", *words, stdin=b"wrong\n").stderr.decode(), "SignatureDoesNotMatch")
         own_host = proxy.url.replace("//", "//%s." % proxy.bucket)
-        recover(site, service, "--from", "s3://%s/one" % proxy.bucket, "--s3-endpoint", own_host, *words[2:], "--to", "one")
+        recover(site, service, "--location", "s3://%s/one" % proxy.bucket, "--s3-endpoint", own_host, *words[2:], "--to", "one")
         recover(site, service, *words, "--to", "two")
         same([content_of(site.path(out, RESOURCES, "x")) for out in ("one", "two")], [b"precious"] * 2)
-        recover(site, service, "--from", own_host + "/one", *words[2:])
+        recover(site, service, "--location", own_host + "/one", *words[2:])
         site.start()
         same(site.knarr("cat", "x"), "precious")
         site.knarr("backup", "resume", "a")
@@ -351,7 +351,7 @@ def fill(site, item, encrypts):
 
 def check_copy(site, service, before, *place, crashes=False):
     """The files come back from the copy, which then serves the new server without a finding."""
-    place = ("--from", *place, "--key", site.path("copy.key"))
+    place = ("--location", *place, "--key", site.path("copy.key"))
     for out, words, version in ("now", (), b"new"), ("then", ("--at", before), b"old"):
         recover(site, service, *place, *words, "--to", out)
         files = site.path(out, RESOURCES)

@@ -240,7 +240,7 @@ def lost_catalog(rig):
     replace(rig.file("c", "file"), "junk")
     files = rig.path("c/data/viking")
     has(rig.knarr("--node", "c", name="knarrd", at="c", code=1), "catalog is lost",
-        "mv %s %s.old && knarr backup accept primary" % (files, files), "knarr restore")
+        "mv %s %s.old && knarr backup accept primary" % (files, files), "knarr recover")
     os.rename(files, files + ".old")
     rig.knarr("backup", "accept", "primary", at="c")
     rig.start_node("c")
@@ -258,7 +258,7 @@ def all_catalogs_lost(rig):
         rig.stop(name)
     shutil.rmtree(rig.path("a/data/.knarr"))
     os.remove(rig.file("a", "file"))
-    rig.knarr("restore", at="a")
+    rig.knarr("recover", at="a")
     rig.start_node("a")
     until(lambda: rig.run("cluster", "switch", "a", "--accept-loss").returncode == 0, "the restored node may lead")
     for name in "bc":

@@ -240,7 +240,7 @@ def recovery_kit(rig):
     rig.close()
     for name in NAMES:
         shutil.rmtree(rig.path(name))
-    rig.knarr("restore", "--from", rig.path("far"), "--key", rig.path("master.key"), "--config", rig.path("new/ov.conf"),
+    rig.knarr("recover", "--location", rig.path("far"), "--key", rig.path("master.key"), "--config", rig.path("new/ov.conf"),
               "--dir", rig.path("new/data"))
     directory = json.loads(content_of(rig.path("new/ov.conf")))["storage"]["agfs"]["knarr"]["worker_curve_dir"]
     same({name: content_of(os.path.join(directory, name)) for name in os.listdir(directory)}, keys)

@@ -146,7 +146,7 @@ def last_copies_stay(site):
     shutil.copy(site.path(BACKUP, "pics/d/vanished"), site.path(BACKUP, "pics/d/unknown"))
     same(cause_of(store.rmdir, "s3://pics/d"), "directory_not_empty")
     same(sorted(os.listdir(site.path(BACKUP, "pics/d"))), ["unknown", "vanished"])
-    has(site.knarr("restore", "b1", "--missing"), "1 repaired")
+    has(site.knarr("verify", "--repair"), "1 repaired")
     same(site.knarr("cat", "s3://pics/d/vanished"), "x")
     store.rm("s3://pics/d/vanished")
     store.rmdir("s3://pics/d", wait=True)
@@ -166,8 +166,8 @@ def uploads_stay(site):
     same(site.knarr("ls", "-r", "s3://"), "pics/\npics/a\n")
     has(site.knarr("ls", "-a", "s3://"), ".uploads/")
     has(site.refused("mv", "s3://.uploads/u", "s3://other"), "cannot be moved")
-    for words in (("wait"), ("verify",), ("verify", "--repair"), ("config", "apply", "--wait"), ("doctor",),
-                  ("status", "--check"), ("restore", "b1", "--missing")):
+    for words in (("wait",), ("verify",), ("verify", "--repair"), ("config", "apply", "--wait"), ("doctor",),
+                  ("status", "--check")):
         site.knarr(*words)
     same(site.stop(), 0)
     site.rebuild_catalog()  # the next start compares the backup
@@ -255,11 +255,11 @@ def restores(site):
     before = datetime.datetime.now(datetime.timezone.utc).isoformat()
     time.sleep(0.05)
     site.knarr("rm", "-r", "s3://pics", "--wait")
-    site.knarr("restore", "b1", "s3://pics", "--at", before)
+    site.knarr("restore", "--from", "b1", "s3://pics", "--at", before)
     site.in_sync()
     same(files(site, PRIMARY, "pics"), expected, "--at")
     shutil.rmtree(site.path(PRIMARY))
-    site.knarr("restore", "b1", "--missing")
+    site.knarr("verify", "--repair")
     site.in_sync()
     same(files(site, PRIMARY, "pics"), expected, "--missing")
     os.remove(site.path(PRIMARY, "pics/%=a"))
@@ -269,7 +269,7 @@ def restores(site):
     same([files(site, top, "pics") for top in (PRIMARY, BACKUP)], [expected] * 2, "--repair")
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "b1")
+    site.knarr("recover", "--from", "b1")
     same(files(site, PRIMARY, "pics"), expected, "the whole primary")
 
 

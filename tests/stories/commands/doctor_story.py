@@ -244,7 +244,7 @@ def damaged_catalog(site):
     site.configure()
     fill(site)
     change(site.path("data/.knarr/catalog.db"), 0, b"nothing that is a database")
-    has(finds(site, "Catalog", "FAIL", "damaged")["Catalog"]["fix"], "{}.damaged", "knarr restore")
+    has(finds(site, "Catalog", "FAIL", "damaged")["Catalog"]["fix"], "{}.damaged", "knarr recover")
 
 
 # ---- backends -----------------------------------------------------------------------------------

@@ -307,7 +307,7 @@ def lost_manifest(site):
     same(site.logged().count("manifest_damaged") >= 2, True)
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "b1", "--consistent")
+    site.knarr("recover", "--from", "b1", "--consistent")
     same(content_of(at(site, PRIMARY, "a")), b"x")
 
 
@@ -336,7 +336,7 @@ def beyond_the_sample(site):
     os.remove(at(site, "b2", "b"))  # the drill does not read this copy
     site.run("drill", "b1")
     has(site.knarr("status", "--check", code=1), "b2", "1 file missing")
-    has(site.refused("restore", "viking://resources/removed"), "add --at")
+    has(site.refused("verify", "--repair", "viking://resources/removed"), "knarr restore --help")
 
 
 def drilled(site):

@@ -237,7 +237,7 @@ def only_the_watcher(site):
         has(site.refused(*words), "is the copy of a watched folder")
     has(site.refused("restore", URI + "/d", "--at", before, "--overwrite"),
         "knarr get -r %s/d %s --at " % (URI, site.path("source/d")), before)
-    has(site.refused("restore", "--at", before, "--overwrite"), "knarr get -r %s %s" % (URI, site.path("source")))
+    has(site.refused("restore", "--all", "--at", before, "--overwrite"), "knarr get -r %s %s" % (URI, site.path("source")))
     same([site.knarr("cat", uri) for uri in ("beside", URI + "/d/doc")], ["good", "scrambled"])
     site.knarr("get", "-r", URI + "/d", site.path("source/d"), "--at", before)
     arrives(site, "d/doc", b"good")
@@ -347,7 +347,7 @@ def lag_in_a_restore(site):
     def restored():
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
-        return site.knarr("restore")
+        return site.knarr("recover")
 
     make(site, {"a": b"a"})
     serve(site, keeping(site))
@@ -753,7 +753,7 @@ def after_a_restore(site):
         same(site.stop(), 0)
         shutil.rmtree(site.path(lost))
         os.remove(site.path("source", name))
-        site.knarr("restore")
+        site.knarr("recover")
         site.start()
         await_finding(site, "such as " + name)
         same(content_of(on(site, "primary", name)), MANY[name])
@@ -970,7 +970,7 @@ def sparse_image(site):
         assert has_image("b1", "first.img") and has_image("b1", "later.img")
         same(site.stop(), 0)
         shutil.rmtree(site.path("data/viking"))
-        site.knarr("restore")
+        site.knarr("recover")
         assert has_image("primary", "first.img")
 
 
@@ -1006,7 +1006,7 @@ def features_meet(site):
     site.in_sync()
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     site.in_sync()
     await_ok(site)

@@ -349,7 +349,7 @@ def links(site):
     site.knarr("get", "-r", URI, "past", "--at", "0s")
     site.stop()
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "b1")
+    site.knarr("recover", "--from", "b1")
     site.start()
     for count in (7, 0):
         has(site.knarr("get", "-r", URI, "got"), f"{count} fetched")

@@ -76,8 +76,8 @@ def from_backup(site, service, encrypts):
             until(lambda: os.path.exists(site.path(ON_PRIMARY)), "the primary is repaired")
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
-        with overlapping(proxy, "restore"):
-            site.knarr("restore", "--consistent")
+        with overlapping(proxy, "recover"):
+            site.knarr("recover", "--consistent")
         site.start()
         site.in_sync()
         check_film(site)
@@ -85,7 +85,7 @@ def from_backup(site, service, encrypts):
         time.sleep(2)
         site.knarr("rm", "a.film", "--wait")
         with overlapping(proxy, "restore --at"):
-            site.knarr("restore", "store", "--at", before)
+            site.knarr("restore", "--all", "--from", "store", "--at", before)
         check_film(site)
 
 

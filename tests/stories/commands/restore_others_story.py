@@ -75,7 +75,7 @@ def by_numbers(site):
     lag_with_two(site)
     for name, catalog in ("b", False), ("c", False), ("c", True), ("b", True):
         lose_primary(site, catalog=catalog)
-        site.knarr("restore", name)
+        site.knarr("recover", "--from", name)
         same(contents(site), LAST, name)
     ends_well(site, LAST, "b", "c")
 
@@ -88,7 +88,7 @@ def other_kind(site):
     two(site)
     lag(site, change)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(contents(site), {"a/inside": "x", "gone": "first"})
 
 
@@ -97,7 +97,7 @@ def from_worker(site):
     worker = Worker(site)
     lag(site, lambda: put_old(site, "a", "second"), "far")
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(contents(site)["a"], "second")
     same(worker.stop(), 0)
 
@@ -106,10 +106,10 @@ def removed(site):
     two(site)
     lag(site, lambda: site.knarr("rm", ROOT + "gone"))
     lose_primary(site)
-    site.knarr("restore", "c")
+    site.knarr("recover", "--from", "c")
     same(contents(site), {"a": "first"})
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(contents(site), {"a": "first"})
     site.start()
     until(lambda: site.status("b")["set_aside"] == 1, "the old copy stays until a prune")
@@ -119,7 +119,7 @@ def removed(site):
 
 def without(site, name, *words):
     os.rename(site.path(name), site.path("away"))
-    has(site.knarr("restore", *words, code=1), "backup '%s' was not seen" % name)
+    has(site.knarr("recover", *words, code=1), "backup '%s' was not seen" % name)
     os.rename(site.path("away"), site.path(name))
 
 
@@ -130,13 +130,13 @@ def unseen(site, catalog):
     whole = tree(site.path("c"))
     for text in "one", "two":  # also after changes and restarts
         site.start()
-        until(lambda: "knarr restore c" in site.status("c")["reason"], "c is ahead")
+        until(lambda: "knarr recover --from c" in site.status("c")["reason"], "c is ahead")
         site.write(ROOT + "gone", text)
         site.run("backup", "prune", "c", "--yes")
         same(tree(site.path("c")), whole)
         same(site.stop(), 0)
-    site.knarr("restore", "c")
-    site.knarr("restore")
+    site.knarr("recover", "--from", "c")
+    site.knarr("recover")
     ends_well(site, {**LAST, "gone": "two"}, "b", "c")
 
 
@@ -145,7 +145,7 @@ def seen_late(site):
     for catalog in False, True:
         lose_primary(site, catalog=catalog)
         without(site, "c")
-        site.knarr("restore")
+        site.knarr("recover")
         same(contents(site), LAST)
 
 
@@ -157,7 +157,7 @@ def missed_restore(site):
     site.knarr("wait", "--on", "b")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", code=1), "'c' has changes", "left out")
+    has(site.knarr("recover", code=1), "'c' has changes", "left out")
     same(contents(site), {"a": "first", "gone": "first"})
 
 
@@ -173,8 +173,8 @@ def foreign(site):
     marker = site.path("c/.knarr-place")
     replace(marker, re.sub(r"(?m)^life \w+", "life 1234", content_of(marker).decode()))
     lose_primary(site, catalog=True)
-    has(site.refused("restore"), "different servers wrote to")
-    has(site.knarr("restore", "b", code=1), "'c' has changes of another server")
+    has(site.refused("recover"), "different servers wrote to")
+    has(site.knarr("recover", "--from", "b", code=1), "'c' has changes of another server")
     same(contents(site), {"a": "first", "gone": "first"})
 
 
@@ -188,7 +188,7 @@ def redirected(site):
     same(site.stop(), 0)
     lag(site, lambda: site.write(ROOT + "a.zip", "other"))
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     assert "a.zip" not in contents(site)
     site.start()
     same(site.knarr("read", ROOT + "a.zip"), "other")
@@ -201,7 +201,7 @@ def on_exfat(site):
     site.configure([backup("b", site.path("usb/b")), backup("c", site.path("c"))])
     lag(site, lambda: None)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
 
 
 def excluded(site, **rules):
@@ -214,15 +214,15 @@ def excluded(site, **rules):
     site.in_sync()
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(contents(site), {"old.zip": "old", "new": "new"})
     lose_primary(site, catalog=True)
     os.rename(site.path("c"), site.path("away"))
-    has(site.knarr("restore", code=1), "missing (1)", ROOT + "old.zip")
+    has(site.knarr("recover", code=1), "missing (1)", ROOT + "old.zip")
     site.start()
     same(site.stop(), 0)
     os.rename(site.path("away"), site.path("c"))
-    site.knarr("restore")
+    site.knarr("recover")
     same(contents(site), {"old.zip": "old", "new": "new"})
 
 
@@ -240,7 +240,7 @@ def overtaken(site):
     site.knarr("wait", ROOT + "later", "--on", "c")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "c")
+    site.knarr("recover", "--from", "c")
     same(contents(site), {"stuck": "second", "later": "later"})
 
 
@@ -253,7 +253,7 @@ def pending_rename(site):
     site.knarr("mv", ROOT + "d", ROOT + "e")
     same(site.stop(), 0)
     lose_primary(site)
-    site.knarr("restore")
+    site.knarr("recover")
     ends_well(site, {"e/a": "a"}, "b")
 
 
@@ -272,7 +272,7 @@ def after_the_checkpoint(site):
     site.knarr("mv", ROOT + "c", ROOT + "renamed")
     site.stop(signal.SIGKILL)
     lose_primary(site)
-    site.knarr("restore")
+    site.knarr("recover")
     ends_well(site, {"a": large, "d/b": large, "renamed": large}, "b")
 
 
@@ -297,7 +297,7 @@ def written_again(site):
     site.knarr("put", "-", ROOT + "d/a", "--wait", stdin=large.encode())
     site.stop(signal.SIGKILL)
     lose_primary(site)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     ends_well(site, {"d/a": large}, "b", "c")
 
 
@@ -308,7 +308,7 @@ def not_configured(site):
     replace(site.path("c/default/resources/only"), "only")
     lose_primary(site, catalog=True)
     site.configure([backup("b", site.path("b"))])
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     two(site)
     site.start()
     until(lambda: site.status("c")["missing"] == 1, "the file is not held")
@@ -327,9 +327,9 @@ def half_lost(site):
     has(site.knarr("verify", code=1), "1 file that the primary has lost")
     for name in "bc":
         site.run("backup", "prune", name, "--yes")
-    site.knarr("restore", code=1)
+    site.knarr("recover", code=1)
     same(site.stop(), 0)
-    has(site.run("restore", "--unlisted").stdout.decode(), "the primary has 2 files")
+    has(site.run("recover", "--unlisted").stdout.decode(), "the primary has 2 files")
     same(contents(site), {"stays": "stays", "lost": "lost"})
 
 
@@ -355,11 +355,11 @@ def in_mid_work(site, is_encrypted=False):
     if is_encrypted:
         site.knarr("key", "rotate")
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
+    has(site.knarr("recover", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
     if not is_encrypted:
         same(contents(site), {"log": first["log"] + "more", "gone": "gone", **dict.fromkeys(("a", "d", "f/in"), "second")})
     for _ in range(2):
-        has(site.knarr("restore", "--consistent"), ", a recovery point")
+        has(site.knarr("recover", "--consistent"), ", a recovery point")
         site.start()
         until(lambda: site.run("backup", "prune", "b", "--yes") and site.run("backup", "retry") and site.status("b")["state"] == "idle",
               "the later directory is out of the way")
@@ -375,7 +375,7 @@ def damaged(site):
     for name in "a", "d/new", "gone":
         replace(site.path("c/default/resources", name), LAST[name].upper())
     lose_primary(site, catalog=True)
-    notes = json.loads(site.knarr("restore", "c", "--json", code=1))["notes"]
+    notes = json.loads(site.knarr("recover", "--from", "c", "--json", code=1))["notes"]
     same((notes["older"]["first"], notes["missing"]["first"], notes["damaged"]["count"]), ([ROOT + "a"], [ROOT + "d/new"], 3))
     same(contents(site), {"a": "first", "gone": "first"})
     has(content_of(site.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
@@ -383,7 +383,7 @@ def damaged(site):
 
 def damaged_last_copy(site):
     damaged(site)
-    has(site.knarr("restore", code=1), "missing (1)", "older (1)")
+    has(site.knarr("recover", code=1), "missing (1)", "older (1)")
     site.start()
     until(lambda: site.status("c")["missing"] > 0, "the copy is a finding")
     site.knarr("backup", "prune", "c", "--yes")
@@ -423,10 +423,10 @@ def lower_positions(site):
     until(lambda: "pending (1)" in site.knarr("drill"), "the row is announced")
     site.stop(signal.SIGKILL)
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", code=1), "older (1)")
+    has(site.knarr("recover", code=1), "older (1)")
     ends_well(site, {"a": "first"}, "b")
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--consistent")
+    site.knarr("recover", "--consistent")
     same(contents(site), {"a": "first"})
 
 
@@ -444,7 +444,7 @@ def forged(site):
             file.write(msgpack.packb(["ITEM", path, 1 << 50, number, 0, 0, size, 0o644, 1, hashlib.sha256(b"pay eve").digest(),
                                       b"", 0, 0]))
     lose_primary(site)
-    has(site.knarr("restore", code=1), "missing (2)")
+    has(site.knarr("recover", code=1), "missing (2)")
     same(sorted(os.listdir(site.path("data"))), [".knarr", "viking"])
     same((contents(site), os.path.exists(site.path("data/viking/.knarr-planted"))), ({}, False))
 

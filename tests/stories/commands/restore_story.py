@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The primary's disk is dead: `knarr restore` brings all files back from a backup."""
+"""The primary's disk is dead: `knarr recover` brings all files back from a backup."""
 
 import json
 import os
@@ -90,8 +90,8 @@ def new_disk(site):
         os.chmod(site.path("data/viking/default/resources/d"), 0o755)
         lose_primary(site, catalog=catalog)
         if not (catalog and AT_WORKERS):
-            start_is_refused(site, "mounted?", "knarr restore")
-        has(site.knarr("restore"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
+            start_is_refused(site, "mounted?", "knarr recover")
+        has(site.knarr("recover"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
     site.start()
@@ -120,7 +120,7 @@ def catalog_lost(site):
     whole = tree(site.path("data/viking"))
     shutil.rmtree(site.path("data/viking/default/resources/d"))
     replace(site.path("data/.knarr/catalog.db"), "damaged" * 1000)
-    has(site.knarr("restore"), "restored 2 files", "unknown (1)", ROOT + "a")
+    has(site.knarr("recover"), "restored 2 files", "unknown (1)", ROOT + "a")
     same(tree(site.path("data/viking")), whole)
     serves_again(site, "b", "c")
 
@@ -138,7 +138,7 @@ def by_root(site):
         lose_primary(site, catalog=catalog)
         if catalog:
             os.chown(site.path("data"), 0, 0)
-        site.knarr("restore", "b")
+        site.knarr("recover", "--from", "b")
         found = subprocess.run(["find", site.path("data"), "!", "-user", "65534"], capture_output=True, check=True)
         same(found.stdout, b"")
 
@@ -149,7 +149,7 @@ def user_on_a_new_disk(site):
         shutil.rmtree(site.path("data"))
         for command in ["chown", "-R", "4001"], ["chmod", "-R", "a+rwX"]:
             subprocess.run([*command, site.path("b"), site.path("c")], check=True)
-        done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind etc /etc && exec knarr --config "$0" restore', conf],
+        done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind etc /etc && exec knarr --config "$0" recover', conf],
                               cwd=site.directory, env=site.environment(), capture_output=True, text=True)
         same(done.returncode, 0, done.stderr)
         owners = set(subprocess.check_output(["find", site.path("data"), "-printf", "%U "], text=True).split())
@@ -179,15 +179,15 @@ def not_empty(site):
     os.rename(primary + "nothing", primary + "d/empty")
     for name in "a", "d/empty/inside", "nothing", "mine":
         replace(primary + name, name)
-    has(site.knarr("restore"), "restored 2 files", "aside (3)", "unknown (1)")
+    has(site.knarr("recover"), "restored 2 files", "aside (3)", "unknown (1)")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
     now = os.stat(primary + "d/e/large")
     same((now.st_ino, now.st_mtime_ns), (large.st_ino, large.st_mtime_ns))
-    has(site.knarr("restore", "--consistent"), "restored 0 files", "aside (1)")
+    has(site.knarr("recover", "--consistent"), "restored 0 files", "aside (1)")
     same(tree(site.path("data/viking")), whole)
     same(aside(site), [b"a", b"d/empty/inside", b"mine", b"nothing"])
     site.start()
-    has(site.refused("restore", "--consistent"), "stop the server first")
+    has(site.refused("recover", "--consistent"), "stop the server first")
 
 
 def while_serving(site):
@@ -206,13 +206,12 @@ def while_serving(site):
     site.knarr("backup", "accept", "b")  # so the next start compares the backup
     site.start()
     until(lambda: "3 files that the primary has lost" in site.knarr("status"), "the comparison finds the difference")
-    has(site.knarr("restore", "b", "--missing"), "0 left")
-    has(site.knarr("restore", "b"), "0 repaired")
+    has(site.knarr("verify", "--repair"), "0 left")
+    has(site.knarr("verify", "--repair"), "0 repaired")
     same(tree(site.path("data/viking")), whole)
     same(metadata(site.path("data/viking")), details)
     site.in_sync()
     same(metadata(site.path("b")), details)
-    has(site.refused("restore", "d", "--missing"), "no backup 'd'")
     same(site.stop(), 0)
 
 
@@ -232,7 +231,7 @@ def unnoticed(site):
     site.steer("b.control", "change fail refused permission_denied")
     site.knarr("rm", ROOT + "gone")
     site.knarr("rm", "-r", ROOT + "removed")
-    has(site.knarr("restore", "b", code=1), "3 repaired", "left: held", "b: not seen")
+    has(site.knarr("verify", "--repair", code=1), "3 repaired", "left: held", "b: not seen")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
     site.steer("b.control", "")
 
@@ -248,7 +247,7 @@ def account_vanished(site):
     site.in_sync()
     listed = json.loads(site.knarr("backup", "prune", "b", "--json"))
     same([file["uri"] for file in listed], [ROOT + "a", ROOT + "d/e/large", ROOT + "d/empty"])
-    has(site.knarr("restore", "b", "--missing"), "0 left")
+    has(site.knarr("verify", "--repair"), "0 left")
     del whole[b"default/resources/nothing"]  # an empty directory
     same(tree(site.path("data/viking")), whole)
 
@@ -274,10 +273,10 @@ def snapshot(site):
     set_back(site)
     whole, details = tree(site.path("b")), metadata(site.path("b"))
     site.start()
-    until(lambda: "knarr restore b" in site.status("b")["reason"], "the backup is ahead")
-    has(site.knarr("restore", "b", code=1), "stop the server")
+    until(lambda: "knarr recover --from b" in site.status("b")["reason"], "the backup is ahead")
+    has(site.knarr("verify", "--repair", code=1), "stop the server")
     same(site.stop(), 0)
-    has(site.knarr("restore"), "restored 3 files")
+    has(site.knarr("recover"), "restored 3 files")
     same((tree(site.path("data/viking")), metadata(site.path("data/viking"))), (whole, details))
     same(aside(site), [b"", SECRET.encode()])
     serves_again(site, "b")
@@ -291,9 +290,9 @@ def snapshot_with_writes(site):
     site.write(ROOT + "later/c", "today")
     site.knarr("rm", "-r", ROOT + "d")
     same(site.stop(), 0)
-    has(site.knarr("restore", code=1), "restored 0 files", "To add them: knarr restore b")
-    has(site.knarr("restore", "b"), "restored 2 files, 8 B")
-    has(site.knarr("restore", "b"), "restored 0 files")
+    has(site.knarr("recover", code=1), "restored 0 files", "To add them: knarr recover --from b")
+    has(site.knarr("recover", "--from", "b"), "restored 2 files, 8 B")
+    has(site.knarr("recover", "--from", "b"), "restored 0 files")
     whole = {path: content for path, content in whole.items() if not path.startswith(b"default/resources/d")}
     same(tree(site.path("data/viking")), {**whole, b"default/resources/later/c": b"today"})
     site.start()
@@ -364,7 +363,7 @@ def comes_back(site, name):
     site.knarr("backup", "accept", name)  # so the next start compares the backup
     site.start()
     until(lambda: site.status(name)["missing"] == 1, "the comparison finds the difference")
-    has(site.knarr("restore", name), "0 left")
+    has(site.knarr("verify", "--repair"), "0 left")
     same((len(content_of(lost)), os.stat(lost).st_mtime_ns), (len(content), time_ns))
     site.in_sync()
     same(site.stop(), 0)
@@ -386,9 +385,9 @@ def beside_photos(site):
     same(site.stop(), 0)
     replace(site.path("b/default/resources/planted"), "planted")
     lose_primary(site, catalog=True)
-    has(site.knarr("restore"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
+    has(site.knarr("recover"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
     same(tree(site.path("data/viking")), whole)
-    has(site.knarr("restore", "--unlisted"), "restored 1 file", "unproved (1)")
+    has(site.knarr("recover", "--unlisted"), "restored 1 file", "unproved (1)")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/planted": b"planted"})
 
 
@@ -397,14 +396,14 @@ def without_manifest(site):
     fill(site)
     shutil.rmtree(site.path("b/.knarr-manifest"))
     lose_primary(site)
-    has(site.knarr("restore", code=1), "restored 3 files", "the manifest of 'b' is missing")
+    has(site.knarr("recover", code=1), "restored 3 files", "the manifest of 'b' is missing")
     lose_primary(site, catalog=True)
-    has(site.refused("restore"), "knarr restore --unlisted")
-    has(site.knarr("restore", "--unlisted"), "restored 3 files", "unproved (3)")
+    has(site.refused("recover"), "knarr recover --unlisted")
+    has(site.knarr("recover", "--unlisted"), "restored 3 files", "unproved (3)")
     os.remove(site.path("b/.knarr-place"))
     lose_primary(site, catalog=True)
-    has(site.refused("restore"), "knarr restore b --unlisted")
-    site.knarr("restore", "b", "--unlisted")
+    has(site.refused("recover"), "knarr recover --from b --unlisted")
+    site.knarr("recover", "--from", "b", "--unlisted")
     site.start()
     same(site.knarr("read", ROOT + "a"), SECRET)
 
@@ -417,16 +416,16 @@ def interrupted(site):
     lose_primary(site)
     environment = {**site.environment(), "KNARR_FAULT": "call=rename path=large do=freeze"}
     site.workers.start()
-    restoring = subprocess.Popen([os.path.join(site.programs, "knarr"), "restore", "b"], cwd=site.directory,
+    restoring = subprocess.Popen([os.path.join(site.programs, "knarr"), "recover", "--from", "b"], cwd=site.directory,
                                  env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                  stderr=subprocess.PIPE)
     os.waitid(os.P_PID, restoring.pid, os.WSTOPPED)
     restoring.send_signal(signal.SIGINT)
     restoring.send_signal(signal.SIGCONT)
     has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
-    start_is_refused(site, "only a part of its files", "knarr restore b")
+    start_is_refused(site, "only a part of its files", "knarr recover --from b")
     a = os.stat(site.path("data/viking/default/resources/a")).st_ino
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(os.stat(site.path("data/viking/default/resources/a")).st_ino, a)
     same(tree(site.path("data/viking")), whole)
     serves_again(site, "b", "c")
@@ -437,23 +436,23 @@ def too_small(site):
     fill(site)
     shutil.rmtree(site.path("data/viking"))
     with Mounted(site, "data/viking", 1 << 20):
-        has(site.refused("restore", "b"), "the files need 6 MiB, and there is room for")
+        has(site.refused("recover", "--from", "b"), "the files need 6 MiB, and there is room for")
 
 
 def no_backup(site):
     site.configure([backup("b", site.path("b"))])
     fill(site)
     lose_primary(site, catalog=True)
-    has(site.refused("restore", "d"), "there is no backup 'd'")
+    has(site.refused("recover", "--from", "d"), "there is no backup 'd'")
     os.rename(site.path("b"), site.path("away"))
-    has(site.refused("restore"), "'b' was not seen", "Is its disk mounted?")
+    has(site.refused("recover"), "'b' was not seen", "Is its disk mounted?")
     same(os.path.exists(site.path("b")), False)
     os.mkdir(site.path("b"))
     replace(site.path("b/photo"), "")
-    has(site.refused("restore", "b"), "no marker of a backup")
-    has(site.refused("restore", "b", "--unlisted"), "nothing can be restored")
+    has(site.refused("recover", "--from", "b"), "no marker of a backup")
+    has(site.refused("recover", "--from", "b", "--unlisted"), "nothing can be restored")
     same((os.listdir(site.path("b")), os.listdir(site.path("data/viking"))), (["photo"], []))
-    has(site.refused("restore", ROOT + "a", code=2), "a URI needs a running server")
+    has(site.refused("recover", ROOT + "a", code=2), "--to DIR")
 
 
 def two_that_fail(site):
@@ -493,10 +492,10 @@ def on_another_backup(site):
     same(site.stop(), 0)
     drop_logs(site, "b")
     lose_primary(site)
-    has(site.knarr("restore", "b"), "restored 2 files")
+    has(site.knarr("recover", "--from", "b"), "restored 2 files")
     same(tree(site.path("data/viking")), tree(site.path("c")))
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", "b"), "restored 2 files")
+    has(site.knarr("recover", "--from", "b"), "restored 2 files")
     has_last(site, a=b"newer", new=b"new")
 
 
@@ -512,7 +511,7 @@ def in_the_journal(site):
     drop_logs(site, "b", "c")
     lose_primary(site)
     for _ in range(2):
-        has(site.knarr("restore", code=1), "missing (1)", ROOT + "lost")
+        has(site.knarr("recover", code=1), "missing (1)", ROOT + "lost")
     has_last(site, a=b"newer", new=b"new")
     site.knarr("drill")
 
@@ -531,7 +530,7 @@ def after_a_power_cut(site):
     site.stop(signal.SIGKILL)
     os.truncate(site.path("b/default/resources/a"), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "b")
+    site.knarr("recover", "--from", "b")
     same(content_of(site.path("data/viking/default/resources/a")), b"whole")
 
 
@@ -549,7 +548,7 @@ def read_only_with_a_log(site):
         disk.remount("ro")
         lose_primary(site, catalog=True)
         assert os.path.exists(site.path("b/.knarr-intake"))
-        site.knarr("restore")
+        site.knarr("recover")
         same(content_of(site.path("data/viking/default/resources/a")), b"text")
 
 
@@ -559,7 +558,7 @@ def read_only(site):
         fill(site)
         disk.remount("ro")
         lose_primary(site)
-        has(site.knarr("restore", "b"), "restored 3 files")
+        has(site.knarr("recover", "--from", "b"), "restored 3 files")
         same(tree(site.path("data/viking")), tree(site.path("b")))
 
 
@@ -577,15 +576,15 @@ def long_away(site):
     os.rename(site.path("away"), site.path("b"))
     lose_primary(site)
     os.rename(site.path("c"), site.path("away"))
-    done = site.run("restore", "b")
+    done = site.run("recover", "--from", "b")
     same(done.returncode, 1)
     has(done.stdout.decode(), "'c' was not seen", "missing (1)", "older (1)")
     os.rename(site.path("away"), site.path("c"))
     site.start()
-    until(lambda: "knarr restore c" in site.knarr("status"), "c is not taken for an older one")
+    until(lambda: "knarr recover --from c" in site.knarr("status"), "c is not taken for an older one")
     same(site.stop(), 0)
     same(tree(site.path("c")), whole)
-    has(site.knarr("restore", "c"), "restored 2 files")
+    has(site.knarr("recover", "--from", "c"), "restored 2 files")
     same(tree(site.path("data/viking")), whole)
     serves_again(site, "b", "c")
 
@@ -599,7 +598,7 @@ def excluded(site):
     same(site.stop(), 0)
     whole = tree(site.path("c"))
     lose_primary(site)
-    has(site.knarr("restore", "b"), "restored 4 files")
+    has(site.knarr("recover", "--from", "b"), "restored 4 files")
     same(tree(site.path("data/viking")), whole)
 
 
@@ -609,7 +608,7 @@ def from_bucket(site):
         fill(site)
         whole, details = tree(site.path("c")), metadata(site.path("c"))
         lose_primary(site)
-        has(site.knarr("restore", "store"), "restored 3 files, 5.0 MiB, from 'store'")
+        has(site.knarr("recover", "--from", "store"), "restored 3 files, 5.0 MiB, from 'store'")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
         serves_again(site, "c")
@@ -623,8 +622,8 @@ def into_bucket(site):
     with Ceph() as service:
         site.primary = {key: store(service)[key] for key in ("backend", "s3")}
         two(site)
-        has(site.knarr("restore"), "restored 3 files")
-        has(site.knarr("restore"), "restored 0 files")
+        has(site.knarr("recover"), "restored 3 files")
+        has(site.knarr("recover"), "restored 0 files")
         site.start()
         same(site.knarr("read", ROOT + "a"), SECRET)
         site.in_sync()
@@ -637,7 +636,7 @@ def from_worker(site):
     worker = Worker(site)
     fill(site)
     lose_primary(site)
-    has(site.knarr("restore", "far"), "restored 3 files, 5.0 MiB, from 'far'")
+    has(site.knarr("recover", "--from", "far"), "restored 3 files, 5.0 MiB, from 'far'")
     same(tree(site.path("data/viking")), tree(site.path("c")))
     serves_again(site, "c", "far")
     comes_back(site, "far")
@@ -656,8 +655,8 @@ def worker_was_not_asked(site):
     site.write(ROOT + "since", "new")
     same(site.stop(), 0)
     same(tree(site.path("far")), whole)
-    has(site.knarr("restore", code=1), "knarr restore far")
-    has(site.knarr("restore", "far"), "restored 3 files")
+    has(site.knarr("recover", code=1), "knarr recover --from far")
+    has(site.knarr("recover", "--from", "far"), "restored 3 files")
     site.knarr("backup", "accept", "far")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/since": b"new"})
     serves_again(site, "far")
@@ -685,7 +684,7 @@ def encrypted(site):
     fill(site)
     for name in "sealed", "plain":
         lose_primary(site)
-        has(site.knarr("restore", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
+        has(site.knarr("recover", "--from", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
         finds_nothing(site, "data/viking", what=SECRET)
         site.start()
         site.in_sync()
@@ -697,7 +696,7 @@ def encrypted(site):
     has(site.knarr("drill", code=1), "key (1)")
     same(site.stop(), 0)
     lose_primary(site)
-    has(site.refused("restore", "sealed"), "master.key is missing")
+    has(site.refused("recover", "--from", "sealed"), "master.key is missing")
     same(os.path.exists(site.path("keys")), False)
     shutil.copytree(site.path("lost"), site.path("keys"))
     replace(site.path("keys/master.key"), "ab" * 32)
@@ -714,7 +713,7 @@ def redirected(site):
     same(site.stop(), 0)
     for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
         lose_primary(site, catalog=catalog)
-        has(site.knarr("restore", name), "restored 1 file, 2 B")
+        has(site.knarr("recover", "--from", name), "restored 1 file, 2 B")
         same(files_in(site.path("data/viking")), ["default/resources/a"])
         site.start()
         site.in_sync()

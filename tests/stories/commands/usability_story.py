@@ -48,7 +48,7 @@ def short_paths(site):
     site.knarr("wait", "2019/b")
     site.knarr("wait")
     os.remove(site.path("data/viking/default/resources/photos/a.jpg"))
-    site.knarr("restore", "b1", "--config", site.conf, "--missing", "photos")
+    site.knarr("verify", "--config", site.conf, "--repair", "photos")
     same(site.knarr("cat", "photos/a.jpg"), "picture")
     for dangerous in "", ".", "..", "photos/..":
         site.refused("rm", "-r", dangerous)
@@ -169,7 +169,7 @@ def signs_in_names(site):
     before = datetime.datetime.now().isoformat()
     site.knarr("rm", "-r", "g#", "--wait")
     for uri, output in ("g%23/C%23.md", "restored 1 file "), ("g#", "restored 2 files "):
-        has(site.knarr("restore", "b1", uri, "--at", before), output)
+        has(site.knarr("restore", "--from", "b1", uri, "--at", before), output)
 
 
 stories = [

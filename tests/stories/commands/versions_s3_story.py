@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr restore --at` from buckets with and without versioning."""
+"""`restore` and `recover --at` from buckets with and without versioning."""
 
 import base64
 import hashlib
@@ -141,7 +141,7 @@ def old_form(site, service):
     shutil.rmtree(site.path("keys"))
     os.rename(site.path("saved"), site.path("keys"))
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--at", before)
+    site.knarr("recover", "--at", before)
     site.start()
     same(site.knarr("read", "a"), "precious")
 
@@ -162,7 +162,7 @@ def emptied(site, service):
     for key in objects(service, ""):
         service.ask("DELETE", "/%s/%s" % (service.bucket, urllib.parse.quote(key)))
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--from", "b", "--at", before, "--consistent")
+    site.knarr("recover", "--from", "b", "--at", before, "--consistent")
     same(tree(site.path("data/viking/default/resources")), {b"a": b"a", b"d": None, b"d/b c+d": b"d/b c+d"})
 
 

@@ -69,20 +69,20 @@ def round_trip(site, name="b"):
     assert {("changed", "changed"), ("tree/deep/large", "removed"), ("new/inner", "added")} <= set(found), found
     assert "same" not in dict(found), found
 
-    has(site.knarr("restore", name, "--at", before, "--dry-run", "--overwrite"),
+    has(site.knarr("restore", "--all", "--from", name, "--at", before, "--dry-run", "--overwrite"),
         "would restore " + ROOT + "removed", "would replace " + ROOT + "changed", "would restore 7 files")
     same(files(site), newer)
-    has(site.knarr("restore", name, ROOT + "removed", "--at", before), "restored 1 file ")
-    has(site.knarr("restore", name, ROOT + "tree", "--at=" + before), "restored 2 files")
-    has(site.knarr("restore", name, "--at", before, code=1), ROOT + "changed has changed, and stays", "--overwrite")
+    has(site.knarr("restore", "--from", name, ROOT + "removed", "--at", before), "restored 1 file ")
+    has(site.knarr("restore", "--from", name, ROOT + "tree", "--at=" + before), "restored 2 files")
+    has(site.knarr("restore", "--all", "--from", name, "--at", before, code=1), ROOT + "changed has changed, and stays", "--overwrite")
     assert files(site) == {**FILES, **newer}, sorted(files(site))
     site.in_sync()
-    has(site.knarr("restore", name, "--at", before, "--overwrite"), "restored 1 file ", "7 unchanged")
+    has(site.knarr("restore", "--all", "--from", name, "--at", before, "--overwrite"), "restored 1 file ", "7 unchanged")
     assert files(site) == {**newer, **FILES}, sorted(files(site))
     site.in_sync()
-    site.knarr("restore", name, ROOT + "changed", "--at", after, "--overwrite")
+    site.knarr("restore", "--from", name, ROOT + "changed", "--at", after, "--overwrite")
     same(site.knarr("read", ROOT + "changed"), "later")
-    has(site.refused("restore", name, ROOT + "target", "--at", before), "has no file")
+    has(site.refused("restore", "--from", name, ROOT + "target", "--at", before), "has no file")
     site.in_sync()
 
 
@@ -233,7 +233,7 @@ def redirected(site):
     site.knarr("rm", ROOT + "a.zip", "--wait")
     site.knarr("verify")  # a scan waits for the review of redirected content
     same(changes(site, ".", "--since", before), [("a.zip", "removed")])
-    site.knarr("restore", "b", "--at", deleted(site, ".")["a.zip"])
+    site.knarr("restore", "--all", "--from", "b", "--at", deleted(site, ".")["a.zip"])
     same(deleted(site, "."), {})
     same(site.knarr("read", ROOT + "a.zip"), "only on the backup")
 
@@ -246,7 +246,7 @@ def only_copy(site):
     site.knarr("put", "-", ROOT + "a", stdin=LARGE)
     site.in_sync()
     assert site.run("cat", "a", "--at", now(), check=True).stdout == LARGE
-    said = site.knarr("restore", "b", "--at", before, "--overwrite")
+    said = site.knarr("restore", "--all", "--from", "b", "--at", before, "--overwrite")
     same(files(site), {"a": b"small"})
     assert content_of(site.path("data/viking") + said.split("set it aside as ")[1].split()[0]) == LARGE
 
@@ -262,7 +262,7 @@ def full_disk(site):
         until(lambda: "space" in site.knarr("status"), "the status names the full disk")
         disk.empty()
         site.in_sync()
-        site.knarr("restore", "b", "--at", before, "--overwrite")
+        site.knarr("restore", "--all", "--from", "b", "--at", before, "--overwrite")
         same(files(site), {"a": b"first"})
 
 
@@ -278,14 +278,14 @@ def mistakes(site):
     site.write(ROOT + "a", "first", "--wait")
     site.write(ROOT + "a", "second", "--wait")
     until(lambda: not glob.glob(site.path("c/.knarr-prior/*")), "only b keeps the first version")
-    has(site.refused("restore", "c", "--at", "0s"), "keeps no versions")
-    has(site.refused("restore", "d", "a", "--at", "0s"), "no backup 'd'")
-    has(site.refused("restore", "b", "--at", "3d"), "no versions from before")
-    has(site.refused("restore", "b", "--at", "2020-01-01 10:02"), "no versions from before")
-    has(site.refused("restore", "b", "--at", "2199-01-01", code=2), "future")
-    has(site.refused("restore", "b", "--at", "1h", "--missing", code=2), "--missing")
+    has(site.refused("restore", "--all", "--from", "c", "--at", "0s"), "keeps no versions")
+    has(site.refused("restore", "--from", "d", "a", "--at", "0s"), "no backup 'd'")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "3d"), "no versions from before")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "2020-01-01 10:02"), "no versions from before")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "2199-01-01", code=2), "future")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "1h", "--missing", code=2), "--missing")
     for wrong in ("", "soon", "5", "-1h", "2026-02-30", "2026-01-01 25:00", "2026-01-01 10", "99999999999999999999d"):
-        has(site.refused("restore", "b", "--at", wrong, code=2), "is not a time")
+        has(site.refused("restore", "--all", "--from", "b", "--at", wrong, code=2), "is not a time")
 
 
 def damaged_version(site):
@@ -304,7 +304,7 @@ def damaged_version(site):
         has(site.refused("get", path, site.path("got"), "--at", before, "--from", "b"), "is damaged")
         assert not os.path.exists(site.path("got"))
         assert site.run("cat", path, "--at", before).stdout == contents[path], path
-    has(site.refused("restore", "b", "removed", "--at", before), "is damaged")
+    has(site.refused("restore", "--from", "b", "removed", "--at", before), "is damaged")
     same(site.run("restore", "removed", "--at", before).returncode, 0)
     assert files(site)["removed"] == contents["removed"]
     site.in_sync()
@@ -340,7 +340,7 @@ def all_backups(site):
     before = now()
     same(site.knarr("ls", ".", "--at", before).split(), ["a.zip", "b"])
     site.knarr("rm", "a.zip", "--wait")
-    for words in (("cat", "a.zip"), ("get", "-r", ".", "out"), ("restore",)):
+    for words in (("cat", "a.zip"), ("get", "-r", ".", "out"), ("restore", "--all")):
         has(site.refused(*words, "--at", before, "--from", "b"), "no backup has this version of /default/resources/a.zip")
         same(site.run(*words, "--at", before).returncode, 0)
     has(site.refused("ls", ".", "--at", before, "--from", "a"), "keeps no versions")
@@ -356,7 +356,7 @@ def all_backups(site):
     site.write("late", "1", "--wait")
     before = moment(site)
     site.knarr("rm", "b", "late", "--wait")
-    has(site.refused("restore", "--at", before), ROOT + "b is not restored")
+    has(site.refused("restore", "--all", "--at", before), ROOT + "b is not restored")
     same(sorted(files(site)), ["a.zip", "late"])
 
 
@@ -393,8 +393,8 @@ def lost_before_the_change(site):
     site.knarr("mv", "d/source", "d/target", "--wait")
     site.knarr("mv", "d/moved", "d/new", "--wait")
     site.knarr("rm", "-r", "d", "--wait")
-    has(site.refused("restore", "--at", empty), "has no file")
-    for words in ("get", "-r", "d", site.path("got")), ("restore",):
+    has(site.refused("restore", "--all", "--at", empty), "has no file")
+    for words in ("get", "-r", "d", site.path("got")), ("restore", "--all"):
         done = site.run(*words, "--at", before)
         same(done.returncode, 1)
         has(done.stderr.decode(), *("no backup has this version of /default/resources/" + path for path in lost if path != "d/moved"))
@@ -461,7 +461,7 @@ def attack(site):
     site.in_sync()
     same(site.run("get", "-r", "d", site.path("in"), "--at", before).returncode, 0)
     same(tree(site.path("in")), {b"1": b"good", b"2": b"good"})
-    same(site.run("restore", "--at", before, "--overwrite").returncode, 0)
+    same(site.run("restore", "--all", "--at", before, "--overwrite").returncode, 0)
     same(files(site), {"d/1": b"good", "d/2": b"good", "d/2.locked": b"evil"})
 
 
@@ -485,7 +485,7 @@ def one_was_away(site):
     has(site.refused("ls", "d", "--at", second, "--from", "b"), "d/changed may have had", "d/removed may have had")
     whole = site.run("ls", "d", "--at", second, "--from", "b", "--consistent", check=True)
     same((whole.stdout, b"the recovery point is from" in whole.stderr), (b"old\n", True))
-    site.knarr("restore", "--at", second, "--overwrite")
+    site.knarr("restore", "--all", "--at", second, "--overwrite")
     same(files(site), {"d/old": b"old", "d/changed": b"d/changed", "d/removed": b"d/removed"})
 
 
@@ -511,7 +511,7 @@ def directories(site):
     site.knarr("rm", "-r", "d", "s3://photos", "viking://user/ann")
     site.run("get", "-r", "d", site.path("out"), "--at", before, check=True)
     site.knarr("restore", "d/private/key", "--at", before)
-    has(site.knarr("restore", "--at", before), "restored 4 files")
+    has(site.knarr("restore", "--all", "--at", before), "restored 4 files")
     for top in "out", "data/viking/default/resources/d":
         same(modes(site.path(top)), modes(site.path("in")))
 
@@ -552,7 +552,7 @@ def read_only(site):
         same(site.stop(), 0)
         subprocess.run(["mount", "-o", "remount,ro", site.path("b")], check=True)
         site.start()
-        site.knarr("restore", "--at", before)
+        site.knarr("restore", "--all", "--at", before)
         same(files(site), {"a": b"1"})
 
 
@@ -626,7 +626,7 @@ def pruned_path(site):
     for age, term in ("3d", 7), ("2d", 2):
         site.knarr("backup", "prune", "b", "--versions-before", age, "--yes")
         same(site.status("b")["keep_days"], term)
-    has(site.run("restore", "--at", before).stderr.decode(), "no backup has this version of /default/resources/d/busy")
+    has(site.run("restore", "--all", "--at", before).stderr.decode(), "no backup has this version of /default/resources/d/busy")
     same(sorted(files(site)), ["d-twin", "d/twin", "other"])
 
 

@@ -73,7 +73,7 @@ def after_sync_wait(site):
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("b1/.knarr-intake"), ignore_errors=True)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "--consistent")
+    site.knarr("recover", "--consistent")
     same(tree(site.path("data/viking/default/resources")), {b"first": b"x", b"lone": b"text"})
 
 

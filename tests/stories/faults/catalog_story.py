@@ -223,7 +223,7 @@ def scan_after_a_restore(site):
     same(site.stop(), 0)
     os.remove(at(site, PRIMARY, "lost"))
     forge(at(site, PRIMARY, "cut"), b"pay 1")
-    site.knarr("restore", "b1", "--missing")
+    site.knarr("recover", "--from", "b1")
     site.start()
     same([read(site, name) for name in ("lost", "cut")], [b"pay 100"] * 2)
 

@@ -154,7 +154,7 @@ def lose_and_restore(site, cloud):
     cloud.kill_rclone()
     shutil.rmtree(site.path("data"))
     cloud.start_rclone()
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     same(seen_by_client(site), before)
 
@@ -241,8 +241,8 @@ def torn(site):
         change(site, "write a --content new")
         tear(site, cloud, ".knarr-place")
         shutil.rmtree(site.path("data"))
-        has(site.refused("restore"), "has no marker of a backup")
-        site.knarr("restore", "far", "--unlisted")
+        has(site.refused("recover"), "has no marker of a backup")
+        site.knarr("recover", "--from", "far", "--unlisted")
         same(content_of(site.path("data/viking/default/resources/a")), b"new")
 
 

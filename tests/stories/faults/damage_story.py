@@ -350,7 +350,7 @@ def not_restored(site):
     same(site.stop(), 0)
     rot(at(site, FIRST, "a"))
     os.rename(site.path(PRIMARY), site.path("lost"))
-    has(site.knarr("restore", FIRST), "damaged (1)", "(b1: ")
+    has(site.knarr("recover", "--from", FIRST), "damaged (1)", "(b1: ")
     same([content_of(at(site, PRIMARY, name)) for name in "ab"] == [SMALL, SMALL], True)
 
 

@@ -115,7 +115,7 @@ def restored_files(site):
     """Lose the primary, and return the files of a restore."""
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore")
+    site.knarr("recover")
     return replica(site, "data/viking")
 
 

@@ -55,7 +55,7 @@ def no_downloads(site, service):
         same(site.stop(), 0)
         same(downloads(proxy), [])
         shutil.rmtree(site.path("data"))
-        site.knarr("restore")
+        site.knarr("recover")
         assert downloads(proxy)
         site.start()
         site.in_sync()
@@ -201,7 +201,7 @@ def cheap_scans(site, service):
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
         put_foreign(service, "d/9/unlisted", b"1")
-        has(site.run("restore").stdout.decode(), "d/9/unlisted")
+        has(site.run("recover").stdout.decode(), "d/9/unlisted")
         others = [request for request in proxy.count().elements() if "/openviking/" not in request]
         assert len(others) <= 20, others
 

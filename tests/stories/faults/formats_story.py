@@ -75,7 +75,7 @@ def renumber_marker(place):
     replace(place + "/.knarr-place", text.replace("\nformat 1\n", "\nformat 2\n"))
 
 
-OFFLINE = ("doctor", "restore", "restore b1", "accept primary", "accept primary --force", "export")
+OFFLINE = ("doctor", "recover", "recover --from b1", "backup accept primary", "backup accept primary --force", "openviking export")
 
 
 def catalog(site):
@@ -108,14 +108,14 @@ def backup_stays_down(site, *parts):
     site.start()
     site.write("a", "three")
     await_down(site, "b1", *parts, ADVICE)
-    for command in "accept b1 --force", "prune b1 --yes", "verify --repair":
+    for command in "backup accept b1 --force", "backup prune b1 --yes", "verify --repair":
         site.run(*command.split())
     await_down(site, "b1", *parts, ADVICE)
     same(site.stop(), 0)
 
 
 def backup_is_not_restored(site, *parts):
-    for command in "restore", "restore b1 --unlisted", "promote b1":
+    for command in "recover", "recover --from b1 --unlisted", "recover --location " + site.path("b1"):
         shutil.rmtree(site.path("data"), ignore_errors=True)
         commands_refuse(site, [command], *parts)
 

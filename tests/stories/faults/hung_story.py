@@ -98,7 +98,7 @@ def files_with_server(site):
         site.start()
         site.write("viking://resources/a", "a", "--wait")
         far.hang()
-        for words in ("restore",), ("drill",), ("key", "audit"):
+        for words in ("verify", "--repair"), ("drill",), ("key", "audit"):
             done = site.run(*words, timeout=SOON_SECONDS)
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
@@ -108,7 +108,7 @@ def files_with_server(site):
         site.stop(signal.SIGKILL)
         far.hang()
         os.rename(site.path("data"), site.path("dead"))
-        has(site.knarr("restore", code=1), "restored 1 file", "'far' was not seen")
+        has(site.knarr("recover", code=1), "restored 1 file", "'far' was not seen")
 
 
 def hangs_at_the_start(site):

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """restic and a table work through the S3 API while the only backup lags. Then the primary is lost.
 
-After `knarr restore --consistent`, both pass their own check, and continue on the restored files. Each loss waits until the
+After `knarr recover --consistent`, both pass their own check, and continue on the restored files. Each loss waits until the
 backup has reached a new recovery point under load, and then for a random time. KNARR_SEED chooses these times and the sizes.
 """
 
@@ -160,7 +160,7 @@ def losses(site, count, seed, is_encrypted=False, rate="300K"):
         site.knarr("backup", "limit", "b1", rate)
         promised = lose_primary(site, s3, table, restic, chance.uniform(0, 3))
         written = table.manifest["version"]
-        site.knarr("restore", "--consistent")
+        site.knarr("recover", "--consistent")
         s3 = after(site, site.start)
         table.check(s3)
         restic.check(s3)

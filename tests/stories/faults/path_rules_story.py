@@ -67,7 +67,7 @@ def move(site, old, new):
 def lose_primary(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore")
+    site.knarr("recover")
 
 
 def tour(*names):

@@ -53,7 +53,7 @@ def is_replaced(old):
     for words in ("write", "late", "--content", "x"), ("rm", "a"), ("mv", "a", "b"), ("mkdir", "d"):
         refusal = old.refused(*words)
         name = "nas" if "'nas'" in refusal else "eu"
-        has(refusal, "this server takes no changes", "knarr restore " + name, "knarr backup accept " + name)
+        has(refusal, "this server takes no changes", "knarr recover --from " + name, "knarr backup accept " + name)
 
 
 def at_a_worker(old):
@@ -127,7 +127,7 @@ def the_way_back(old):
         promote(new, "eu")
     is_replaced(old)
     same(old.stop(), 0)
-    old.knarr("restore", "eu")
+    old.knarr("recover", "--from", "eu")
     old.start()
     old.write("later", "old", "--wait")
     old.in_sync()
@@ -145,7 +145,7 @@ def without_that_backup(old):
 
 def only_a_promotion_counts(old):
     with lost_with_a_disk(old) as new:
-        new.knarr("restore")
+        new.knarr("recover")
     until(lambda: "knarr backup accept eu" in old.knarr("status"), "the backup is refused")
     old.write("a", "mine")
     marker = old.path("eu/.knarr-place")
@@ -157,7 +157,7 @@ def only_a_promotion_counts(old):
 def without_a_configuration(old):
     with lost_with_a_disk(old) as new:
         os.remove(new.conf)
-        new.knarr("restore", "--from", old.path("eu"), "--dir", new.path("data"), "--port", str(free_ports(1)[0]))
+        new.knarr("recover", "--location", old.path("eu"), "--dir", new.path("data"), "--port", str(free_ports(1)[0]))
         promote(new, "eu")
     is_replaced(old)
 

@@ -203,7 +203,7 @@ def acknowledged(site):
     site.workers.stop(signal.SIGKILL)  # a worker that outlives the server empties its log
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
-    site.knarr("restore", "--consistent")
+    site.knarr("recover", "--consistent")
     same((os.listdir(on(site, "data/viking", "")), content_of(on(site, "data/viking", "a"))), (["a"], b"new"))
 
 
@@ -253,7 +253,7 @@ def failure_after_two_versions(site):
 
 def lose_and_restore(site, *more, **how):
     shutil.rmtree(site.path("data"))
-    return site.knarr("restore", "--consistent", *more, **how)
+    return site.knarr("recover", "--consistent", *more, **how)
 
 
 def leftover_directory(site):
@@ -311,7 +311,7 @@ def slow_target(site):
     until(lambda: site.status("b2").get("recovery_point_ms") == 0, "b2 has the newer point")
     same(site.stop(), 0)
     has(lose_and_restore(site, code=1), "missing (1)")
-    lose_and_restore(site, "b1")
+    lose_and_restore(site, "--from", "b1")
     site.start()
     same(site.knarr("cat", "data.zip", "index"), "old data.zipold index")
 
@@ -368,7 +368,7 @@ def restored(site, is_encrypted=False):
     shutil.rmtree(site.path("data"))
     assert priors(site)
     cut_history(site, manifest.head_of(site.path("b1"))["recovery_seq"])
-    site.knarr("restore", "--consistent")
+    site.knarr("recover", "--consistent")
     checked = subprocess.run([os.path.join(site.programs, "history_check"), site.path("history"), site.path("data/viking")],
                              capture_output=True, text=True, env={"KNARR_SNAPSHOT_KEY": site.path("keys/master.key")})
     same(checked.returncode, 0, checked.stdout)
@@ -393,6 +393,6 @@ if __name__ == "__main__":
         ("a log comes back after many appends and its removal", rotated_logs),
         ("the name of a slow target gives a recovery point with its redirected files", slow_target),
         ("a prior from before the encryption leaves no plain hash", plain_priors),
-        ("restore --consistent gives the state that the history has at that change", restored),
-        ("restore --consistent gives the history's state with encryption, too", lambda site: restored(site, True)),
+        ("recover --consistent gives the state that the history has at that change", restored),
+        ("recover --consistent gives the history's state with encryption, too", lambda site: restored(site, True)),
     ])

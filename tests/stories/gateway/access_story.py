@@ -271,7 +271,7 @@ def restart_and_restore(site):
         site.stop()
         if is_lost:
             shutil.rmtree(site.path("data"))
-            site.knarr("restore", "b1")
+            site.knarr("recover", "--from", "b1")
         Client(both_after(site, site.start).url, client.key).do("GET", "/photos/a")
         same([status(site, key) for key in reversed(keys)], [401, 401, 200])
 
@@ -288,7 +288,7 @@ def restore_of_a_time(site):
     site.write("a", "scrambled")
     site.in_sync()
 
-    has(site.knarr("restore", *then), "restored 1 file ", "keys and bucket settings stay")
+    has(site.knarr("restore", "--all", *then), "restored 1 file ", "keys and bucket settings stay")
     page = ask(site, "POST", "/api/v1/fs/restore", {"uri": "viking://resources/keys", "backup": "b1", "since_ns": "1"},
                headers={"X-API-Key": derived_key(site, "eve", "--admin", *OWN)})
     same((page.status, status(site, key), site.knarr("read", "a")), (403, 401, "private"))

@@ -116,7 +116,7 @@ def journey(installation, program):
     installation.knarr("write", "s3://openviking/default/resources/late.md", "--content", "zqlate")  # newer than the index
 
     installation.lose_disk()
-    installation.knarr("restore")
+    installation.knarr("recover")
     installation.init()
     installation.start(program)
     check(installation, "otter", "heron")

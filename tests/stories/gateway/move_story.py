@@ -136,8 +136,8 @@ def lost_disk(site):
         index = content_of(installation.data + INDEX)
         until(lambda: len(os.listdir(site.path("b/_knarr/default/buckets/openviking-state/pieces"))) == 4, "old pieces go")
         installation.lose_disk()
-        has(installation.init(code=1), "knarr restore")
-        installation.knarr("restore")
+        has(installation.init(code=1), "knarr recover")
+        installation.knarr("recover")
 
         put(installation.data + INDEX, b"of an OpenViking that started too early", 0o644)
         site.conf = installation.own
@@ -191,7 +191,7 @@ def whole_workspace(site):
             installation.knarr("wait")
             installation.lose_disk()
         put(data + "/keys/root", key, 0o600)
-        has(installation.knarr("restore", code=1), "'inside' was not seen")
+        has(installation.knarr("recover", code=1), "'inside' was not seen")
         put(data + "/tasks-wal", b"of another database")
         installation.init()
         same({path: content_of(data + path) for path in kept}, kept)
@@ -229,8 +229,8 @@ def lost_machine(make):
             for name in os.listdir(installation.home):
                 subprocess.run(["rm", "-r", installation.home + "/" + name], check=True)
 
-            has(installation.run("restore", "--from", site.path("b"), "--key", site.path("copy.key"), code=1), site.path("b/_knarr"))
-            has(installation.run("restore", "--from", site.path("b/_knarr"), "--key", site.path("copy.key"), "--config", installation.conf),
+            has(installation.run("recover", "--location", site.path("b"), "--key", site.path("copy.key"), code=1), site.path("b/_knarr"))
+            has(installation.run("recover", "--location", site.path("b/_knarr"), "--key", site.path("copy.key"), "--config", installation.conf),
                 "knarr openviking attach %s" % os.path.realpath(installation.conf))
             has(installation.init(), "search index")
             assert {path: content_of(path) for path in kept} == kept
@@ -284,7 +284,7 @@ def slow_bucket(site):
         change_index()
         until(lambda: len(installation.knarr("ls", "s3://openviking-state/pieces").split("\n")) < 12, "the old pieces are removed")
         installation.lose_disk()
-        installation.knarr("restore")
+        installation.knarr("recover")
         installation.init()
         assert content_of(installation.data + INDEX) == index
 
@@ -301,7 +301,7 @@ def incomplete_snapshot(site):
         has(installation.init("--new-index"), "ov reindex")
         installation.await_snapshot()
         installation.lose_disk()
-        installation.knarr("restore")
+        installation.knarr("recover")
         installation.init()
         assert content_of(installation.data + INDEX) == index
 

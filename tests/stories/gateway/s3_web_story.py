@@ -359,7 +359,7 @@ def all_survives_a_restore(site, top=None, source="b1", **more):
     site.in_sync()
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore", source)
+    site.knarr("recover", "--from", source)
     s3 = after(site, site.start)
     for path, content in contents.items():
         reply = s3.send("GET", path, headers=APP)

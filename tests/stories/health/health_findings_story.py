@@ -117,7 +117,7 @@ def lost(site):
     site.start()
     remedy = expect(site, "files_lost", "b1")
     same(site.stop(), 0)
-    follow(site, remedy, "knarr restore --unlisted")
+    follow(site, remedy, "knarr recover --unlisted")
     site.start()
     ends_ok(site)
     same(site.knarr("read", "lost"), "x")

@@ -97,7 +97,7 @@ def snapshots(site):
     with move_story.installed(site) as it:
         it.init()
         it.lose_disk()
-        it.knarr("restore")
+        it.knarr("recover")
         move_story.put(it.data + move_story.INDEX, b"of an OpenViking that started too early", 0o644)
         site.conf = it.own
         server = site.start()

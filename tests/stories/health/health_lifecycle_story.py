@@ -177,13 +177,13 @@ def checks_and_restore(site, archive):
     ends_ok(site, "files_archived")
     site.stop()
     lose_primary(site, catalog=True)
-    has(failure(site, "restore"), ROOT + "cold (b1)", "RestoreObject")
+    has(failure(site, "recover"), ROOT + "cold (b1)", "RestoreObject")
     site.start()
     assert read(site, "warm") == files["warm"]
     fill(site, "later")
     site.stop()
     archive.archived.clear()
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     assert read(site, "cold") == files["cold"]
     site.knarr("verify", "--content")

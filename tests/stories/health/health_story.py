@@ -112,8 +112,8 @@ def refused_start(site):
         os.rename(site.path("unmounted"), site.path(lost))
         site.knarr("doctor")
     shutil.rmtree(site.path("data/viking"))
-    replace(site.path("data/.knarr/restoring"), "knarr restore")
-    follow(site, expect_refusal(site, "start_refused", "was interrupted"), "knarr restore")
+    replace(site.path("data/.knarr/restoring"), "knarr recover")
+    follow(site, expect_refusal(site, "start_refused", "was interrupted"), "knarr recover")
     site.start()
     ends_ok(site)
 
@@ -197,7 +197,7 @@ def detached(site):
     remedy = expect(site, "primary_detached", "primary")
     shutil.rmtree(site.path(PRIMARY))
     site.stop()
-    follow(site, remedy, "knarr restore")
+    follow(site, remedy, "knarr recover")
     site.start()
     ends_ok(site)
 

@@ -112,9 +112,9 @@ def backup_ahead(site):
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
     assert "by itself" not in expect(site, "backup_down", "b1", "set back")
-    restore, start, _ = remedy(site, "backup_down", "b1")
+    recover, start, _ = remedy(site, "backup_down", "b1")
     same(site.stop(), 0)
-    shell(site, restore)
+    shell(site, recover)
     same(shlex.split(start), ["knarrd", "--config", site.conf])
     site.start()
     ends_ok(site, "files_set_aside")
@@ -127,9 +127,9 @@ def refused_start(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     start, doctor = COMMAND.findall(shell(site, "knarr status --config " + shlex.quote(site.conf), code=None))[:2]
-    (restore,) = COMMAND.findall(shell(site, start, code=1))
-    has(shell(site, doctor, code=1), restore + "\n")
-    shell(site, restore)
+    (recover,) = COMMAND.findall(shell(site, start, code=1))
+    has(shell(site, doctor, code=1), recover + "\n")
+    shell(site, recover)
     site.start()
     same(site.knarr("read", "a"), "x")
 
@@ -182,7 +182,7 @@ def own_backup(site):
     site.configure([])
     site.start()
     said = shell(site, "knarr backup add usb %s --config %s" % (shlex.quote(site.path("my disk")), shlex.quote(site.conf)), code=1)
-    same(shlex.split(COMMAND.search(said)[1])[:4], ["knarr", "restore", "--from", site.path("my disk")])
+    same(shlex.split(COMMAND.search(said)[1])[:4], ["knarr", "recover", "--location", site.path("my disk")])
 
 
 main([

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr restore --at` from a bucket, without a server."""
+"""`knarr recover --at` from a bucket, without a server."""
 
 import re
 
@@ -17,7 +17,7 @@ def from_the_manifest(site, service):
     before, _ = two_states(site)
     for words in [], ["--from", "b"]:
         lose_primary(site, catalog=True)
-        site.knarr("restore", "--at", before, *words)
+        site.knarr("recover", "--at", before, *words)
         primary_has(site, BEFORE)
     backups_go_on(site, BEFORE)
     return before
@@ -29,7 +29,7 @@ def emptied(site, service):
     for key in re.findall("<Key>(.*?)</Key>", service.ask("GET", "/" + service.bucket)[2].decode()):
         service.ask("DELETE", "/%s/%s" % (service.bucket, key))
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", "--from", "b", "--at", before, code=1), "no backup reaches")
+    has(site.knarr("recover", "--from", "b", "--at", before, code=1), "no backup reaches")
     primary_has(site, BEFORE)
     site.knarr("backup", "accept", "b")
     backups_go_on(site, BEFORE)
@@ -49,7 +49,7 @@ def explained(site, service, days):
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
     site.configure([home])
-    site.knarr("restore")
+    site.knarr("recover")
     site.configure([home, store(service, "b", keep_days=days)])
     site.start()
     site.in_sync()

@@ -63,7 +63,7 @@ def backups_go_on(site, expected):
     site.in_sync()
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     clients_read(site, {**expected, b"same": b"goes on"})
     same(set(tree(site.path("data/viking/default/resources"))), set(expected))
@@ -75,13 +75,13 @@ def only_the_present(site):
     site.configure([disk(site)])
     before, _ = two_states(site)
     has(site.knarr("drill", "--all"), "would bring 4 files")
-    for words in ["restore"], ["restore", "--consistent"], ["promote", "b"]:
+    for words in ["recover"], ["recover", "--consistent"], ["recover", "--location", site.path("b")]:
         lose_primary(site, catalog=True)
         site.knarr(*words)
         primary_has(site, AFTER)
     backups_go_on(site, AFTER)
     lose_primary(site)
-    site.knarr("restore", "--at", before)
+    site.knarr("recover", "--at", before)
     primary_has(site, BEFORE)
 
 
@@ -99,7 +99,7 @@ def damaged(site):
     replace(site.path("b/default/resources/changed"), "rotten")
     for line in "missing (1)", "missing or damaged":
         lose_primary(site, catalog=True)
-        has(site.knarr("restore", code=1), line)
+        has(site.knarr("recover", code=1), line)
         primary_has(site, {path: AFTER[path] for path in AFTER if path != b"changed"})
         replace(manifest.segment_files(site.path("b"))[0], "rot")
 
@@ -119,43 +119,32 @@ def lost_removal(site):
         if b"/removed" in content_of(file):
             os.remove(file)
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", code=1), "missing (1)", ROOT + "removed")
+    has(site.knarr("recover", code=1), "missing (1)", ROOT + "removed")
     primary_has(site, {b"later": b"later"})
 
 
 def earlier_time(site):
     site.configure([disk(site), disk(site, "c")])
     before, after = two_states(site)
-    for words in ["--consistent"], ["c"], []:
+    for words in ["--consistent"], ["--from", "c"], []:
         lose_primary(site, catalog=True)
-        site.knarr("restore", "--at", before, *words)
+        site.knarr("recover", "--at", before, *words)
         primary_has(site, BEFORE)
     same(os.stat(site.path("data/viking/default/resources/d")).st_mode & 0o777, 0o750)
     backups_go_on(site, BEFORE)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--at", after, "--consistent")
+    site.knarr("recover", "--at", after, "--consistent")
     primary_has(site, AFTER)
     backups_go_on(site, AFTER)
-
-
-def one_path(site):
-    site.configure([disk(site)])
-    before, _ = two_states(site)
-    lose_primary(site, catalog=True)
-    has(site.refused("restore", "d/never", "--at", before), "nothing can be restored")
-    site.knarr("restore", "d/removed", "--at", before)
-    primary_has(site, {**AFTER, b"d": None, b"d/removed": b"precious"})
-    site.knarr("restore", "b", "changed", "--at", before, "--consistent", "--overwrite")
-    backups_go_on(site, {**AFTER, b"d": None, b"d/removed": b"precious", b"changed": b"first"})
 
 
 def primary_with_files(site):
     site.configure([disk(site)])
     before, _ = two_states(site)
-    has(site.refused("restore", "--at", before), "--overwrite")
-    has(site.refused("restore", "--at", "9d", "--overwrite"), "nothing can be restored")
+    has(site.refused("recover", "--at", before), "--overwrite")
+    has(site.refused("recover", "--at", "9d", "--overwrite"), "nothing can be restored")
     primary_has(site, AFTER)
-    has(site.knarr("restore", "--at", before, "--overwrite"), "aside (3)")
+    has(site.knarr("recover", "--at", before, "--overwrite"), "aside (3)")
     primary_has(site, BEFORE)
     backups_go_on(site, BEFORE)
 
@@ -175,7 +164,7 @@ def doubts(site):
     for when, lines in ((before, ["missing (1)", "d/removed"]), (unseen, ["uncertain (1)", ROOT + "changed"]),
                         (end, ["no backup reaches"])):
         lose_primary(site, catalog=True)
-        has(site.knarr("restore", "--at", when, code=1), *lines)
+        has(site.knarr("recover", "--at", when, code=1), *lines)
 
 
 def access_keys(site):
@@ -188,7 +177,7 @@ def access_keys(site):
     site.in_sync()
     site.stop()
     lose_primary(site, catalog=True)
-    has(site.knarr("restore", "--at", before), "withheld (1)")
+    has(site.knarr("recover", "--at", before), "withheld (1)")
     same(tree(site.path("data/viking/knarr.gateway/resources")), {b"kept": b"key"})
 
 
@@ -209,10 +198,10 @@ def stolen_key(site):
     guard = content_of(site.path("far/backend_meta.json"))
     with open(site.path("keys/master.key"), "w") as file:
         file.write("ab" * 32)
-    has(site.refused("restore", "--at", before), "another root key")
+    has(site.refused("recover", "--at", before), "another root key")
     same(content_of(site.path("far/backend_meta.json")), guard)
     shutil.copy(site.path("saved/master.key"), site.path("keys"))
-    has(site.knarr("restore", "--at", before), "rekeyed (2)")
+    has(site.knarr("recover", "--at", before), "rekeyed (2)")
     backups_go_on(site, BEFORE)
 
 
@@ -230,7 +219,7 @@ def stolen_key_after_last_change(site):
     lose_primary(site, catalog=True)
     shutil.rmtree(site.path("keys"))
     os.rename(site.path("saved"), site.path("keys"))
-    has(site.knarr("restore", "--at", before), "rekeyed (1)")
+    has(site.knarr("recover", "--at", before), "rekeyed (1)")
     site.start()
     same(site.knarr("read", ROOT + "last"), "mine")
 
@@ -244,7 +233,7 @@ def suffixed_prior(site):
     replace(site.path("b/.knarr-prior", hashlib.sha256(b"precious").hexdigest()), "squatter")
     before, _ = two_states(site)
     lose_primary(site, catalog=True)
-    site.knarr("restore", "--at", before)
+    site.knarr("recover", "--at", before)
     primary_has(site, BEFORE)
 
 
@@ -266,7 +255,7 @@ def redirected_versions(site):
 def redirected(site):
     first = redirected_versions(site)
     lose_primary(site)
-    site.knarr("restore", "--at", first)
+    site.knarr("recover", "--at", first)
     site.start()
     site.in_sync()
     clients_read(site, {b"a.zip": b"one"})
@@ -303,7 +292,6 @@ stories = [
     ("no kept version stands in for a damaged copy or manifest", damaged),
     ("a file stays removed if the manifest has lost the removal", lost_removal),
     ("an earlier time comes back without a primary, and the backups go on", earlier_time),
-    ("only the named path goes back", one_path),
     ("a primary with files goes back only on request", primary_with_files),
     ("lost content, an unseen version and a late time are named", doubts),
     ("a revoked key does not return", access_keys),

@@ -61,7 +61,7 @@ def dead_disk(configure, loses_catalog=True, **more):
         lose_primary(site, catalog=loses_catalog)
         site.steer("b.control", "")
         for _ in range(2):
-            assert "returned" not in site.knarr("restore")
+            assert "returned" not in site.knarr("recover")
         has_snapshot(site, "old")
         same(site.knarr("read", NOTE), "later")
 
@@ -71,7 +71,7 @@ def dead_disk(configure, loses_catalog=True, **more):
         site.knarr("verify", "--content")
         site.stop()
         lose_primary(site, catalog=True)
-        site.knarr("restore")
+        site.knarr("recover")
         has_snapshot(site, "next")
     return story
 
@@ -87,7 +87,7 @@ def surviving_primary(site):
     site.in_sync()
     fall_behind(site)
     site.stop()
-    site.knarr("restore")
+    site.knarr("recover")
     has_snapshot(site, "new")
 
 
@@ -104,7 +104,7 @@ def several_backups(site):
     site.knarr("wait", "--on", "fast")
     site.stop()
     lose_primary(site, catalog=True)
-    site.knarr("restore")
+    site.knarr("recover")
     has_snapshot(site, "old")
 
 
@@ -146,13 +146,13 @@ def thinned(configure):
         site.knarr("backup", "resume", "b")
 
         same(site.knarr("read", STATE + "list", "--at", times["e"]), "c")
-        site.knarr("restore", "--at", times["d"], "--overwrite")
+        site.knarr("restore", "--all", "--at", times["d"], "--overwrite")
         same((site.knarr("read", NOTE), site.knarr("read", STATE + "list")), ("note d", "f"))
         site.in_sync()
         site.stop()
         for name, snapshot, words in ("b", "a", []), ("e", "c", []), ("e", "c", ["--consistent"]):
             lose_primary(site, catalog=True)
-            site.knarr("restore", "--at", times[name], *words)
+            site.knarr("recover", "--at", times[name], *words)
             has_snapshot(site, snapshot)
             same(site.knarr("read", NOTE), "note " + name)
             site.stop()

@@ -50,7 +50,7 @@ def misses_only_pending_files(life, text):
 def backups_restore_the_model(life):
     optional = life.model.excluded_everywhere()
     with life.real.clone() as clone:
-        code, text = clone.run("restore")
+        code, text = clone.run("recover")
         clone.start()
         found, modes = clone.files(), clone.modes()
     # The recovery point follows a removal after a moment. Until then, a restore brings the file back, and names the file.

@@ -79,7 +79,7 @@ def restore_in_place(life, mark):
     real = life.real
     files = Files({**life.model.files, **outside_folder(mark.model.files)})
     modes = Files({**real.modes(), **outside_folder(mark.modes)})
-    code, text = real.run("restore", "--at", mark.time, "--overwrite")
+    code, text = real.run("restore", "--all", "--at", mark.time, "--overwrite")
     text, refusals = re.subn("knarr: .* follows a watched folder.*", "", text)
     assert not refusals or (code == 1 and folder.is_watched(life)), text
     result = 0 if refusals and "knarr: " not in text else code, text
@@ -93,7 +93,7 @@ def restore_without_primary(life, mark):
     real.stop()
     folder.unplug(life)
     real.erase("data")
-    result = real.run("restore", "--at", mark.time)
+    result = real.run("recover", "--at", mark.time)
     files = modes = {}
     if not re.search("nothing can be restored|keeps no versions", result[1]):
         real.start()

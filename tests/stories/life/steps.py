@@ -607,13 +607,13 @@ def lose(life, part, timing, command, is_consistent=False):
 
 
 def restore(life, part, timing):
-    lose(life, part, timing, lambda: life.real.run("restore"))
+    lose(life, part, timing, lambda: life.real.run("recover"))
 
 
 def recover_consistent(life, timing):
     if life.has_done("fill"):  # a full backup gives up its recovery point
         heal(life)
-    lose(life, "all", timing, lambda: life.real.run("restore", "--consistent"), is_consistent=True)
+    lose(life, "all", timing, lambda: life.real.run("recover", "--consistent"), is_consistent=True)
 
 
 def promote(life, name, timing):
@@ -632,7 +632,7 @@ def lose_catalog(life):
     heal(life)
     life.real.stop()
     shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
-    code, text = life.real.run("restore")
+    code, text = life.real.run("recover")
     if code != 0:
         life.fail("complete restore fails", text)
     life.real.start()
@@ -648,13 +648,13 @@ def lose_in_outage(life, name, part):
     real.detach(name)
     real.erase(LOST_DIRECTORIES[part])
     life.uploads.clear()
-    _, text = real.run("restore")
+    _, text = real.run("recover")
     real.start()
     write(life, "note", "7")
     if re.search(r"^missing \(", text, re.M):  # only the detached backup has these files, so the operator repeats the command
         healing.end_outages(life)
         real.stop()
-        real.run("restore")
+        real.run("recover")
         real.start()
     heal(life)
 

@@ -52,7 +52,7 @@ def restore(site, *words, catalog=True, code=0):
     """Lose the primary, restore it, and start the server."""
     same(site.stop(), 0)
     lose_primary(site, catalog=catalog)
-    said = site.knarr("restore", *words, code=code)
+    said = site.knarr("recover", *words, code=code)
     site.start()
     return said
 
@@ -82,7 +82,7 @@ def stays_untouched(site, name):
 
 def restore_again(site):
     same(site.stop(), 0)
-    said = site.knarr("restore")
+    said = site.knarr("recover")
     assert "unproved" not in said, said
     site.start()
     await_healthy(site)
@@ -129,7 +129,7 @@ def die_during_transfers(site, *changes):
     until(lambda: "pending (%d)" % len(changes) in site.run("drill").stdout.decode(), "the rows are announced")
     site.stop(signal.SIGKILL)
     lose_primary(site, catalog=True)
-    said = site.knarr("restore", code=1)
+    said = site.knarr("recover", code=1)
     site.start()
     return said
 
@@ -397,11 +397,11 @@ def no_rollback_without_a_term(site):
     take_away(site, "a")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    has(site.refused("restore", "--at", early), "no backup that was seen keeps versions", "keep_days")
+    has(site.refused("recover", "--at", early), "no backup that was seen keeps versions", "keep_days")
     os.rename(site.path("a.away"), site.path("a"))
-    has(site.refused("restore", "zero", "--at", early), "keeps no versions")
+    has(site.refused("recover", "--from", "zero", "--at", early), "keeps no versions")
     same(contents_below(site, "data/viking/default"), [])
-    has(site.knarr("restore", "--at", early), "restored 2 files")
+    has(site.knarr("recover", "--at", early), "restored 2 files")
 
 
 def after_the_point(site):
@@ -477,7 +477,7 @@ def past_stays_certain(site, new_key=None):
     note_state()
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
-    site.knarr("restore", code=1)
+    site.knarr("recover", code=1)
     site.start()
     note_state()
     bring_back(site, "off")

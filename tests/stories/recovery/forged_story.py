@@ -109,7 +109,7 @@ def forged_rows(site):
     add_segment(site, [swap(site), later(items[TOP + "two"], path=TOP + "added", mac=0),
                        later(items[TOP + "six"], kind=TOMBSTONE)], lambda head: head.__setitem__(RECOVERY_SEQ, head[RECOVERY_SEQ] + 2000))
     has(site.knarr("drill", code=1), "forged")
-    has(site.knarr("restore", code=1), "viking://resources/one (on 'c')", "viking://resources/added (on 'c')", "the recovery point of 'c'")
+    has(site.knarr("recover", code=1), "viking://resources/one (on 'c')", "viking://resources/added (on 'c')", "the recovery point of 'c'")
     ends_with(site, FILES)
 
 
@@ -123,7 +123,7 @@ def older_copy(site):
     stored = content_of(site.path("c" + TOP + "one"))
     one[COPY:COPY + 6] = 2, len(stored), hashlib.sha256(stored).digest(), one[SEQ] - 1, two[HASH], two[MTIME]
     add_segment(site, [one])
-    has(site.knarr("restore", code=1), "missing (1)")
+    has(site.knarr("recover", code=1), "missing (1)")
     ends_with(site, {"two": "two", "six": "six"})
 
 
@@ -135,7 +135,7 @@ def outranks_catalog(site, forge, *words):
     site.knarr("wait", "--on", "a")
     same(site.stop(), 0)
     replace(site.path("c/.knarr-place"), forge(content_of(site.path("c/.knarr-place")).decode()))
-    site.knarr("restore", *words)
+    site.knarr("recover", *words)
     ends_with(site, {**FILES, "one": "newer"})
 
 
@@ -152,7 +152,7 @@ def forged_attributes(site):
     lose_primary(site)
     os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
     add_segment(site, [forgotten(last_items(site)[TOP + "files/file.zip"])])
-    has(site.knarr("restore", code=1), "the recovery point of 'c'")
+    has(site.knarr("recover", code=1), "the recovery point of 'c'")
     site.start()
     site.knarr("get", "-r", "files", "back")
     same([os.path.islink(site.path("back", name)) for name in ("link.zip", "file.zip")], [True, False])
@@ -173,7 +173,7 @@ def through_a_link(site):
     add_segment(site, [later(row, path=TOP + "files/%s/%s" % (parent, name), seq=seq)
                        for parent, seq in (("early", 1), ("late", link[SEQ] + 9)) for name, row in (("x", link), ("d", directory))])
     before = os.stat(site.path("outside/d")).st_ctime_ns
-    site.run("restore", "--from", site.path("c"), "--to", "out")
+    site.run("recover", "--location", site.path("c"), "--to", "out")
     assert os.path.islink(site.path("out" + TOP + "files/early"))
     same((os.listdir(site.path("outside")), os.stat(site.path("outside/d")).st_ctime_ns), (["d"], before))
 
@@ -186,7 +186,7 @@ def omitted_row(site, strips_mac):
     site.knarr("wait", "--on", "c")
     lose_primary(site)
     add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: strips_mac and head.__setitem__(RECOVERY_MAC, 0))
-    same("the recovery point of 'c'" in site.knarr("restore", code=0 if strips_mac else 1), not strips_mac)
+    same("the recovery point of 'c'" in site.knarr("recover", code=0 if strips_mac else 1), not strips_mac)
     ends_with(site, {**FILES, "last": "last"})
 
 
@@ -202,7 +202,7 @@ def replayed_row(site):
         file.write(content)
     twin = [*old[:PATH], "/.knarr-prior/rows/1", *old[PATH + 1:26], 1 << 50, old[PATH], *old[28:]]
     add_segment(site, [old, twin])
-    has(site.knarr("restore", "c", "--consistent", code=1), "the recovery point of 'c'")
+    has(site.knarr("recover", "--from", "c", "--consistent", code=1), "the recovery point of 'c'")
     ends_with(site, {"one": "one", "two": "two"})
 
 
@@ -217,8 +217,8 @@ def forged_marker(site):
     seq = head_of(site.path("c"))["recovery_seq"]
     marker = re.sub(r"(life \w+ \d+)\n$", r"\1 %d\nlife 1234567812345678 %d\n" % (seq + 1, 5 << 32), marker)
     replace(site.path("c/.knarr-place"), re.sub(r"seq \d+", "seq %d" % ((5 << 32) + 9), marker))
-    has(site.refused("restore"), "Name the backup that counts, for example: knarr restore a")
-    has(site.knarr("restore", "a", code=1), "'c' has changes of another server")
+    has(site.refused("recover"), "Name the backup that counts, for example: knarr recover --from a")
+    has(site.knarr("recover", "--from", "a", code=1), "'c' has changes of another server")
     ends_with(site, {**FILES, "one": "newer"})
 
 
@@ -259,8 +259,8 @@ def removed_key(site):
     lose_primary(site)
     replace(site.path("keys/master.key"), "ab" * 32)
     os.chmod(site.path("keys/master.key"), 0o600)
-    has(site.refused("restore"), "no row has a right MAC", "--unverified")
-    site.knarr("restore", "--unverified")
+    has(site.refused("recover"), "no row has a right MAC", "--unverified")
+    site.knarr("recover", "--unverified")
     ends_with(site, {"one": "one"})
 
 
@@ -304,7 +304,7 @@ def plain_versions_after_a_restore(site):
     def restore():
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
-        site.knarr("restore")
+        site.knarr("recover")
         site.start()
         site.in_sync()
 
@@ -331,8 +331,8 @@ def forged_version(site):
         add_segment(site, [[*items[TOP + "one"][:HASH], items[TOP + "six"][HASH], *items[TOP + "one"][HASH + 1:]]])
 
     then = with_changed_past(site, change)
-    has(site.knarr("restore", "--at", then, "--overwrite", code=1), "the versions of 'c'")
-    has(site.refused("restore", "c", "--at", then, "--overwrite"), "--unverified")
+    has(site.knarr("recover", "--at", then, "--overwrite", code=1), "the versions of 'c'")
+    has(site.refused("recover", "--from", "c", "--at", then, "--overwrite"), "--unverified")
     ends_with(site, FILES)
 
 
@@ -354,7 +354,7 @@ def hidden_version(site):
         add_segment(site, [forgotten(last_items(site)[TOP + "six"])], lambda head: head.__setitem__(POINT_NS, then_ns - 10000))
 
     then = with_changed_past(site, change)
-    has(site.knarr("restore", "--at", then, "--overwrite", code=1), "uncertain", "viking://resources/six")
+    has(site.knarr("recover", "--at", then, "--overwrite", code=1), "uncertain", "viking://resources/six")
     ends_with(site, FILES)
 
 
@@ -364,7 +364,7 @@ if __name__ == "__main__":
         ("a restore names and ignores swapped, added and removed files", forged_rows),
         ("another file does not pass as an older version", older_copy),
         ("a marker does not make old rows newer than the catalog", lambda site: outranks_catalog(site, lambda text: text.rstrip() + " 1\n")),
-        ("nor does the marker of a named backup", lambda site: outranks_catalog(site, lambda text: text + "workspace other\n", "c")),
+        ("nor does the marker of a named backup", lambda site: outranks_catalog(site, lambda text: text + "workspace other\n", "--from", "c")),
         ("attributes come from a row, and not from a copy", forged_attributes),
         ("--to writes nothing through a link", through_a_link),
         ("a recovery point that omits a file does not count", lambda site: omitted_row(site, False)),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The primary still has its files, but their catalog is lost or outdated. There is one way back: `knarr restore`."""
+"""The primary still has its files, but their catalog is lost or outdated. There is one way back: `knarr recover`."""
 
 import glob
 import os
@@ -49,11 +49,11 @@ def junk(site):
     lose_catalog(site)
     spoil(site.path(PRIMARY, "a"))
     for _ in range(2):
-        start_is_refused(site, "catalog", "is lost", "knarr restore")
-        has(site.refused("backup", "accept", "primary"), "knarr restore")
-    has(site.knarr("doctor", code=1), "knarr restore")
+        start_is_refused(site, "catalog", "is lost", "knarr recover")
+        has(site.refused("backup", "accept", "primary"), "knarr recover")
+    has(site.knarr("doctor", code=1), "knarr recover")
     same(tree(site.path("b/default/resources")), {b"a": b"good"})
-    site.knarr("restore")
+    site.knarr("recover")
     ends_ok(site, a="good")
     same(glob.glob(site.path("b/.knarr-aside/*")), [])
 
@@ -64,7 +64,7 @@ def unreadable_junk(site):
     lose_catalog(site)
     replace(site.path(PRIMARY, "a"), "#" * 200)
     os.utime(site.path(PRIMARY, "a"), (2e9, 2e9))
-    site.knarr("restore")
+    site.knarr("recover")
     ends_ok(site, a="good")
 
 
@@ -83,7 +83,7 @@ def unreplicated(site, is_encrypted=False):
     contents = write_only_to_the_primary(site)
     lose_catalog(site)
     for _ in range(2):
-        has(site.knarr("restore"), "unknown (4)")
+        has(site.knarr("recover"), "unknown (4)")
     ends_ok(site, **contents)
 
 
@@ -97,8 +97,8 @@ def outdated(site):
     contents = write_only_to_the_primary(site)
     same(site.stop(), 0)
     put_back(site, "older", "data/.knarr")
-    start_is_refused(site, "is older than the files", "knarr restore")
-    site.knarr("restore")
+    start_is_refused(site, "is older than the files", "knarr recover")
+    site.knarr("recover")
     ends_ok(site, **contents)
 
 
@@ -113,9 +113,9 @@ def redirected_to_a_worker(site):
     same(site.stop(), 0)
     for path in glob.glob(site.path("data/.knarr/catalog.db*")):
         os.remove(path)
-    start_is_refused(site, "knarr restore")
+    start_is_refused(site, "knarr recover")
     worker.start()
-    site.knarr("restore")
+    site.knarr("recover")
     same(site.on_primary(), [])
     ends_ok(site, **{"a.zip": "only"})
 
@@ -131,7 +131,7 @@ def renamed_in_the_journal(site):
     site.stop(signal.SIGKILL)
     for path in glob.glob(site.path("data/.knarr/catalog.db*")):
         os.remove(path)
-    site.knarr("restore")
+    site.knarr("recover")
     ends_ok(site, **{"a.zip": "only"})
 
 
@@ -155,8 +155,8 @@ def absent_backup(site):
     lose_catalog(site)
     os.rename(site.path("b"), site.path("away"))
     os.mkdir(site.path("b"))
-    start_is_refused(site, "knarr restore")
-    has(site.refused("restore"), "Is its disk mounted?", "knarr backup remove b --force")
+    start_is_refused(site, "knarr recover")
+    has(site.refused("recover"), "Is its disk mounted?", "knarr backup remove b --force")
     same(os.listdir(site.path("b")), [])
     site.knarr("backup", "remove", "b", "--force")
     site.start()
@@ -169,7 +169,7 @@ def new_disk(site):
     lose_catalog(site)
     shutil.rmtree(site.path("b"))
     site.knarr("backup", "accept", "b")
-    has(site.run("restore").stdout.decode(), "unknown (1)")
+    has(site.run("recover").stdout.decode(), "unknown (1)")
     ends_ok(site, a="good")
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`knarr restore --from` with a bucket of a real S3 service."""
+"""`knarr recover --location` with a bucket of a real S3 service."""
 
 import signal
 import time
@@ -19,7 +19,7 @@ def cloud(service, prefix, **more):
 
 
 def recover(site, service, place, *words, secret=None, code=0):
-    done = site.run("restore", "--from", place, "--access-key", service.key, *words, stdin=(secret or service.secret).encode() + b"\n")
+    done = site.run("recover", "--location", place, "--access-key", service.key, *words, stdin=(secret or service.secret).encode() + b"\n")
     said = (done.stdout + done.stderr).decode()
     same((done.returncode, service.secret in said), (code, False), said)
     return said

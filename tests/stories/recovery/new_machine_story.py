@@ -45,7 +45,7 @@ def burn(site, how=signal.SIGTERM):
 
 
 def recover(site, *words, code=0, source="a", stdin=None):
-    done = site.run("restore", "--from", site.path(source), *words, stdin=stdin)
+    done = site.run("recover", "--location", site.path(source), *words, stdin=stdin)
     said = (done.stdout + done.stderr).decode()
     same(done.returncode, code, said)
     return said
@@ -427,7 +427,7 @@ def with_a_worker(site):
         os.makedirs(site.path("machine/keys"))
         os.chmod(shutil.copy(key, site.path("machine/keys/master.key")), 0o600)
         site.write_conf(text.decode())
-        has(site.knarr("restore", "a", code=1), "backup 'eu' was not seen", "the primary has 1 file")
+        has(site.knarr("recover", "--from", "a", code=1), "backup 'eu' was not seen", "the primary has 1 file")
         assert "unseen" not in recover(site)
         site.start()
         site.knarr("backup", "resume", "eu")

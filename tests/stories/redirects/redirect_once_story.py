@@ -67,7 +67,7 @@ def without_the_workspace(site, bucket, is_encrypted):
     for lost, options in ("data/.knarr", ()), ("data", ()), ("data/viking", ()), ("data", ("--consistent",)):
         same(site.stop(), 0)
         shutil.rmtree(site.path(lost))
-        site.knarr("restore", *options)
+        site.knarr("recover", *options)
         same(site.on_primary(), [])
         site.start()
         site.in_sync()
@@ -98,7 +98,7 @@ def without_the_manifest(site, bucket, is_encrypted):
             bucket.target.ask("DELETE", "/%s/openviking/.knarr-manifest/%s" % (bucket.bucket, name))
         if is_restored:
             shutil.rmtree(site.path("data"))
-            site.run("restore")
+            site.run("recover")
         site.start()
         await_released(site, "a.zip")
         clients_see(site, **{"a.zip": "only"})
@@ -111,12 +111,12 @@ def away_during_a_restore(site, bucket, _):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
     working, bucket.choose_fault = bucket.choose_fault, lambda *_: lambda ask: (403, [], b"")
-    has(site.knarr("restore", code=1), "a.zip")
+    has(site.knarr("recover", code=1), "a.zip")
     bucket.choose_fault = working
     site.start()
-    until(lambda: "run knarr restore" in site.status("store")["reason"], "the status asks for another restore")
+    until(lambda: "run knarr recover" in site.status("store")["reason"], "the status asks for another restore")
     same(site.stop(), 0)
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     clients_see(site, **{"a.zip": "only"})
 

@@ -172,7 +172,7 @@ def restored_in_a_rename(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
     site.steer("control", "")
-    site.knarr("restore", "b1")
+    site.knarr("recover", "--from", "b1")
     site.start()
     assert [site.knarr("read", ROOT + name) for name in "ab"] == ["new", "x" * LARGE]
 
@@ -281,10 +281,9 @@ def opened_for_a_moment(site):
     site.in_sync()
     pause(site)
     same(site.knarr("read", ROOT + "a.zip"), "a.zip")
-    for command in ("verify", "--repair"), ("restore", "b1", "--missing"):
-        os.remove(on(site, "data/viking", "lost"))
-        site.run(*command)
-        same(content_of(on(site, "data/viking", "lost")), b"lost")
+    os.remove(on(site, "data/viking", "lost"))
+    site.run("verify", "--repair")
+    same(content_of(on(site, "data/viking", "lost")), b"lost")
     until(lambda: not is_open(site.path("b1")), "the place is closed again")
 
 

@@ -65,7 +65,7 @@ def workspace_is_away(site):
     with_one_write(site, b)
     os.rename(site.path("data"), site.path("away"))
     start_is_refused(site, "is new and empty, but backup 'b' has files of a workspace (last used ",
-                     "knarr restore\n", "knarr backup accept primary")
+                     "knarr recover\n", "knarr backup accept primary")
     same(tree(site.path("b/default/resources")), {b"a": b"one"})
     same(os.listdir(site.path("data")), [])
     same(site.logged().count("new_workspace"), 1, "of the first start only")
@@ -97,7 +97,7 @@ def begins_anew(site):
 def primary_is_away(site):
     with_one_write(site, backup("b", site.path("b"), **READS))
     os.rename(site.path("data/viking"), site.path("away"))
-    start_is_refused(site, "there is nothing at", "Is the disk mounted?", "knarr restore")
+    start_is_refused(site, "there is nothing at", "Is the disk mounted?", "knarr recover")
     os.makedirs(site.path("data/viking/lost+found"))
     start_is_refused(site, "there is nothing at")
     shutil.copytree(site.path("away/default"), site.path("data/viking/default"))
@@ -131,7 +131,7 @@ def primary_is_a_backup(site):
     with_one_write(site, backup("b", site.path("b")))
     shutil.rmtree(site.path("data/viking"))
     shutil.copytree(site.path("b"), site.path("data/viking"))
-    start_is_refused(site, "these are the files of backup 'b'", "knarr restore")
+    start_is_refused(site, "these are the files of backup 'b'", "knarr recover")
 
 
 def old_journal(site):
@@ -144,8 +144,8 @@ def old_journal(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/.knarr"))
     os.rename(site.path("older"), site.path("data/.knarr"))
-    start_is_refused(site, "older than the files", "knarr restore")
-    site.knarr("restore")
+    start_is_refused(site, "older than the files", "knarr recover")
+    site.knarr("recover")
     site.start()
     same(site.knarr("read", ROOT + "a"), "newer")
     site.in_sync()
@@ -172,8 +172,8 @@ def old_files(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     os.rename(site.path("older"), site.path("data/viking"))
-    start_is_refused(site, "are older than the journal", "knarr restore\n")
-    has(site.refused("backup", "accept", "primary"), "knarr restore")
+    start_is_refused(site, "are older than the journal", "knarr recover\n")
+    has(site.refused("backup", "accept", "primary"), "knarr recover")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})
 
 
@@ -204,7 +204,7 @@ def old_journal_of_the_same_run(site):
     same(site.stop(), 0)
     put_back(site, "copy", "data/.knarr")
     start_is_refused(site, "older than the files")
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     assert write_seq(site, "a", "newer") > last_seq
     site.in_sync()
@@ -216,8 +216,8 @@ def old_files_of_the_same_run(site):
     with_a_copy_of_the_same_run(site, "data/viking")
     same(site.stop(), 0)
     put_back(site, "copy", "data/viking")
-    start_is_refused(site, "are older than the journal", "knarr restore\n")
-    site.knarr("restore")
+    start_is_refused(site, "are older than the journal", "knarr recover\n")
+    site.knarr("recover")
     site.start()
     site.in_sync()
     same(tree(site.path("data/viking/default/resources")), NEWER)
@@ -523,7 +523,7 @@ def newer_is_set_aside(site, *names):
         [uri] = held(site, name)
         has(uri, ROOT + "a.aside-")
     same(site.stop(), 0)
-    has(site.knarr("restore", name, "--unlisted"), "restored 1 file")
+    has(site.knarr("recover", "--from", name, "--unlisted"), "restored 1 file")
     site.start()
     same(site.knarr("read", uri), "two")
     site.in_sync()
@@ -577,7 +577,7 @@ def set_back(site):
     shutil.rmtree(site.path("data"))
     os.rename(site.path("snapshot"), site.path("data"))
     site.start()
-    await_down(site, "b", "it was set back", "knarr restore b", "knarr backup accept b")
+    await_down(site, "b", "it was set back", "knarr recover --from b", "knarr backup accept b")
     same(site.knarr("read", ROOT + "a"), "one")
     site.write(ROOT + "c", "three")
     same(tree(site.path("b/default/resources")), {b"a": b"newer"})

@@ -197,7 +197,7 @@ def catalog_moved_away(site):
     for name in ("catalog.db", "catalog.db-wal"):
         if os.path.exists(site.path("data/.knarr", name)):
             os.rename(site.path("data/.knarr", name), site.path(name + ".damaged"))
-    site.knarr("restore")
+    site.knarr("recover")
     site.start()
     same(site.knarr("read", "viking://resources/a"), "two")
     until(lambda: tree(site.path("b1/default/resources")) == {b"a": b"two", b"b": b"new"},

@@ -47,7 +47,7 @@ def verify_and_restore(site, name):
     has(site.knarr("verify"), "no findings")
     same(site.stop(), 0)
     lose_primary(site, catalog=True)
-    site.knarr("restore", name)
+    site.knarr("recover", "--from", name)
     same(times_in(site, PRIMARY), TIMES)
 
 
@@ -76,7 +76,7 @@ def versions(site):
     put(site)
     before = moment(site)
     site.knarr("rm", "-r", ROOT, "--wait")
-    site.knarr("restore", "b", "--at", before)
+    site.knarr("restore", "--all", "--from", "b", "--at", before)
     same(times_in(site, PRIMARY), TIMES)
 
 

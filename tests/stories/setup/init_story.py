@@ -58,7 +58,7 @@ def with_questions(site):
     before = site.knarr("versions", "hello.txt").split()[0]
     site.knarr("rm", "hello.txt", "--wait")
     has(site.knarr("status"), "5 B of versions, kept for 30 days")
-    has(site.knarr("restore", "--at", before), "restored 1 file")
+    has(site.knarr("restore", "--all", "--at", before), "restored 1 file")
 
 
 def lost_configuration(site):
@@ -67,8 +67,8 @@ def lost_configuration(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("files"))
     os.remove(site.conf)
-    has(site.refused(*words), "knarr restore --from")
-    has(site.knarr("restore", "--from", "disk"), "The backup has the settings of")
+    has(site.refused(*words), "knarr recover --location")
+    has(site.knarr("recover", "--location", "disk"), "The backup has the settings of")
     site.start()
     same(site.knarr("cat", "hello.txt"), "hello")
 
