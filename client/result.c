@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 static const enum knarr_outcome outcomes[] = {
@@ -111,4 +112,25 @@ result_end(const struct ending *ending, enum outcome outcome)
     if (outcome == DONE && ending->is_answered)
         return ending->result->outcome;
     return result_report(ending->result, outcome, &ending->report);
+}
+
+/*
+ * A missed quorum gets only the counts, because the server's own sentence is OpenViking's, and repeats
+ * what `copies` says about each backup.
+ */
+void
+result_describe(const struct knarr_result *result, char *into, size_t size)
+{
+    char primary[64] = "";
+
+    if (result->copy_count == 0 || strcmp(result->cause, cause_name(CAUSE_QUORUM)) != 0) {
+        snprintf(into, size, "%s (%s)", *result->reason ? result->reason : "no reason was given",
+            result->code);
+        return;
+    }
+    if (result->seq > 0)
+        snprintf(primary, sizeof primary, "; the primary has the change as seq %" PRIu64,
+            result->seq);
+    snprintf(into, size, "%" PRIu64 " of %" PRIu64 " required backups succeeded%s (%s)",
+        result->acked, result->required, primary, result->code);
 }

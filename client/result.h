@@ -20,6 +20,9 @@ enum outcome result_answer(struct knarr_result *, struct knarr *, struct envelop
 /* Copy the source and the version of a CONTENT. */
 void result_content(struct knarr_result *, const struct message_content *);
 
+/* Write the sentence for a failed result, with its code. */
+void result_describe(const struct knarr_result *, char *into, size_t size);
+
 /* The end of a request: the result, and a report for failures without an ANSWER. */
 struct ending {
     struct knarr_result *result;

@@ -10,8 +10,8 @@
 #include "cli/mirror/local.h"
 #include "cli/mirror/relay.h"
 #include "cli/output/entry.h"
-#include "cli/output/progress.h"
 #include "cli/output/receipt.h"
+#include "cli/output/terminal.h"
 #include "client/put.h"
 
 #include <stdlib.h>
@@ -34,9 +34,10 @@ static void
 copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     struct knarr_result *result)
 {
-    struct progress progress;
+    struct progress progress = { .label = NULL };
+    const struct frontend frontend = terminal_frontend(&progress);
     struct relay relay = { self->reader, entry->uri,
-        { .consistency = KNARR_FRESH, .verifies = true }, .progress = &progress };
+        { .consistency = KNARR_FRESH, .verifies = true }, .frontend = &frontend };
     struct described source = { .attributes = "" };
     struct knarr_write_options write_options = self->write_options;
 

@@ -5,19 +5,40 @@
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/line/several.h"
+#include "cli/line/transfer.h"
 #include "cli/mirror/local.h"
 #include "cli/mirror/local_target.h"
 #include "cli/mirror/symlink.h"
-#include "cli/mirror/tree_copy.h"
 #include "cli/output/receipt.h"
+#include "cli/output/terminal.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+static bool
+take_mark(void *is_link, const struct knarr_entry *entry)
+{
+    *(bool *) is_link = symlink_is_marked(entry);
+    return true;
+}
+
+/* Ask the server whether an entry stands for a symbolic link. Errors are in the result. */
+static bool
+is_stored_link(struct knarr *knarr, const struct knarr_entry *entry, struct knarr_result *result)
+{
+    bool is_link = false;
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (!entry->is_directory && entry->size < PATH_MAX)
+        (options.at ? past_stat : knarr_describe)(knarr, entry->uri, take_mark, &is_link, result);
+    return is_link;
+}
 
 /*
  * Download a file, or with -r recreate a symbolic link.  get follows a path that the user has
@@ -28,21 +49,25 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
-    const bool is_link = options.recursive && symlink_ask(call->knarr, entry, result);
+    const bool is_link = options.recursive && is_stored_link(call->knarr, entry, result);
+    struct progress progress = { .label = NULL };
+    const struct frontend frontend = terminal_frontend(&progress);
 
     if (options.recursive && result->outcome != KNARR_DONE)
         return;
     if (is_link && is_typed)
         call_notice("%s is a symbolic link, and arrives as text. For a link, name a directory",
             entry->uri);
+    progress_begin(&progress, local_name(entry->uri), entry->size);
     if (is_link && !is_typed)
-        symlink_get(call->knarr, entry, target, result);
+        symlink_get(call->knarr, entry, target, &frontend, result);
     else if (strcmp(target.path, "-") == 0)
-        target_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
+        transfer_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
     else if (!is_typed && local_is_link(target.path))
-        target_copy(call->knarr, entry, target, read_options, NULL, result);
+        target_copy(call->knarr, entry, target, read_options, &frontend, result);
     else
-        target_get(call->knarr, entry, target, read_options, result);
+        target_get(call->knarr, entry, target, read_options, &frontend, result);
+    progress_end(&progress);
 }
 
 static void
@@ -134,7 +159,7 @@ get_found(struct call *call, const struct knarr_entry *found,
 
     if (!found->uri)
         return call_failed("%s: the server sent no attributes", call->arguments[0]);
-    if (!found->is_directory && folder_has_options())
+    if (!found->is_directory && transfer_has_tree_options())
         return call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
     local_inherit_owners(returns_to_folder(found->uri, file));
     if (!found->is_directory)
@@ -147,7 +172,7 @@ get_found(struct call *call, const struct knarr_entry *found,
         return call_failed("%s is not fetched: %s is a symbolic link", found->uri, file);
     if (strcmp(found->uri, "viking://") == 0)
         call_notice("viking:// does not include buckets; get these from " URI_S3);
-    return folder_get(call->knarr, found->uri, file, read_options);
+    return transfer_get_tree(call->knarr, found->uri, file, read_options);
 }
 
 enum exit_code
@@ -175,7 +200,7 @@ run_get(struct call *call)
 const struct poptOption get_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
         NULL },
-    INCLUDE_OPTIONS(folder_options),
+    INCLUDE_OPTIONS(transfer_tree_options),
     INCLUDE_OPTIONS(consistency_options),
     INCLUDE_OPTIONS(past_options),
     POPT_TABLEEND,

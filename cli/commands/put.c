@@ -4,9 +4,9 @@
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/several.h"
+#include "cli/line/transfer.h"
 #include "cli/mirror/local.h"
 #include "cli/mirror/local_source.h"
-#include "cli/mirror/tree_copy.h"
 #include "cli/output/receipt.h"
 
 #include <errno.h>
@@ -45,16 +45,16 @@ put_file(struct call *call, const char *file, const char *uri,
     if (!source_open(&source, file))
         return errno == EISDIR ? call_failed("%s is a directory; put it with -r", file)
                                : call_failed("%s cannot be read: %s", file, strerror(errno));
-    if (folder_has_options())
+    if (transfer_has_tree_options())
         call->status =
             call_usage(call, "--ignore-existing, --exclude and --dry-run need a directory");
-    if (folder_has_options() || !call_connect(call)) {
+    if (transfer_has_tree_options() || !call_connect(call)) {
         source_close(&source);
         return call->status;
     }
     several_announce_bucket(call, uri);
     write_options->mode = source.mode;
-    source_put(&source, call->knarr, uri, write_options, &result);
+    transfer_put_file(call->knarr, &source, uri, write_options, &result);
     source_close(&source);
     return receipt_end(uri, &result);
 }
@@ -74,7 +74,7 @@ run_put(struct call *call)
         code = put_file(call, file, uri, &write_options);
     } else if (call_connect(call)) {
         several_announce_bucket(call, uri);
-        code = folder_put(call->knarr, file, uri, &write_options);
+        code = transfer_put_tree(call->knarr, file, uri, &write_options);
     } else {
         code = call->status;
     }
@@ -85,7 +85,7 @@ run_put(struct call *call)
 const struct poptOption put_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
         NULL },
-    INCLUDE_OPTIONS(folder_options),
+    INCLUDE_OPTIONS(transfer_tree_options),
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,
 };

@@ -3,8 +3,11 @@
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
-#include "cli/mirror/local_target.h"
+#include "cli/line/transfer.h"
 #include "cli/output/receipt.h"
+
+#include <stdio.h>
+#include <unistd.h>
 
 enum exit_code
 run_read(struct call *call)
@@ -12,6 +15,7 @@ run_read(struct call *call)
     struct knarr_result result;
     struct knarr_read_options read_options;
     uint64_t offset, length;
+    char last_byte;
 
     if (!option_number(call, "--offset", options.offset, 0, &offset) ||
         !option_number(call, "--limit", options.limit, UINT64_MAX, &length) ||
@@ -23,9 +27,10 @@ run_read(struct call *call)
         past_stat(call->knarr, call->arguments[0], call_copy_entry,
             &(struct knarr_entry){ .size = 0 }, &result) != KNARR_DONE)
         return call_end(&result);
-    if (target_print(call->knarr, call->arguments[0], offset, length, &read_options, &result) ==
-        KNARR_DONE)
-        target_print_end();
+    last_byte =
+        transfer_print(call->knarr, call->arguments[0], offset, length, &read_options, &result);
+    if (result.outcome == KNARR_DONE && last_byte != '\n' && isatty(STDOUT_FILENO))
+        putchar('\n');
     return receipt_end_read(call->arguments[0], true, &result);
 }
 

@@ -3,6 +3,7 @@
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/several.h"
+#include "cli/line/transfer.h"
 #include "cli/mirror/local_source.h"
 #include "cli/output/receipt.h"
 
@@ -75,7 +76,7 @@ run_write(struct call *call)
         knarr_write(call->knarr, uri, options.content, strlen(options.content), &write_options,
             &result);
     else
-        source_put(&source, call->knarr, uri, &write_options, &result);
+        transfer_put_file(call->knarr, &source, uri, &write_options, &result);
     source_close(&source);
     return receipt_end(uri, &result);
 }

@@ -9,12 +9,12 @@
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/table.h"
+#include "client/result.h"
 #include "conf/conf.h"
 #include "conf/service.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -80,30 +80,13 @@ call_notice(const char *format, ...)
     va_end(args);
 }
 
-/*
- * Print the counts of a missed quorum.  The server's own sentence is OpenViking's, and would repeat
- * the line of each backup.
- */
-static void
-print_missed_quorum(const struct knarr_result *result)
-{
-    char primary[64] = "";
-
-    if (result->seq > 0)
-        snprintf(primary, sizeof primary, "; the primary has the change as seq %" PRIu64,
-            result->seq);
-    call_failed("%" PRIu64 " of %" PRIu64 " required backups succeeded%s (%s)", result->acked,
-        result->required, primary, result->code);
-}
-
 enum exit_code
 call_refused(const struct knarr_result *result)
 {
-    if (result->copy_count > 0 && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0)
-        print_missed_quorum(result);
-    else
-        call_failed("%s (%s)", *result->reason ? result->reason : "no reason was given",
-            result->code);
+    char sentence[SENTENCE_BYTES];
+
+    result_describe(result, sentence, sizeof sentence);
+    call_failed("%s", sentence);
     for (size_t i = 0; i < result->copy_count; i++) {
         const struct knarr_copy *copy = &result->copies[i];
 

@@ -8,17 +8,17 @@
 #include "base/names/patterns.h"
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
-#include "cli/line/options.h"
-#include "cli/line/past.h"
 #include "cli/mirror/local.h"
 #include "cli/mirror/overwrite.h"
 #include "cli/mirror/symlink.h"
+#include "client/result.h"
 #include "conf/places.h"
 #include "transport/folder.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -58,8 +58,33 @@ copy_uri(const struct copy_plan *self, const struct copy_item *item)
     return uri;
 }
 
+void
+copy_fail(struct copy_plan *self, const char *format, ...)
+{
+    char sentence[FRONTEND_SENTENCE_BYTES];
+    va_list values;
+
+    va_start(values, format);
+    remedy_vformat(sentence, sizeof sentence, format, values);
+    va_end(values);
+    self->has_failed = true;
+    if (self->keeps_errors)
+        report_set(&self->error, REFUSED, CAUSE_NONE, "%s", sentence);
+    else
+        self->frontend->on_error(self->frontend->context, sentence);
+}
+
+void
+copy_keep_refusal(struct copy_plan *self, const struct knarr_result *result)
+{
+    char sentence[FRONTEND_SENTENCE_BYTES];
+
+    result_describe(result, sentence, sizeof sentence);
+    report_set(&self->error, REFUSED, CAUSE_NONE, "%s", sentence);
+}
+
 /*
- * Print a failure, and end the plan if a ping shows that the server is gone.  A network error alone
+ * Report a failure, and end the plan if a ping shows that the server is gone.  A network error alone
  * may concern only a single file, such as a redirected file on a dead backup.
  */
 bool
@@ -69,8 +94,11 @@ copy_check_result(struct copy_plan *self, struct knarr_result *result)
     struct knarr_result ping;
 
     if (!is_done) {
-        progress_end(&self->progress);
-        self->code = call_refused(result);
+        self->has_failed = true;
+        if (self->keeps_errors)
+            copy_keep_refusal(self, result);
+        else
+            self->frontend->on_refusal(self->frontend->context, result);
         if (strcmp(result->cause, "network") == 0 && knarr_ping(self->knarr, &ping) != KNARR_DONE)
             self->is_aborted = true;
     }
@@ -84,9 +112,8 @@ copy_report_errno(struct copy_plan *self, const char *path, const char *act)
     const char *reason = errno == ELOOP ? LOCAL_LINK_IN_THE_WAY : strerror(errno);
     char shown[PATH_MAX];
 
-    progress_end(&self->progress);
     remedy_escape(shown, sizeof shown, path);
-    self->code = call_failed("%s cannot be %s: %s", shown, act, reason);
+    copy_fail(self, "%s cannot be %s: %s", shown, act, reason);
 }
 
 static void
@@ -94,10 +121,9 @@ skip(struct copy_plan *self, char *take_name, const char *reason)
 {
     char shown[PATH_MAX];
 
-    progress_end(&self->progress);
     self->skipped++;
     remedy_escape(shown, sizeof shown, take_name);
-    self->code = call_failed("%s is skipped: %s", shown, reason);
+    copy_fail(self, "%s is skipped: %s", shown, reason);
     free(take_name);
 }
 
@@ -180,9 +206,10 @@ take_entry(void *context, const struct knarr_entry *entry)
 static enum knarr_outcome
 stat_remote(struct copy_plan *self, struct copy_item *item, struct knarr_result *result)
 {
+    const struct past_reader *past = self->frontend->past;
     char *uri = copy_uri(self, item);
 
-    past_stat(self->knarr, uri, take_entry, item, result);
+    (past ? past->stat : knarr_stat)(self->knarr, uri, take_entry, item, result);
     free(uri);
     return result->outcome;
 }
@@ -270,8 +297,8 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
     struct remote_list list = { self, directory, into };
     struct knarr_result result;
 
-    if (options.at)
-        past_ls(self->knarr, uri, 1, true, add_remote, &list, &result);
+    if (self->frontend->past)
+        self->frontend->past->list(self->knarr, uri, 1, true, add_remote, &list, &result);
     else
         knarr_list_names(self->knarr, uri, "", 0, add_remote, &list, &result);
     free(uri);
@@ -294,7 +321,7 @@ is_place(struct view directory)
 }
 
 /*
- * Return true, and print a notice, if an upload meets a secret, a place, or the state of a server
+ * Return true, with a notice, if an upload meets a secret, a place, or the state of a server
  * or of this command.
  */
 static bool
@@ -310,8 +337,7 @@ leaves_out(struct copy_plan *self, const struct copy_item *item)
     is_own = item->is_secret || is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
         view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
     if (is_own) {
-        progress_end(&self->progress);
-        call_notice("%s is left out: %s", path,
+        frontend_notice(self->frontend, "%s is left out: %s", path,
             item->is_secret ? "it has secret keys or settings of knarr"
                             : "the directory belongs to knarr");
     }
@@ -327,7 +353,7 @@ contains_target(const struct copy_plan *self)
     struct report report;
     bool contains = false;
 
-    if (top && call_path(self->uri, target, &report) == DONE)
+    if (top && self->frontend->find_path(self->uri, target, &report) == DONE)
         for (struct view above = view_of(top); above.length > 1; above = path_parent(above))
             contains |= is_place(above) &&
                 (!top[above.length] || path_is_under(view_of(target), view_of(top + above.length)));
@@ -447,7 +473,7 @@ plan_entry(struct copy_plan *self, struct copy_item *item, const struct copy_ite
         self->files++;
         self->files_there += !item->needs_copy;
         self->bytes_missing += item->needs_copy ? item->size : 0;
-        progress_add_file(&self->progress);
+        frontend_count(self->frontend, 1, 0);
     }
     self->items.at[item->parent].has_other_time |= item->needs_copy;
     if (!item->is_directory && !item->needs_copy && !item->has_other_mode)
@@ -513,12 +539,13 @@ compare_tops(struct copy_plan *self)
         result.outcome = KNARR_DONE;
     copy_check_result(self, &result);
     if (has_remote && !remote.is_directory)
-        self->code = call_failed("%s is not a directory", self->uri);
+        copy_fail(self, "%s is not a directory", self->uri);
     else if (self->is_upload && contains_target(self))
-        self->code = call_failed("%s is in a directory of knarr, and would get its own copy; use "
-                                 "knarr cp or knarr restore",
+        copy_fail(self,
+            "%s is in a directory of knarr, and would get its own copy; use "
+            "knarr cp or knarr restore",
             self->directory);
-    self->is_aborted = self->code != EXIT_DONE;
+    self->is_aborted = self->has_failed;
     if (self->is_aborted)
         return;
     top = self->is_upload ? local : remote;
@@ -540,7 +567,7 @@ open_top(struct copy_plan *self)
     if (self->top_fd >= 0)
         return;
     if (errno == ENOTDIR)
-        self->code = call_failed("%s is not a directory", self->directory);
+        copy_fail(self, "%s is not a directory", self->directory);
     else if (self->is_upload || errno != ENOENT)
         copy_report_errno(self, self->directory, self->is_upload ? "read" : "written");
 }
@@ -548,16 +575,14 @@ open_top(struct copy_plan *self)
 void
 copy_plan_make(struct copy_plan *self)
 {
-    progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     hash_cache_init(&self->hashes, self->directory);
     if (self->is_upload)
-        own_secrets_read(&self->secrets);
+        own_secrets_read(&self->secrets, self->frontend->conf_file);
     open_top(self);
     compare_tops(self);
     for (size_t i = 0; i < self->items.count && !self->is_aborted; i++)
         if (self->items.at[i].is_directory)
             compare_directory(self, i);
-    progress_end(&self->progress);
 }
 
 void
@@ -585,7 +610,7 @@ reset(struct copy_plan *self)
     items_fini(&self->items);
     self->items = (struct copy_items){ NULL, 0, 0 };
     self->bytes_missing = 0;
-    self->code = EXIT_DONE;
+    self->has_failed = false;
 }
 
 void
@@ -668,7 +693,7 @@ reserve_space(struct copy_plan *self, const struct copy_item *item)
     const uint64_t size = item->needs_copy && !item->is_directory ? copy_space_for(self, item) : 0;
 
     if (size > self->free_bytes) {
-        self->code = call_failed("%s/%s: the primary's disk has no space beyond the last %d %%",
+        copy_fail(self, "%s/%s: the primary's disk has no space beyond the last %d %%",
             self->directory, item->path, FOLDER_FREE_PERCENT);
         return false;
     }
@@ -688,7 +713,7 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     item->has_grown &= !self->is_missing;
     if (item->is_blocked || (item->destroys && self->is_guarded))
         return;
-    if (self->code != EXIT_DONE || !reserve_space(self, item))
+    if (self->has_failed || !reserve_space(self, item))
         return;
     work = *item;
     work.path = memory_print("%s", item->path);

@@ -13,10 +13,9 @@
  * its secrets (own_secrets.h).
  */
 
-#include "cli/line/call.h"
+#include "cli/mirror/frontend.h"
 #include "cli/mirror/hash_cache.h"
 #include "cli/mirror/own_secrets.h"
-#include "cli/output/progress.h"
 
 #include <stdatomic.h>
 
@@ -51,6 +50,7 @@ struct copy_items {
 struct copy_plan {
     /* Set by the caller. */
     struct knarr *knarr;
+    const struct frontend *frontend;
     const char *directory, *uri; /* the two tops */
     bool is_upload;
     const atomic_bool *is_cancelled; /* ends an upload; or NULL */
@@ -62,8 +62,10 @@ struct copy_plan {
     struct own_secrets secrets;                 /* a watcher reads them itself */
     uint64_t files, files_there, bytes_missing; /* without excluded files */
     uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
-    struct progress progress;
-    enum exit_code code;
+    uint64_t copied;                            /* files, by tree_copy.h */
+    bool has_failed;
+    bool keeps_errors;     /* for a watcher: the frontend hears of no error */
+    struct report error;   /* the newest one, if `keeps_errors` */
     bool reads_no_files;   /* a file that the cache lacks is not read, and counts as different */
     bool is_guarded;       /* for a watcher: skip a copy that would destroy other content */
     bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
@@ -73,7 +75,7 @@ struct copy_plan {
     bool is_aborted;       /* the server is gone, or a top cannot be used */
 };
 
-/* Compare the two trees, and fill `items`.  Print every problem, and set `code`. */
+/* Compare the two trees, and fill `items`.  Report every problem, and set `has_failed`. */
 void copy_plan_make(struct copy_plan *);
 void copy_plan_close_top(struct copy_plan *);
 void copy_plan_fini(struct copy_plan *);
@@ -84,7 +86,7 @@ void copy_plan_fini(struct copy_plan *);
 void copy_plan_clear(struct copy_plan *);
 /* Check the two tops, and create a new plan with the top. */
 void copy_plan_tops(struct copy_plan *);
-/* Fill in an item from its path. False: nothing is there; or an error, in `code`. */
+/* Fill in an item from its path. False: nothing is there; or see `has_failed`. */
 bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
 /* Return true if the item is a special file, is excluded, or belongs to knarr. */
@@ -111,10 +113,14 @@ char *copy_uri(const struct copy_plan *, const struct copy_item *);
 /* Return the entry at a result of copy_path(). Borrows `path`. */
 struct tree_file copy_tree_file(const struct copy_plan *, const char *path);
 
-/* Print the error of a request, if there is an error, and clear the result.  True: no error. */
+/* Report an error, and set `has_failed`. */
+void copy_fail(struct copy_plan *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Report the error of a request, if it has failed, and clear the result.  True: no error. */
 bool copy_check_result(struct copy_plan *, struct knarr_result *);
-/* Print "PATH cannot be ACT: " and the text of errno. */
+/* Report "PATH cannot be ACT: " and the text of errno. */
 void copy_report_errno(struct copy_plan *, const char *path, const char *act);
+/* Make a failed request the newest `error`, without failing the plan. */
+void copy_keep_refusal(struct copy_plan *, const struct knarr_result *);
 
 /* Return true if the directory on the server has the time of the item. */
 bool copy_has_time(struct copy_plan *, const struct copy_item *);

@@ -1,7 +1,6 @@
 #include "cli/mirror/hash_cache.h"
 
 #include "base/memory.h"
-#include "cli/line/call.h"
 #include "cli/mirror/local_source.h"
 
 #include <errno.h>
@@ -101,14 +100,15 @@ write_file(const char *path, struct view content)
 }
 
 void
-hash_cache_save(struct hash_cache *self)
+hash_cache_save(struct hash_cache *self, const struct frontend *frontend)
 {
     if (self->present.length == 0)
         return;
     qsort(self->present.at, self->present.length / sizeof(uint64_t), sizeof(uint64_t), by_value);
     if (!write_file(self->path, bytes_view(&self->present)) && self->has_read)
-        call_notice("%s cannot be written: %s. So each run reads all files; set XDG_CACHE_HOME",
-            self->path, strerror(errno));
+        frontend_notice(frontend,
+            "%s cannot be written: %s. So each run reads all files; set XDG_CACHE_HOME", self->path,
+            strerror(errno));
 }
 
 void

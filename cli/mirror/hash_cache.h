@@ -10,6 +10,7 @@
  */
 
 #include "base/bytes.h"
+#include "cli/mirror/frontend.h"
 #include "cli/mirror/local.h"
 
 #include <stdint.h>
@@ -23,7 +24,7 @@ struct hash_cache {
 };
 
 void hash_cache_init(struct hash_cache *, const char *top);
-void hash_cache_save(struct hash_cache *);
+void hash_cache_save(struct hash_cache *, const struct frontend *);
 /* Move the present entries to the earlier entries, between two runs in the same process. */
 void hash_cache_merge(struct hash_cache *);
 void hash_cache_fini(struct hash_cache *);

@@ -1,8 +1,10 @@
 #include "cli/mirror/local.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/outcome.h"
 #include "base/system/nofollow.h"
 #include "conf/places.h"
 
@@ -10,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -18,6 +21,25 @@
 #include <sys/random.h>
 #include <unistd.h>
 #include <xxhash.h>
+
+enum knarr_outcome
+local_refuse(struct knarr_result *result, const char *file, const char *act, int error)
+{
+    char shown[PATH_MAX];
+    struct report report;
+
+    remedy_escape(shown, sizeof shown, file);
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", shown, act) == RETRY
+        ? KNARR_RETRY
+        : KNARR_REFUSED;
+    if (error == ELOOP)
+        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, shown,
+            act);
+    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
+    snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
+    snprintf(result->reason, sizeof result->reason, "%s", report.text);
+    return result->outcome;
+}
 
 const char *
 local_name(const char *path)

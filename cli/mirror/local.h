@@ -16,10 +16,7 @@ struct tree_file {
     const char *path;  /* the whole path, only for messages */
 };
 
-/*
- * Fill the result with an error such as "FILE cannot be ACT: No such file or directory".  In
- * local_target.c, because knarrd links local.c, and has its own function of this name.
- */
+/* Fill the result with an error such as "FILE cannot be ACT: No such file or directory". */
 enum knarr_outcome local_refuse(struct knarr_result *, const char *file, const char *act,
     int error);
 

@@ -5,10 +5,9 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/system/nofollow.h"
-#include "cli/line/call.h"
-#include "cli/line/options.h"
 #include "cli/mirror/local.h"
 #include "client/put.h"
+#include "client/session.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -154,8 +153,8 @@ is_torn(const struct local_source *self)
     if (!reads_the_same(self))
         return true;
     if (now.st_size > self->offset)
-        call_notice("%s grew while it was read; the copy ends after %jd bytes", self->name,
-            (intmax_t) self->offset);
+        frontend_notice(self->frontend, "%s grew while it was read; the copy ends after %jd bytes",
+            self->name, (intmax_t) self->offset);
     return false;
 }
 
@@ -180,16 +179,24 @@ read_next(struct local_source *self, void *into, size_t capacity)
 }
 
 static ssize_t
-read_more(void *context, void *into, size_t capacity)
+read_checked(struct local_source *self, void *into, size_t capacity)
 {
-    struct local_source *self = context;
     const ssize_t got = read_next(self, into, capacity);
 
-    if (got > 0)
-        progress_add(&self->progress, (uint64_t) got);
     if (self->sum && (got == 0 || (uint64_t) self->offset == self->size))
         self->is_torn = is_torn(self);
     return self->is_torn || (self->is_cancelled && *self->is_cancelled) ? -1 : got;
+}
+
+static ssize_t
+read_more(void *context, void *into, size_t capacity)
+{
+    struct local_source *self = context;
+    const ssize_t got = read_checked(self, into, capacity);
+
+    if (got > 0)
+        frontend_count(self->frontend, 0, (uint64_t) got);
+    return got;
 }
 
 void *
@@ -200,7 +207,7 @@ source_read_small(struct local_source *self, size_t *length)
 
     *length = 0;
     do {
-        got = read_more(self, bytes + *length, sizeof bytes - *length);
+        got = read_checked(self, bytes + *length, sizeof bytes - *length);
         *length += got > 0 ? (size_t) got : 0;
     } while (got > 0 && *length < sizeof bytes);
     return got == 0 ? memory_copy(bytes, *length) : NULL;
@@ -219,11 +226,11 @@ start_again(struct local_source *self)
  * may have stored the file, so only a plain replacement can be repeated.
  */
 static bool
-goes_to_next_leader(const struct local_source *self,
+goes_to_next_leader(const struct local_source *self, const struct knarr *knarr,
     const struct knarr_write_options *write_options, const struct knarr_result *result)
 {
     const bool has_lost_leader =
-        strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && strchr(options.endpoint, ',');
+        strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && knarr->nodes;
     const bool can_rewind = self->sum && self->offset > self->start;
     const bool is_idempotent = write_options->how == KNARR_REPLACE && write_options->version == 0;
 
@@ -238,15 +245,13 @@ source_put(struct local_source *self, struct knarr *knarr, const char *uri,
         self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
     const int whole_fd = self->offset == 0 ? self->fd : -1;
 
-    progress_begin(&self->progress, local_name(self->name), left);
-    self->progress.whole = self->whole;
     put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
-    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, write_options, result); i++) {
+    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, knarr, write_options, result);
+         i++) {
         knarr_result_clear(result);
         start_again(self);
         put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
     }
-    progress_end(&self->progress);
     if (self->error)
         return local_refuse(result, self->name, "read", self->error);
     if (self->is_torn) {
@@ -312,6 +317,13 @@ has_hole_after(const struct local_source *self, uint64_t offset)
     return hole >= 0 && (uint64_t) hole < self->size;
 }
 
+static bool
+copy_entry(void *into, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) into = *entry;
+    return true;
+}
+
 enum knarr_outcome
 source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri,
     const struct knarr_write_options *write_options, struct knarr_result *result)
@@ -319,7 +331,7 @@ source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri
     struct knarr_entry head = { .size = 0 };
     bool is_sent;
 
-    knarr_describe(knarr, uri, call_copy_entry, &head, result);
+    knarr_describe(knarr, uri, copy_entry, &head, result);
     knarr_result_clear(result);
     if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size ||
         has_hole_after(self, head.size))
@@ -327,8 +339,8 @@ source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri
     is_sent = source_starts_with(self, head.size, head.hash) &&
         put_tail(self, &head, knarr, uri, write_options, result);
     content_hash_free(&self->hash);
-    if (is_sent && self->whole)
-        progress_add(self->whole, head.size);
+    if (is_sent)
+        frontend_count(self->frontend, 0, head.size);
     if (is_sent)
         return result->outcome;
     start_again(self);

@@ -14,8 +14,8 @@
  */
 
 #include "base/content_hash.h"
+#include "cli/mirror/frontend.h"
 #include "cli/mirror/local.h"
-#include "cli/output/progress.h"
 #include "client/knarr.h"
 
 #include <stdatomic.h>
@@ -34,8 +34,7 @@ struct local_source {
     XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */
     bool is_torn;
     const atomic_bool *is_cancelled; /* by another thread; or NULL */
-    struct progress *whole;          /* the progress of many files, set by the caller; or NULL */
-    struct progress progress;
+    const struct frontend *frontend; /* set it before you send the file, or read it whole */
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };
 

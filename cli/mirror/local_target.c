@@ -1,15 +1,11 @@
 #include "cli/mirror/local_target.h"
 
 #include "base/disk.h"
-#include "base/health/remedy.h"
 #include "base/memory.h"
-#include "base/outcome.h"
 #include "base/system/nofollow.h"
-#include "cli/line/past.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,31 +17,11 @@ enum { TRIES = 5 }; /* if clients replace the file during the transfer */
 
 struct local_target {
     int fd;
-    int error;     /* errno of the failed call, or 0 */
-    off_t written; /* of a temporary file */
-    struct progress progress, *whole;
+    int error;                    /* errno of the failed call, or 0 */
+    off_t written;                /* of a temporary file */
+    struct stream_target *stream; /* or NULL */
+    const struct frontend *frontend;
 };
-
-static char last_printed = '\n';
-
-enum knarr_outcome
-local_refuse(struct knarr_result *result, const char *file, const char *act, int error)
-{
-    char shown[PATH_MAX];
-    struct report report;
-
-    remedy_escape(shown, sizeof shown, file);
-    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", shown, act) == RETRY
-        ? KNARR_RETRY
-        : KNARR_REFUSED;
-    if (error == ELOOP)
-        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, shown,
-            act);
-    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
-    snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
-    snprintf(result->reason, sizeof result->reason, "%s", report.text);
-    return result->outcome;
-}
 
 struct knarr_read_options
 target_verified_options(const struct knarr_read_options *given)
@@ -57,14 +33,18 @@ target_verified_options(const struct knarr_read_options *given)
     return read_options;
 }
 
+/* Read a range of a file. The server verifies the content if that is the whole file. */
 static void
-get_verified(struct knarr *knarr, const char *uri,
-    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+fetch(struct local_target *self, struct knarr *knarr, const char *uri, uint64_t offset,
+    uint64_t length, bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     const struct knarr_read_options verified = target_verified_options(read_options);
+    const struct past_reader *past = self->frontend->past;
+    const bool is_whole = offset == 0 && length == UINT64_MAX;
 
-    past_get(knarr, uri, 0, UINT64_MAX, take, context, &verified, result);
+    (past ? past->get : knarr_get)(knarr, uri, offset, length, take, self,
+        is_whole ? &verified : read_options, result);
 }
 
 static bool
@@ -72,13 +52,13 @@ take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
 {
     struct local_target *self = context;
 
+    (void) size;
     if (disk_append_sparse(self->fd, bytes, length, self->written) != 0) {
         self->error = errno;
         return false;
     }
     self->written += (off_t) length;
-    self->progress.total = size;
-    progress_add(&self->progress, length);
+    frontend_count(self->frontend, 0, length);
     return true;
 }
 
@@ -89,7 +69,8 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
     const char *at = bytes;
     size_t left = length;
 
-    self->progress.total = size;
+    if (self->stream->file_size)
+        *self->stream->file_size = size;
     while (left > 0) {
         ssize_t put = write(self->fd, at, left);
 
@@ -102,8 +83,8 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
             left -= (size_t) put;
         }
     }
-    last_printed = at[-1];
-    progress_add(&self->progress, length);
+    self->stream->last_byte = at[-1];
+    frontend_count(self->frontend, 0, length);
     return true;
 }
 
@@ -118,11 +99,8 @@ fill(struct local_target *self, struct knarr *knarr, const char *uri,
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
     for (int i = 1;; i++) {
-        progress_begin(&self->progress, local_name(uri), UINT64_MAX);
-        self->progress.whole = self->whole;
         self->written = 0;
-        get_verified(knarr, uri, take_sparse, self, read_options, result);
-        progress_end(&self->progress);
+        fetch(self, knarr, uri, 0, UINT64_MAX, take_sparse, read_options, result);
         if (!is_conflict(result) || i == TRIES)
             return result->outcome;
         if (ftruncate(self->fd, 0) != 0) {
@@ -198,11 +176,11 @@ temporary_close(struct temporary *self)
 
 static enum knarr_outcome
 replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_read_options *read_options, struct progress *whole,
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
     struct knarr_result *result)
 {
     struct temporary temporary = temporary_open(target);
-    struct local_target self = { temporary.fd, temporary.fd < 0 ? errno : 0, .whole = whole };
+    struct local_target self = { temporary.fd, temporary.fd < 0 ? errno : 0, .frontend = frontend };
     int error;
 
     if (self.fd >= 0)
@@ -218,25 +196,31 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_f
     return error ? local_refuse(result, target.path, "written", error) : result->outcome;
 }
 
-/*
- * Download into a device or a pipe, and close it; -1 stands for errno.  The reader already has the
- * first bytes, so a second attempt is impossible.
- */
+/* The reader of a stream already has the first bytes, so a second attempt is impossible. */
+enum knarr_outcome
+target_stream(struct knarr *knarr, const char *uri, struct stream_target *stream,
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
+    struct knarr_result *result)
+{
+    struct local_target self = { .fd = stream->fd, .stream = stream, .frontend = frontend };
+
+    fetch(&self, knarr, uri, stream->offset, stream->length, take, read_options, result);
+    return self.error ? local_refuse(result, stream->name, "written", self.error) : result->outcome;
+}
+
+/* Download into a device or a pipe, and close it; -1 stands for errno. */
 static enum knarr_outcome
 write_through(struct knarr *knarr, const struct knarr_entry *entry, int fd, const char *path,
-    const struct knarr_read_options *read_options, struct knarr_result *result)
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
+    struct knarr_result *result)
 {
-    struct local_target self = { .fd = fd };
+    struct stream_target stream = { fd, path, .length = UINT64_MAX };
 
-    if (self.fd < 0) {
-        self.error = errno;
-    } else {
-        progress_begin(&self.progress, local_name(entry->uri), UINT64_MAX);
-        get_verified(knarr, entry->uri, take, &self, read_options, result);
-        progress_end(&self.progress);
-        close(self.fd);
-    }
-    return self.error ? local_refuse(result, path, "written", self.error) : result->outcome;
+    if (fd < 0)
+        return local_refuse(result, path, "written", errno);
+    target_stream(knarr, entry->uri, &stream, read_options, frontend, result);
+    close(fd);
+    return result->outcome;
 }
 
 static bool
@@ -265,19 +249,20 @@ is_link_to_special(struct tree_file target)
 
 enum knarr_outcome
 target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_read_options *read_options, struct progress *whole,
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
     struct knarr_result *result)
 {
     memset(result, 0, sizeof *result);
     if (is_special(target))
         return write_through(knarr, entry, nofollow_open(target.top_fd, target.below, O_WRONLY),
-            target.path, read_options, result);
-    return replace_file(knarr, entry, target, read_options, whole, result);
+            target.path, read_options, frontend, result);
+    return replace_file(knarr, entry, target, read_options, frontend, result);
 }
 
 enum knarr_outcome
 target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_read_options *read_options, struct knarr_result *result)
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
+    struct knarr_result *result)
 {
     struct knarr_entry masked = *entry;
     const mode_t mask = umask(0);
@@ -287,9 +272,9 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fil
     if (is_link_to_special(target))
         return write_through(knarr, entry,
             openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC), target.path, read_options,
-            result);
+            frontend, result);
     masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
-    return target_copy(knarr, &masked, target, read_options, NULL, result);
+    return target_copy(knarr, &masked, target, read_options, frontend, result);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
@@ -355,31 +340,4 @@ target_store_batch(const struct knarr_file *files, const struct tree_file target
         is_stored[i] = temporary_close(temporary) == 0 && temporary->is_complete;
     }
     sigprocmask(SIG_SETMASK, &before, NULL);
-}
-
-/* ---- standard output --------------------------------------------------------------------- */
-
-enum knarr_outcome
-target_print(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
-    const struct knarr_read_options *read_options, struct knarr_result *result)
-{
-    struct local_target self = { .fd = STDOUT_FILENO };
-
-    fflush(stdout);
-    /* On a terminal, the progress line would overwrite the content. */
-    progress_begin(&self.progress, isatty(STDOUT_FILENO) ? NULL : local_name(uri), UINT64_MAX);
-    if (offset == 0 && length == UINT64_MAX)
-        get_verified(knarr, uri, take, &self, read_options, result);
-    else
-        past_get(knarr, uri, offset, length, take, &self, read_options, result);
-    progress_end(&self.progress);
-    return self.error ? local_refuse(result, "standard output", "written", self.error)
-                      : result->outcome;
-}
-
-void
-target_print_end(void)
-{
-    if (isatty(STDOUT_FILENO) && last_printed != '\n')
-        putchar('\n');
 }

@@ -12,8 +12,8 @@
  * version.  Long runs of zeros become holes.  The server verifies a whole file.
  */
 
+#include "cli/mirror/frontend.h"
 #include "cli/mirror/local.h"
-#include "cli/output/progress.h"
 #include "client/knarr.h"
 
 /*
@@ -21,14 +21,11 @@
  * of the local file becomes the result's reason.
  */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct tree_file,
-    const struct knarr_read_options *, struct knarr_result *);
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 
-/*
- * Fetch a file of a tree: the mode is exact, a link is never followed, and `whole` counts the
- * bytes.
- */
+/* Fetch a file of a tree: the mode is exact, and a link is never followed. */
 enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struct tree_file,
-    const struct knarr_read_options *, struct progress *whole, struct knarr_result *);
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 
 /*
  * Store the files of a batch that was read, with a single sync for all files.  Set is_stored[i] for
@@ -38,12 +35,16 @@ enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struc
 void target_store_batch(const struct knarr_file *, const struct tree_file targets[],
     const bool is_new[], size_t count, bool is_stored[]);
 
-/* Print bytes [offset, offset + length) on standard output. */
-enum knarr_outcome target_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
-    const struct knarr_read_options *, struct knarr_result *);
-
-/* Add a newline on a terminal, if the content did not end with a newline. */
-void target_print_end(void);
+/* Write the bytes [offset, offset + length) to a descriptor. `name` stands for it in an error. */
+struct stream_target {
+    int fd;
+    const char *name;
+    uint64_t offset, length;
+    uint64_t *file_size; /* gets the size as soon as the server tells it; or NULL */
+    char last_byte;      /* that was written */
+};
+enum knarr_outcome target_stream(struct knarr *, const char *uri, struct stream_target *,
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 
 /* Return the options, with verification by the server switched on.  The argument may be NULL. */
 struct knarr_read_options target_verified_options(const struct knarr_read_options *);

@@ -1,14 +1,14 @@
 #include "cli/mirror/own_secrets.h"
 
 #include "base/memory.h"
+#include "base/names/path.h"
 #include "base/system/nofollow.h"
-#include "cli/line/call.h"
-#include "cli/line/options.h"
 #include "cli/mirror/local.h"
 #include "conf/named_files.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define CURVE_SECRET "*_secret"
@@ -90,7 +90,7 @@ stamp_of(const char *file)
 
 /* Settings that cannot be loaded, as with --endpoint on another machine, still have their file. */
 bool
-own_secrets_read(struct own_secrets *self)
+own_secrets_read(struct own_secrets *self, const char *given_conf_file)
 {
     const struct own_secret *first = self->list;
     struct conf_problems problems = { 0 };
@@ -98,9 +98,9 @@ own_secrets_read(struct own_secrets *self)
     const uint64_t stamp = stamp_of(self->conf_file); /* before the read, to miss no change */
     const char *file;
 
-    conf_load(&conf, options.config, &problems);
+    conf_load(&conf, given_conf_file, &problems);
     file = conf ? conf->file : problems.file;
-    if (file && (conf || options.config || strchr(file, '/'))) { /* else no file was found */
+    if (file && (conf || given_conf_file || strchr(file, '/'))) { /* else no file was found */
         add_file(self, file);
         add_future_keys(self, file);
         self->conf_stamp =

@@ -23,7 +23,7 @@ struct own_secrets {
 };
 
 /* Add what ov.conf names now. A file that was a secret once stays one. True: there are more now. */
-bool own_secrets_read(struct own_secrets *);
+bool own_secrets_read(struct own_secrets *, const char *given_conf_file /* or NULL */);
 bool own_secrets_are_outdated(const struct own_secrets *); /* ov.conf has changed */
 void own_secrets_fini(struct own_secrets *);
 

@@ -37,7 +37,7 @@ read_more(void *context, void *into, size_t capacity)
     got = (uint64_t) (self->into - (char *) into);
     relay->read_options.version = self->read.version;
     self->offset += got;
-    progress_add(relay->progress, got);
+    frontend_count(relay->frontend, 0, got);
     return (ssize_t) got;
 }
 

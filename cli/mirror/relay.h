@@ -9,14 +9,14 @@
  * the source is replaced, the copy fails and the target stays unchanged.
  */
 
-#include "cli/output/progress.h"
+#include "cli/mirror/frontend.h"
 #include "client/knarr.h"
 
 struct relay {
     struct knarr *reader;
     const char *source; /* as in knarr_get */
     struct knarr_read_options read_options;
-    struct progress *progress;
+    const struct frontend *frontend;
 };
 
 /* Copy the source to `uri`.  After a failed read, the result has the reason of the read. */

@@ -4,8 +4,6 @@
 #include "base/content_hash.h"
 #include "base/hex.h"
 #include "base/system/nofollow.h"
-#include "cli/line/options.h"
-#include "cli/line/past.h"
 #include "cli/mirror/local.h"
 
 #include <errno.h>
@@ -20,24 +18,6 @@ bool
 symlink_is_marked(const struct knarr_entry *entry)
 {
     return !entry->is_directory && attributes_get(entry->attributes, SYMLINK_MARK).at;
-}
-
-static bool
-take_mark(void *is_link, const struct knarr_entry *entry)
-{
-    *(bool *) is_link = symlink_is_marked(entry);
-    return true;
-}
-
-bool
-symlink_ask(struct knarr *knarr, const struct knarr_entry *entry, struct knarr_result *result)
-{
-    bool is_link = false;
-
-    *result = (struct knarr_result){ .outcome = KNARR_DONE };
-    if (!entry->is_directory && entry->size < PATH_MAX)
-        (options.at ? past_stat : knarr_describe)(knarr, entry->uri, take_mark, &is_link, result);
-    return is_link;
 }
 
 /* Read the target and the status of a link, like readlink() and lstat(). */
@@ -111,14 +91,15 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
  */
 enum knarr_outcome
 symlink_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file link,
-    struct knarr_result *result)
+    const struct frontend *frontend, struct knarr_result *result)
 {
     const struct knarr_read_options read_options = { .consistency = KNARR_FRESH, .verifies = true };
     char target[PATH_MAX] = "";
     int error = 0;
 
-    if (past_get(knarr, entry->uri, 0, UINT64_MAX, take_target, target, &read_options, result) ==
-        KNARR_DONE)
+    (frontend->past ? frontend->past->get : knarr_get)(knarr, entry->uri, 0, UINT64_MAX,
+        take_target, target, &read_options, result);
+    if (result->outcome == KNARR_DONE)
         error = local_make_link(target, link, entry->mtime_ns);
     else if (*result->source && !*target)
         error = EINVAL;

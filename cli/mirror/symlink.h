@@ -8,6 +8,7 @@
  * treats the link like any other file, and a place never has a link that a program could follow.
  */
 
+#include "cli/mirror/frontend.h"
 #include "cli/mirror/local.h"
 #include "client/knarr.h"
 
@@ -15,11 +16,6 @@
 
 /* Return true if the entry stands for a link.  The entry must come with its attributes. */
 bool symlink_is_marked(const struct knarr_entry *);
-/*
- * Ask the server the same about an entry without attributes, also with --at.  Errors are in the
- * result.
- */
-bool symlink_ask(struct knarr *, const struct knarr_entry *, struct knarr_result *);
 
 /* Return true if the target of the local link has the hash, which is in hexadecimal. */
 bool symlink_has_hash(struct tree_file, const char *hash);
@@ -29,6 +25,6 @@ enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri
     const struct knarr_write_options *, struct knarr_result *);
 /* Replace a file or a link in one step, but never a directory. */
 enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, struct tree_file,
-    struct knarr_result *);
+    const struct frontend *, struct knarr_result *);
 
 #endif

@@ -4,44 +4,20 @@
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "base/system/nofollow.h"
-#include "cli/line/options.h"
-#include "cli/mirror/copy_plan.h"
-#include "cli/mirror/exclude_options.h"
 #include "cli/mirror/local.h"
 #include "cli/mirror/local_source.h"
 #include "cli/mirror/local_target.h"
 #include "cli/mirror/symlink.h"
-#include "cli/output/json.h"
-#include "cli/output/receipt.h"
-#include "cli/output/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 enum { POLL_MS = 200 };
-
-static int is_dry_run, ignores_existing;
-
-const struct poptOption folder_options[] = {
-    INCLUDE_OPTIONS(exclude_options),
-    { "ignore-existing", 0, POPT_ARG_NONE, &ignores_existing, 0,
-        "copy only the files that the target lacks", NULL },
-    { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "list the files to copy, and change nothing",
-        NULL },
-    POPT_TABLEEND,
-};
-
-bool
-folder_has_options(void)
-{
-    return exclude_options_are_given() || is_dry_run || ignores_existing;
-}
 
 struct batch {
     struct knarr_file files[KNARR_BATCH_FILES];
@@ -51,44 +27,42 @@ struct batch {
     size_t count;
 };
 
-struct folder;
+struct tree_copy;
 
 /* The steps that differ between upload and download. */
 struct direction {
-    const char *done, *planned; /* words for the last line */
-    /* Creates a missing directory, or prepares an existing directory.  False: a printed error. */
-    bool (*enter)(struct folder *, struct copy_item *, const char *path, const char *uri);
-    void (*copy)(struct folder *, struct copy_item *, const char *path, const char *uri);
-    void (*copy_batch)(struct folder *);
+    /* Creates a missing directory, or prepares an existing directory.  False: a reported error. */
+    bool (*enter)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
+    void (*copy)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
+    void (*copy_batch)(struct tree_copy *);
     /* Sets the mode, and the time of a directory. */
-    void (*finish)(struct folder *, const struct copy_item *, const char *path, const char *uri);
+    void (*finish)(struct tree_copy *, const struct copy_item *, const char *path, const char *uri);
 };
 
-struct folder {
-    struct copy_plan plan;
+struct tree_copy {
+    struct copy_plan *plan;
     const struct direction *direction;
     const struct knarr_write_options *write_options;
     const struct knarr_read_options *read_options;
     struct batch *batch;
-    uint64_t copied;
     enum { TIMES_UNKNOWN, TIMES_STORED, TIMES_LOST } times; /* of directories, on the server */
 };
 
 static void
-count_file(struct folder *self, bool is_copied)
+count_file(struct tree_copy *self, bool is_copied)
 {
-    self->copied += is_copied;
-    progress_add_file(&self->plan.progress);
+    self->plan->copied += is_copied;
+    frontend_count(self->plan->frontend, 1, 0);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
 
 static void
-batch_run(struct folder *self)
+batch_run(struct tree_copy *self)
 {
     struct batch *batch = self->batch;
 
-    if (!self->plan.is_aborted)
+    if (!self->plan->is_aborted)
         self->direction->copy_batch(self);
     for (size_t i = 0; i < batch->count; i++) {
         knarr_result_clear(&batch->files[i].result);
@@ -101,7 +75,7 @@ batch_run(struct folder *self)
 
 /* Add a file, and run the batch when full.  The batch takes `file.bytes`. */
 static void
-batch_add(struct folder *self, const struct copy_item *item, const char *path,
+batch_add(struct tree_copy *self, const struct copy_item *item, const char *path,
     struct knarr_file file)
 {
     struct batch *batch = self->batch;
@@ -118,63 +92,63 @@ batch_add(struct folder *self, const struct copy_item *item, const char *path,
 /* ---- to the server ----------------------------------------------------------------------- */
 
 static void
-end_put(struct folder *self, const char *uri, uint64_t stamp, struct knarr_result *result)
+end_put(struct tree_copy *self, const char *uri, uint64_t stamp, struct knarr_result *result)
 {
-    hash_cache_add(&self->plan.hashes, stamp, result->hash);
-    if (options.json || options.receipt)
-        progress_end(&self->plan.progress);
-    receipt_print(uri, result, true);
-    count_file(self, copy_check_result(&self->plan, result));
+    hash_cache_add(&self->plan->hashes, stamp, result->hash);
+    self->plan->frontend->on_receipt(self->plan->frontend->context, uri, result);
+    count_file(self, copy_check_result(self->plan, result));
 }
 
 static void
-put_alone(struct folder *self, const char *path, const char *uri, bool has_grown)
+put_alone(struct tree_copy *self, const char *path, const char *uri, bool has_grown)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
     struct local_source source;
 
-    if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path))) {
-        copy_report_errno(&self->plan, path, "read");
+    if (!source_open_in_tree(&source, copy_tree_file(self->plan, path))) {
+        copy_report_errno(self->plan, path, "read");
         count_file(self, false);
         return;
     }
     write_options.mode = source.mode;
     write_options.mtime_ns = source.mtime_ns;
-    source.whole = &self->plan.progress;
-    source.is_cancelled = self->plan.is_cancelled;
-    (has_grown ? source_put_grown : source_put)(&source, self->plan.knarr, uri, &write_options,
+    source.frontend = self->plan->frontend;
+    source.is_cancelled = self->plan->is_cancelled;
+    (has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri, &write_options,
         &result);
     source_close(&source);
     end_put(self, uri, source.stamp, &result);
 }
 
 static void
-put_batch(struct folder *self)
+put_batch(struct tree_copy *self)
 {
     struct batch *batch = self->batch;
 
-    knarr_write_batch(self->plan.knarr, batch->files, batch->count, self->write_options);
-    for (size_t i = 0; i < batch->count && !self->plan.is_aborted; i++) {
+    knarr_write_batch(self->plan->knarr, batch->files, batch->count, self->write_options);
+    for (size_t i = 0; i < batch->count && !self->plan->is_aborted; i++) {
         struct knarr_file *file = &batch->files[i];
 
         if (file->result.outcome == KNARR_RETRY && file->result.seq == 0) {
             put_alone(self, batch->paths[i], file->uri, false);
             continue;
         }
-        progress_add(&self->plan.progress, file->length);
+        frontend_count(self->plan->frontend, 0, file->length);
         end_put(self, file->uri, batch->stamps[i], &file->result);
     }
 }
 
 /* Read a whole file for a batch.  False: the file is too large for a batch, or cannot be read. */
 static bool
-read_small(struct folder *self, struct copy_item *item, const char *path, struct knarr_file *file)
+read_small(struct tree_copy *self, struct copy_item *item, const char *path,
+    struct knarr_file *file)
 {
     struct local_source source;
 
-    if (!source_open_in_tree(&source, copy_tree_file(&self->plan, path)))
+    if (!source_open_in_tree(&source, copy_tree_file(self->plan, path)))
         return false;
+    source.frontend = self->plan->frontend;
     item->stamp = source.stamp;
     file->mode = source.mode;
     file->mtime_ns = source.mtime_ns;
@@ -184,18 +158,18 @@ read_small(struct folder *self, struct copy_item *item, const char *path, struct
 }
 
 static void
-put_link(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
+put_link(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_result result;
 
-    symlink_put(self->plan.knarr, copy_tree_file(&self->plan, path), uri, self->write_options,
+    symlink_put(self->plan->knarr, copy_tree_file(self->plan, path), uri, self->write_options,
         &result);
-    progress_add(&self->plan.progress, item->size);
+    frontend_count(self->plan->frontend, 0, item->size);
     end_put(self, uri, 0, &result);
 }
 
 static void
-put_file(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+put_file(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_file file = { .uri = uri };
 
@@ -212,7 +186,7 @@ put_file(struct folder *self, struct copy_item *item, const char *path, const ch
  * missed quorum.
  */
 static bool
-put_directory(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+put_directory(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
@@ -222,15 +196,15 @@ put_directory(struct folder *self, struct copy_item *item, const char *path, con
     if (!item->needs_copy)
         return true;
     if (item->replaces_link) {
-        knarr_remove(self->plan.knarr, uri, false, &write_options, &result);
-        copy_check_result(&self->plan, &result);
+        knarr_remove(self->plan->knarr, uri, false, &write_options, &result);
+        copy_check_result(self->plan, &result);
     }
     write_options.mode = item->mode;
-    knarr_mkdir(self->plan.knarr, uri, &write_options, &result);
+    knarr_mkdir(self->plan->knarr, uri, &write_options, &result);
     if (strcmp(result.cause, "already_exists") == 0 && !item->is_blocked)
         result.outcome = KNARR_DONE; /* another client was faster */
     exists = result.seq > 0;
-    return copy_check_result(&self->plan, &result) || exists;
+    return copy_check_result(self->plan, &result) || exists;
 }
 
 /*
@@ -238,7 +212,8 @@ put_directory(struct folder *self, struct copy_item *item, const char *path, con
  * directories, which the first directory shows.
  */
 static void
-put_attributes(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
+put_attributes(struct tree_copy *self, const struct copy_item *item, const char *path,
+    const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
@@ -247,10 +222,10 @@ put_attributes(struct folder *self, const struct copy_item *item, const char *pa
     if (item->mode == 0 || (!item->has_other_mode && self->times == TIMES_LOST))
         return;
     write_options.mtime_ns = item->is_directory ? item->mtime_ns : 0;
-    knarr_chmod(self->plan.knarr, uri, item->mode, &write_options, &result);
-    if (copy_check_result(&self->plan, &result) && item->is_directory &&
+    knarr_chmod(self->plan->knarr, uri, item->mode, &write_options, &result);
+    if (copy_check_result(self->plan, &result) && item->is_directory &&
         self->times == TIMES_UNKNOWN)
-        self->times = copy_has_time(&self->plan, item) ? TIMES_STORED : TIMES_LOST;
+        self->times = copy_has_time(self->plan, item) ? TIMES_STORED : TIMES_LOST;
 }
 
 static bool
@@ -301,15 +276,10 @@ await_quorum(struct copy_plan *plan, const struct knarr_write_options *write_opt
     }
 }
 
-/*
- * Wait for the backups of the files that the server already had, so that all files get the same
- * guarantee.
- */
-static void
-await_earlier_files(struct folder *self)
+void
+tree_await_backups(struct copy_plan *plan, const struct knarr_write_options *given)
 {
-    struct copy_plan *plan = &self->plan;
-    struct knarr_write_options write_options = *self->write_options;
+    struct knarr_write_options write_options = *given;
     struct knarr_result result;
 
     if (write_options.wait)
@@ -323,39 +293,37 @@ await_earlier_files(struct folder *self)
     copy_check_result(plan, &result);
 }
 
-static const struct direction upload = { "sent", "to send", put_directory, put_file, put_batch,
-    put_attributes };
+static const struct direction upload = { put_directory, put_file, put_batch, put_attributes };
 
 /* ---- from the server --------------------------------------------------------------------- */
 
 /*
- * Print an error and return true if the path exists, although the listing lacked the name.  The
+ * Report an error and return true if the path exists, although the listing lacked the name.  The
  * disk then confuses two names, as exFAT does with "a" and "A".
  */
 static bool
-refuses_alias(struct folder *self, bool is_new, const char *path, const char *uri)
+refuses_alias(struct tree_copy *self, bool is_new, const char *path, const char *uri)
 {
-    const struct tree_file file = copy_tree_file(&self->plan, path);
+    const struct tree_file file = copy_tree_file(self->plan, path);
 
     if (!is_new || !nofollow_stat(file.top_fd, file.below, &(struct stat){ 0 }))
         return false;
-    progress_end(&self->plan.progress);
-    self->plan.code = call_failed(LOCAL_ALIAS, uri, path);
+    copy_fail(self->plan, LOCAL_ALIAS, uri, path);
     return true;
 }
 
 static void
-get_alone(struct folder *self, const struct knarr_entry *entry, const char *path)
+get_alone(struct tree_copy *self, const struct knarr_entry *entry, const char *path)
 {
     struct knarr_result result;
 
-    target_copy(self->plan.knarr, entry, copy_tree_file(&self->plan, path), self->read_options,
-        &self->plan.progress, &result);
-    count_file(self, copy_check_result(&self->plan, &result));
+    target_copy(self->plan->knarr, entry, copy_tree_file(self->plan, path), self->read_options,
+        self->plan->frontend, &result);
+    count_file(self, copy_check_result(self->plan, &result));
 }
 
 static void
-get_batch(struct folder *self)
+get_batch(struct tree_copy *self)
 {
     struct batch *batch = self->batch;
     const struct knarr_read_options read_options = target_verified_options(self->read_options);
@@ -363,8 +331,8 @@ get_batch(struct folder *self)
     bool is_stored[KNARR_BATCH_FILES];
 
     for (size_t i = 0; i < batch->count; i++)
-        targets[i] = copy_tree_file(&self->plan, batch->paths[i]);
-    knarr_read_batch(self->plan.knarr, batch->files, batch->count, &read_options);
+        targets[i] = copy_tree_file(self->plan, batch->paths[i]);
+    knarr_read_batch(self->plan->knarr, batch->files, batch->count, &read_options);
     target_store_batch(batch->files, targets, batch->is_new, batch->count, is_stored);
     for (size_t i = 0; i < batch->count; i++) {
         const struct knarr_file *file = &batch->files[i];
@@ -373,9 +341,9 @@ get_batch(struct folder *self)
             .mtime_ns = file->mtime_ns };
 
         if (is_stored[i]) {
-            progress_add(&self->plan.progress, file->length);
+            frontend_count(self->plan->frontend, 0, file->length);
             count_file(self, true);
-        } else if (!self->plan.is_aborted &&
+        } else if (!self->plan->is_aborted &&
             !refuses_alias(self, batch->is_new[i], batch->paths[i], file->uri)) {
             get_alone(self, &entry, batch->paths[i]);
         }
@@ -383,24 +351,25 @@ get_batch(struct folder *self)
 }
 
 static void
-get_link(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
+get_link(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
 {
     const struct knarr_entry entry = { .uri = uri, .mtime_ns = item->mtime_ns };
     struct knarr_result result;
 
     if (refuses_alias(self, item->is_new, path, uri))
         return;
-    symlink_get(self->plan.knarr, &entry, copy_tree_file(&self->plan, path), &result);
-    progress_add(&self->plan.progress, item->size);
-    count_file(self, copy_check_result(&self->plan, &result));
+    symlink_get(self->plan->knarr, &entry, copy_tree_file(self->plan, path), self->plan->frontend,
+        &result);
+    frontend_count(self->plan->frontend, 0, item->size);
+    count_file(self, copy_check_result(self->plan, &result));
 }
 
 static void
-get_file(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+get_file(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     if (item->is_link)
         get_link(self, item, path, uri);
-    else if (item->size <= KNARR_BATCH_FILE_BYTES && !options.at)
+    else if (item->size <= KNARR_BATCH_FILE_BYTES && !self->plan->frontend->past)
         batch_add(self, item, path,
             (struct knarr_file){ .uri = uri,
                 .bytes = memory_new((size_t) item->size + 1),
@@ -451,16 +420,16 @@ make_directory(const struct copy_item *item, struct tree_file file, mode_t mode)
  * more than the final mode allows.
  */
 static bool
-get_directory(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+get_directory(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
-    const struct tree_file file = copy_tree_file(&self->plan, path);
+    const struct tree_file file = copy_tree_file(self->plan, path);
     const mode_t mode = item->mode | S_IRWXU;
 
     if (refuses_alias(self, item->is_new, path, uri))
         return false;
     if (item->needs_copy &&
-        !(*item->path ? make_directory(item, file, mode) : make_top(&self->plan, mode))) {
-        copy_report_errno(&self->plan, path, "made");
+        !(*item->path ? make_directory(item, file, mode) : make_top(self->plan, mode))) {
+        copy_report_errno(self->plan, path, "made");
         return false;
     }
     if (item->needs_copy)
@@ -476,26 +445,26 @@ get_directory(struct folder *self, struct copy_item *item, const char *path, con
  * no error.
  */
 static void
-get_attributes(struct folder *self, const struct copy_item *item, const char *path, const char *uri)
+get_attributes(struct tree_copy *self, const struct copy_item *item, const char *path,
+    const char *uri)
 {
-    const struct tree_file file = copy_tree_file(&self->plan, path);
+    const struct tree_file file = copy_tree_file(self->plan, path);
 
     (void) uri;
     if (item->is_directory)
         local_set_mtime(file, item->mtime_ns);
     if (item->has_other_mode && !local_set_mode(file, item->mode))
-        copy_report_errno(&self->plan, path, "given its mode");
+        copy_report_errno(self->plan, path, "given its mode");
 }
 
-static const struct direction download = { "fetched", "to fetch", get_directory, get_file,
-    get_batch, get_attributes };
+static const struct direction download = { get_directory, get_file, get_batch, get_attributes };
 
 /* ---- both directions --------------------------------------------------------------------- */
 
 static void
-begin_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+begin_item(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
-    if (self->plan.items.at[item->parent].is_failed)
+    if (self->plan->items.at[item->parent].is_failed)
         item->is_failed = true; /* the directory's error is enough */
     else if (item->is_directory)
         item->is_failed = !self->direction->enter(self, item, path, uri);
@@ -504,44 +473,24 @@ begin_item(struct folder *self, struct copy_item *item, const char *path, const 
 }
 
 static void
-finish_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+finish_item(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     const bool differs = item->has_other_mode || (item->is_directory && item->has_other_time);
 
     if (!item->is_failed && !item->keeps_attributes && differs)
         self->direction->finish(self, item, path, uri);
-    progress_add(&self->plan.progress, 0);
+    frontend_count(self->plan->frontend, 0, 0);
 }
 
 static void
-print_item(struct folder *self, struct copy_item *item, const char *path, const char *uri)
+visit(struct tree_copy *self, bool is_backward,
+    void (*step)(struct tree_copy *, struct copy_item *, const char *path, const char *uri))
 {
-    struct json json = { stdout, false };
+    const struct copy_items *items = &self->plan->items;
 
-    if (item->is_directory || !item->needs_copy)
-        return;
-    self->copied++;
-    if (!options.json) {
-        text_line(stdout, "%s", item->path);
-        return;
-    }
-    json_open(&json, NULL, '{');
-    json_text(&json, "uri", uri);
-    json_text(&json, "path", path);
-    json_number(&json, "size", item->size);
-    json_close(&json, '}');
-    json_end(&json);
-}
-
-static void
-visit(struct folder *self, bool is_backward,
-    void (*step)(struct folder *, struct copy_item *, const char *path, const char *uri))
-{
-    const struct copy_items *items = &self->plan.items;
-
-    for (size_t i = 0; i < items->count && !self->plan.is_aborted; i++) {
+    for (size_t i = 0; i < items->count && !self->plan->is_aborted; i++) {
         struct copy_item *item = &items->at[is_backward ? items->count - 1 - i : i];
-        char *path = copy_path(&self->plan, item), *uri = copy_uri(&self->plan, item);
+        char *path = copy_path(self->plan, item), *uri = copy_uri(self->plan, item);
 
         step(self, item, path, uri);
         free(path);
@@ -554,7 +503,7 @@ visit(struct folder *self, bool is_backward,
  * a directory may close the way to its entries.
  */
 static void
-copy_items(struct folder *self)
+copy_items(struct tree_copy *self)
 {
     self->batch = memory_new(sizeof *self->batch);
     visit(self, false, begin_item);
@@ -563,91 +512,14 @@ copy_items(struct folder *self)
     free(self->batch);
 }
 
-static void
-copy_all(struct folder *self)
+void
+tree_send(struct copy_plan *plan, const struct knarr_write_options *write_options)
 {
-    struct copy_plan *plan = &self->plan;
-
-    progress_begin_files(&plan->progress, plan->files - plan->files_there, plan->bytes_missing);
-    copy_items(self);
-    progress_end(&plan->progress);
-    hash_cache_save(&plan->hashes);
-    if (plan->is_upload && plan->files_there > 0 && !plan->is_aborted)
-        await_earlier_files(self);
-}
-
-/* Print "50,000 files: 12 sent, 49,988 were there".  With --json, standard output has only JSON. */
-static void
-print_counts(const struct folder *self)
-{
-    const struct copy_plan *plan = &self->plan;
-    const uint64_t failed = plan->files - plan->files_there - self->copied;
-    FILE *out = options.json ? stderr : stdout;
-    char files[TEXT_FIELD_BYTES], copied[TEXT_FIELD_BYTES], there[TEXT_FIELD_BYTES];
-
-    fprintf(out, "%s %s: %s %s, %s %s there", text_count(plan->files, files),
-        plan->files == 1 ? "file" : "files", text_count(self->copied, copied),
-        is_dry_run ? self->direction->planned : self->direction->done,
-        text_count(plan->files_there, there), plan->files_there == 1 ? "was" : "were");
-    if (plan->skipped > 0)
-        fprintf(out, ", %s skipped", text_count(plan->skipped, there));
-    if (failed > 0)
-        fprintf(out, ", %s failed", text_count(failed, files));
-    fputc('\n', out);
-}
-
-static enum exit_code
-run(struct folder *self)
-{
-    bool has_plan;
-
-    if (!exclude_options_read())
-        return EXIT_USAGE;
-    self->plan.excludes = exclude_options_patterns();
-    self->plan.ignores_existing = ignores_existing;
-    if (!is_dry_run)
-        interrupt_print("\nInterrupted: the same command goes on from here.\n");
-    copy_plan_make(&self->plan);
-    has_plan = !self->plan.is_aborted;
-    if (has_plan && is_dry_run)
-        visit(self, false, print_item);
-    else if (has_plan)
-        copy_all(self);
-    if (has_plan)
-        print_counts(self);
-    copy_plan_fini(&self->plan);
-    return self->plan.code;
-}
-
-enum exit_code
-folder_put(struct knarr *knarr, const char *directory, const char *uri,
-    const struct knarr_write_options *write_options)
-{
-    return run(&(struct folder){
-        .plan = { .knarr = knarr, .directory = directory, .uri = uri, .is_upload = true },
-        .direction = &upload,
-        .write_options = write_options,
-    });
+    copy_items(&(struct tree_copy){ plan, &upload, .write_options = write_options });
 }
 
 void
-folder_send(struct copy_plan *plan, const struct knarr_write_options *write_options)
+tree_fetch(struct copy_plan *plan, const struct knarr_read_options *read_options)
 {
-    struct folder self = { .plan = *plan, .direction = &upload, .write_options = write_options };
-
-    copy_items(&self);
-    *plan = self.plan;
-}
-
-enum exit_code
-folder_get(struct knarr *knarr, const char *uri, const char *directory,
-    const struct knarr_read_options *read_options)
-{
-    if (strcmp(directory, "-") == 0)
-        return call_failed("a directory cannot be printed; name a local directory");
-    return run(&(struct folder){
-        .plan = { .knarr = knarr, .directory = directory, .uri = uri },
-        .direction = &download,
-        .read_options = read_options,
-    });
+    copy_items(&(struct tree_copy){ plan, &download, .read_options = read_options });
 }

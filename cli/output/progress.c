@@ -127,8 +127,6 @@ progress_add(struct progress *self, uint64_t bytes)
 {
     uint64_t now_ms = clock_ms();
 
-    if (self->whole)
-        self = self->whole;
     self->done += bytes;
     if (!self->label || !text_is_terminal(stderr) || !is_time_to_draw(self, now_ms))
         return;

@@ -23,7 +23,6 @@ struct progress {
     const char *label;           /* NULL: print nothing */
     uint64_t total, done;        /* bytes */
     uint64_t files, total_files; /* 0: a transfer of one file */
-    struct progress *whole;      /* gets the bytes instead, if this file is one of many; or NULL */
     uint64_t began_ms, shown_ms;
     bool is_due; /* draw without the first half second */
     bool is_shown;

@@ -1,6 +1,7 @@
 #include "cli/commands/folder/folder.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/commands.h"
@@ -8,15 +9,17 @@
 #include "cli/line/options.h"
 #include "cli/mirror/watch/watcher.h"
 #include "cli/output/folders.h"
+#include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "conf/conf.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { POLL_MS = 50 };
+enum { POLL_MS = 50, STOP_S = 3 };
 
 bool
 watch_is_named(const char *word, const char *directory, const char *uri)
@@ -59,6 +62,56 @@ run_folder_list(struct call *call)
 }
 
 /* ---- folder watch ---------------------------------------------------------------------------- */
+
+static volatile sig_atomic_t is_stopping;
+
+/* Ask the watcher to stop.  The alarm ends a wait for a dead server. */
+static void
+on_stop(int number)
+{
+    (void) number;
+    is_stopping = true;
+    alarm(STOP_S);
+}
+
+static struct knarr *
+connect_again(struct report *report)
+{
+    struct call call = { .command = NULL };
+
+    call_capture_errors(report);
+    call_connect(&call);
+    call_capture_errors(NULL);
+    return call.knarr;
+}
+
+static void
+print_state(const char *uri, const char *state, bool is_healthy)
+{
+    text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN), uri,
+        state);
+}
+
+static enum exit_code
+watch(struct call *call, const char *uri, struct local_settings *local)
+{
+    const struct frontend frontend = terminal_frontend(NULL);
+    struct watch_args args = { .uri = uri,
+        .local = local,
+        .frontend = &frontend,
+        .is_stopping = &is_stopping,
+        .connect = connect_again,
+        .on_state = print_state };
+
+    if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
+        return EXIT_FAILED;
+    if (!call_connect(call))
+        return call->status;
+    args.knarr = call->knarr;
+    signal(SIGINT, on_stop);
+    signal(SIGTERM, on_stop);
+    return watch_run(&args) ? EXIT_DONE : EXIT_FAILED;
+}
 
 static const struct folder *
 find_directory(const struct folders *folders, const char *directory)
@@ -115,7 +168,7 @@ watch_external(struct call *call, const char *word, struct local_settings *local
         code = call_failed("%s is no watched folder. To add it: knarr folder add --external %s",
             word, shell_word(word).text);
     else if (code == EXIT_DONE)
-        code = watch_run(call, folder->uri, local);
+        code = watch(call, folder->uri, local);
     folders_fini(&folders);
     return code;
 }
@@ -125,7 +178,7 @@ enum exit_code
 run_folder_watch(struct call *call)
 {
     struct local_settings local = { .directory = NULL };
-    const enum exit_code code = options.parent ? watch_run(call, call->arguments[0], &local)
+    const enum exit_code code = options.parent ? watch(call, call->arguments[0], &local)
                                                : watch_external(call, call->arguments[0], &local);
 
     for (char **pattern = local.excludes; pattern && *pattern; pattern++)

@@ -14,6 +14,7 @@
 #include "base/names/shell.h"
 #include "cli/line/options.h"
 #include "cli/mirror/copy_plan.h"
+#include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 
@@ -34,7 +35,7 @@ list_leaving(void *context, const struct copy_item *stored)
     const bool leaves = was_in_excluded ||
         patterns_match(self->folder->excludes, stored->path, stored->is_directory);
 
-    if (stored->is_directory && self->plan.code == EXIT_DONE) {
+    if (stored->is_directory && !self->plan.has_failed) {
         self->is_in_excluded = leaves;
         copy_list_stored(&self->plan, stored->path, list_leaving, self);
         self->is_in_excluded = was_in_excluded;
@@ -50,15 +51,19 @@ list_leaving(void *context, const struct copy_item *stored)
 static enum exit_code
 ask(struct call *server, const struct conf_folder *folder)
 {
+    const struct frontend frontend = terminal_frontend(NULL);
     struct leaving leaving = { .folder = folder };
     char top[] = "", count[TEXT_FIELD_BYTES];
     enum exit_code code;
 
     if (!call_connect(server))
         return server->status;
-    leaving.plan = (struct copy_plan){ .knarr = server->knarr, .uri = folder->uri, .top_fd = -1 };
+    leaving.plan = (struct copy_plan){ .knarr = server->knarr,
+        .frontend = &frontend,
+        .uri = folder->uri,
+        .top_fd = -1 };
     copy_list_stored(&leaving.plan, top, list_leaving, &leaving);
-    code = leaving.plan.code;
+    code = leaving.plan.has_failed ? EXIT_FAILED : EXIT_DONE;
     copy_plan_fini(&leaving.plan);
     fflush(stdout);
     if (code != EXIT_DONE || leaving.files == 0 || options.yes)

@@ -17,10 +17,11 @@
 #include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "cli/line/arguments.h"
+#include "cli/line/exclude_options.h"
 #include "cli/line/options.h"
 #include "cli/mirror/copy_plan.h"
-#include "cli/mirror/exclude_options.h"
 #include "cli/mirror/local.h"
+#include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 
@@ -133,13 +134,15 @@ count_as(const struct conf *conf, uid_t user, char *directory, char *const *patt
     fflush(stdout); /* a notice of the child flushes it, too */
     child = fork();
     if (child == 0) {
-        struct count count = { .plan = { .directory = directory,
+        const struct frontend frontend = terminal_frontend(NULL);
+        struct count count = { .plan = { .frontend = &frontend,
+                                   .directory = directory,
                                    .is_upload = true,
                                    .excludes = patterns,
                                    .keeps_holes = keeps_holes(&conf->primary) },
             .contents = shared };
 
-        own_secrets_read(&count.plan.secrets);
+        own_secrets_read(&count.plan.secrets, frontend.conf_file);
         if (become(user))
             count_tree(&count);
         _exit(0);

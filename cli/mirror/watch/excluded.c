@@ -66,7 +66,7 @@ excluded_clear_path(struct watcher *self, char *path)
     free(stored.hash);
     if (is_there && self->are_excludes_confirmed)
         is_there = !watch_remove(self, &stored);
-    if (is_there || self->plan.code != EXIT_DONE)
+    if (is_there || self->plan.has_failed)
         return false;
     job_drop(&self->excluded, job);
     return true;

@@ -2,24 +2,19 @@
 
 #include "base/clock.h"
 #include "base/health/remedy.h"
-#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
-#include "cli/line/options.h"
 #include "cli/mirror/tree_copy.h"
-#include "cli/output/text.h"
 #include "client/news.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/magic.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/param.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -30,10 +25,7 @@ enum {
     COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
     POLL_COMPARE_MS = 60000,
     RECONNECT_MS = 500,
-    STOP_S = 3,
 };
-
-static volatile sig_atomic_t is_stopping;
 
 /* ---- the top --------------------------------------------------------------------------------- */
 
@@ -55,13 +47,13 @@ report_top(struct watcher *self, int error)
 
     errno = error;
     if (renamed)
-        self->plan.code = call_failed("%s was renamed. To follow it: knarr folder add %s %s",
-            self->top, shell_word(renamed).text, shell_word(self->plan.uri).text);
+        copy_fail(&self->plan, "%s was renamed. To follow it: knarr folder add %s %s", self->top,
+            shell_word(renamed).text, shell_word(self->plan.uri).text);
     else if (error == ELOOP || (real && strcmp(real, self->top) != 0))
-        self->plan.code =
-            call_failed("%s leads through a symbolic link, and a watcher follows none "
-                        "(remove the link, or watch the real directory)",
-                self->top);
+        copy_fail(&self->plan,
+            "%s leads through a symbolic link, and a watcher follows none "
+            "(remove the link, or watch the real directory)",
+            self->top);
     else
         copy_report_errno(&self->plan, self->top, "read");
     free(renamed);
@@ -94,10 +86,10 @@ follow_top(struct watcher *self)
     } else {
         sources_read(self, true);
         copy_plan_tops(plan);
-        folder_send(plan, &watch_write_options);
+        tree_send(plan, &watch_write_options);
     }
-    self->unusable = self->error;
-    if (plan->code != EXIT_DONE)
+    self->unusable = self->plan.error;
+    if (plan->has_failed)
         return false;
     self->unusable.text[0] = '\0';
     self->identity = identity;
@@ -124,6 +116,13 @@ misses_changes(const struct watcher *self)
     return self->lacks_watches || self->has_dropped || self->has_unwatched_names;
 }
 
+/* Returns true if there are more secrets now. */
+static bool
+read_secrets(struct watcher *self)
+{
+    return own_secrets_read(&self->plan.secrets, self->plan.frontend->conf_file);
+}
+
 static void
 begin_comparison(struct watcher *self)
 {
@@ -132,7 +131,7 @@ begin_comparison(struct watcher *self)
     self->is_comparing = true;
     self->has_dropped = false;
     self->has_unwatched_names = is_on_network(self->top);
-    own_secrets_read(&self->plan.secrets);
+    read_secrets(self);
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
     job_add(&self->listings[BACKGROUND], "");
@@ -144,7 +143,7 @@ begin_comparison(struct watcher *self)
 static void
 end_comparison(struct watcher *self)
 {
-    hash_cache_save(&self->plan.hashes);
+    hash_cache_save(&self->plan.hashes, self->plan.frontend);
     bytes_free(&self->plan.hashes.earlier);
     hash_cache_merge(&self->plan.hashes);
     self->is_comparing = false;
@@ -250,7 +249,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
     return self->has_compared ? HEALTH_CODES : HEALTH_FOLDER_COMPARING;
 }
 
-/* Print the state of the watcher, if the state has changed. */
+/* Tell the caller the state of the watcher, if it has changed. */
 static void
 log_state(struct watcher *self, enum health_code code, const char *trouble)
 {
@@ -259,15 +258,14 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
          *state;
 
     if (self->plan.is_aborted)
-        state = memory_print("%s", self->error.text);
+        state = memory_print("%s", self->plan.error.text);
     else if (code == HEALTH_FOLDER_UNREADABLE && remedy_find_advice(trouble))
         state = memory_print("%s", trouble);
     else
         state =
             is_healthy ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
     if (!self->last_logged || strcmp(state, self->last_logged) != 0)
-        text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN),
-            self->plan.uri, state);
+        self->args->on_state(self->plan.uri, state, is_healthy);
     free(self->last_logged);
     self->last_logged = state;
     free(remedy);
@@ -287,9 +285,9 @@ follow_settings(struct watcher *self, const struct folder *folder)
         strcmp(folder->directory, self->top) != 0 ||
         folder->state.is_external != started->state.is_external)
         self->course = WATCH_IS_RECONFIGURED;
-    if (dropped && self->local->directory) {
+    if (dropped && self->args->local->directory) {
         self->course = WATCH_IS_WIDENED;
-        call_notice(
+        frontend_notice(self->plan.frontend,
             "%s: the server no longer excludes %s. If ov.conf agrees, start the watcher again",
             self->top, dropped);
     }
@@ -355,7 +353,10 @@ report(struct watcher *self, bool ends)
     m.trouble = view_of(trouble);
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
         self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
-    self->plan.is_aborted = call_end(&result) != EXIT_DONE || answer.count != 1;
+    if (result.outcome != KNARR_DONE)
+        copy_keep_refusal(&self->plan, &result);
+    self->plan.is_aborted = result.outcome != KNARR_DONE || answer.count != 1;
+    knarr_result_clear(&result);
     self->report_ms =
         clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_AT_REST_MS);
     if (!ends)
@@ -387,7 +388,7 @@ await_events(struct watcher *self, uint64_t due_ms)
     if (!is_at_rest(self))
         report_soon(self);
     due_ms = MIN(due_ms, self->report_ms);
-    if (now_ms >= due_ms || is_stopping)
+    if (now_ms >= due_ms || *self->args->is_stopping)
         return;
     if (news_await(self->plan.knarr, waits, count, (int) (due_ms - now_ms)))
         self->report_ms = 0;
@@ -434,7 +435,7 @@ step(struct watcher *self)
     events_read(self);
     if (self->identity == 0)
         return 0;
-    if (own_secrets_are_outdated(&self->plan.secrets) && own_secrets_read(&self->plan.secrets))
+    if (own_secrets_are_outdated(&self->plan.secrets) && read_secrets(self))
         self->compare_ms = 0; /* the copy may have a file that has become a secret */
     work_send_missing(self);
     due_ms = pace_release(self, self->is_flush_due);
@@ -452,20 +453,11 @@ step(struct watcher *self)
     return work_is_ready(self) ? 0 : MIN(due_ms, review_ms);
 }
 
-/* Ask the loop to stop.  The alarm ends a wait for a dead server. */
-static void
-on_stop(int number)
-{
-    (void) number;
-    is_stopping = true;
-    alarm(STOP_S);
-}
-
 static void
 run(struct watcher *self)
 {
-    call_capture_errors(&self->error);
-    while (!is_stopping && self->course == WATCH_RUNS) {
+    self->plan.keeps_errors = true; /* they go into the reports */
+    while (!*self->args->is_stopping && self->course == WATCH_RUNS) {
         uint64_t due_ms = UINT64_MAX;
 
         if (clock_ms() >= self->report_ms) {
@@ -479,7 +471,6 @@ run(struct watcher *self)
     }
     if (self->course != WATCH_IS_REFUSED)
         report(self, true);
-    call_capture_errors(NULL);
 }
 
 static void
@@ -490,7 +481,7 @@ watcher_fini(struct watcher *self)
     work_close(self);
     if (hashes->present.length > 0) {
         bytes_add(&hashes->present, bytes_view(&hashes->earlier));
-        hash_cache_save(hashes);
+        hash_cache_save(hashes, self->plan.frontend);
     }
     events_close(self);
     sources_forget(self);
@@ -509,59 +500,74 @@ watch_add_excludes(struct local_settings *self, char *const *excludes)
         patterns_add(&self->excludes, *excludes);
 }
 
-/* Ask the server for the settings of the folder. */
-static enum exit_code
-watcher_init(struct watcher *self, struct call *call, const char *uri, struct local_settings *local)
+/* Ask the server for the settings of the folder. Returns NULL after a reported error. */
+static const struct folder *
+ask_for_folder(struct watcher *self)
 {
+    const char *uri = self->args->uri, *directory = self->args->local->directory;
+    struct copy_plan *plan = &self->plan;
     struct knarr_result result;
     const struct folder *folder;
 
-    *self = (struct watcher){ .plan.top_fd = -1, .local = local, .inotify = -1 };
-    folders_ask(call->knarr, uri, FOLDER_LIST, &self->started, &result);
-    if (call_end(&result) != EXIT_DONE)
-        return EXIT_FAILED;
+    if (folders_ask(plan->knarr, uri, FOLDER_LIST, &self->started, &result) != KNARR_DONE) {
+        plan->frontend->on_refusal(plan->frontend->context, &result);
+        knarr_result_clear(&result);
+        return NULL;
+    }
+    knarr_result_clear(&result);
     folder = self->started.at;
     if (self->started.count != 1)
-        return call_failed("%s is no watched folder; see knarr folder list", uri);
-    if (local->directory && strcmp(folder->directory, local->directory) != 0)
-        return call_failed("the server names %s instead of %s, so the watcher ends",
-            folder->directory, local->directory);
-    if (local->directory && !folder->state.is_external)
-        return call_failed("the server itself watches %s", folder->directory);
-    watch_add_excludes(local, folder->excludes);
-    self->top = folder->directory;
-    self->plan = (struct copy_plan){ .knarr = call->knarr,
-        .directory = self->top,
-        .top_fd = -1,
-        .uri = folder->uri,
-        .is_upload = true,
-        .excludes = local->excludes };
-    own_secrets_read(&self->plan.secrets);
+        copy_fail(plan, "%s is no watched folder; see knarr folder list", uri);
+    else if (directory && strcmp(folder->directory, directory) != 0)
+        copy_fail(plan, "the server names %s instead of %s, so the watcher ends", folder->directory,
+            directory);
+    else if (directory && !folder->state.is_external)
+        copy_fail(plan, "the server itself watches %s", folder->directory);
+    return plan->has_failed ? NULL : folder;
+}
+
+static bool
+watcher_init(struct watcher *self, const struct watch_args *args)
+{
+    struct copy_plan *plan = &self->plan;
+    const struct folder *folder;
+
+    *self = (struct watcher){
+        .plan = { .knarr = args->knarr,
+            .frontend = args->frontend,
+            .top_fd = -1,
+            .is_upload = true },
+        .args = args,
+        .inotify = -1,
+    };
+    folder = ask_for_folder(self);
+    if (!folder)
+        return false;
+    watch_add_excludes(args->local, folder->excludes);
+    self->top = plan->directory = folder->directory;
+    plan->uri = folder->uri;
+    plan->excludes = args->local->excludes;
+    read_secrets(self);
     self->mount_table = fopen("/proc/self/mounts", "re");
     self->wakeup = self->mount_table ? wakeup_new() : NULL;
     if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)
-        return call_failed("the watcher cannot start: %s", strerror(errno));
-    return EXIT_DONE;
+        copy_fail(plan, "the watcher cannot start: %s", strerror(errno));
+    return !plan->has_failed;
 }
 
-enum exit_code
-watch_run(struct call *call, const char *uri, struct local_settings *local)
+/* After new settings, the server restarts its own watchers, and an external one restarts itself. */
+bool
+watch_run(const struct watch_args *args)
 {
     struct watcher self;
-    enum exit_code code;
+    bool has_started;
 
-    if (options.parent && (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != options.parent))
-        return EXIT_FAILED;
-    if (!call_connect(call))
-        return call->status;
-    folder_become_watcher(call->knarr);
-    signal(SIGINT, on_stop);
-    signal(SIGTERM, on_stop);
+    folder_become_watcher(args->knarr);
     do {
-        code = watcher_init(&self, call, uri, local);
-        if (code == EXIT_DONE)
+        has_started = watcher_init(&self, args);
+        if (has_started)
             run(&self);
         watcher_fini(&self);
-    } while (self.course == WATCH_IS_RECONFIGURED && !options.parent && !is_stopping);
-    return self.course == WATCH_IS_REFUSED || self.course == WATCH_IS_WIDENED ? EXIT_FAILED : code;
+    } while (self.course == WATCH_IS_RECONFIGURED && args->local->directory && !*args->is_stopping);
+    return has_started && self.course != WATCH_IS_REFUSED && self.course != WATCH_IS_WIDENED;
 }

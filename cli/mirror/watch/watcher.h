@@ -28,6 +28,7 @@
 #include "cli/mirror/copy_plan.h"
 #include "client/folder.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <uthash.h>
 
@@ -54,9 +55,9 @@ struct lane {
     struct thread *thread;
     enum priority priority;
     struct wakeup *wakeup;
+    const struct watch_args *args;
     char *path; /* NULL: the lane is free */
     struct copy_plan plan;
-    struct report error;
     uint64_t size; /* on the primary */
     atomic_bool is_cancelled, is_done;
     bool is_stale; /* the path needs a new comparison afterwards */
@@ -86,12 +87,23 @@ struct local_settings {
     char **excludes; /* only grow; end with NULL. Or NULL */
 };
 
+struct watch_args {
+    struct knarr *knarr;
+    const char *uri;
+    struct local_settings *local;
+    const struct frontend *frontend;
+    const volatile sig_atomic_t *is_stopping; /* for your signal handler */
+    /* Opens another connection, in the thread of a lane. NULL: see the report. */
+    struct knarr *(*connect)(struct report *);
+    /* The state of the folder has changed: "watching", or a problem with its remedy. */
+    void (*on_state)(const char *uri, const char *state, bool is_healthy);
+};
+
 struct watcher {
     struct copy_plan plan;  /* `directory` is `top` */
-    struct report error;    /* the newest error of the plan */
     struct folders started; /* one folder: the settings */
     const char *top;        /* absolute; no part of it may be a link */
-    struct local_settings *local;
+    const struct watch_args *args;
 
     /* watcher.c */
     uint64_t number;                /* as in FOLDER_REPORT */
@@ -109,7 +121,7 @@ struct watcher {
         WATCH_IS_REMOVED,
         WATCH_IS_REFUSED
     } course;
-    char *last_logged; /* the last printed state */
+    char *last_logged; /* the last state for on_state() */
 
     /* events.c */
     int inotify;
@@ -144,7 +156,8 @@ struct watcher {
 };
 
 /* watcher.c */
-enum exit_code watch_run(struct call *, const char *uri, struct local_settings *);
+bool watch_run(
+    const struct watch_args *); /* until a stop, or the folder's removal. False: a failure */
 void watch_add_excludes(struct local_settings *, char *const *excludes);
 
 /* events.c */

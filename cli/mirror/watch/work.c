@@ -231,7 +231,7 @@ note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
 static const char *
 error_of(const struct watcher *self)
 {
-    return self->plan.code != EXIT_DONE || self->plan.is_aborted ? self->error.text : NULL;
+    return self->plan.has_failed || self->plan.is_aborted ? self->plan.error.text : NULL;
 }
 
 /* ---- large files ----------------------------------------------------------------------------- */
@@ -240,22 +240,21 @@ static void
 lane_run(void *context)
 {
     struct lane *lane = context;
-    struct call call = { .command = NULL };
+    struct knarr *knarr = lane->args->connect(&lane->plan.error);
     struct copy_item item = { .path = lane->path };
 
-    call_capture_errors(&lane->error);
     copy_plan_clear(&lane->plan);
-    if (!call_connect(&call)) {
-        lane->plan.code = EXIT_FAILED;
+    if (!knarr) {
+        lane->plan.has_failed = true;
     } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
-        folder_become_watcher(call.knarr);
-        lane->plan.knarr = call.knarr;
+        folder_become_watcher(knarr);
+        lane->plan.knarr = knarr;
         copy_plan_item(&lane->plan, &item);
         lane->destroys = item.destroys;
         lane->has_compared = true;
-        folder_send(&lane->plan, &watch_write_options);
+        tree_send(&lane->plan, &watch_write_options);
     }
-    knarr_close(&call.knarr);
+    knarr_close(&knarr);
     lane->is_done = true;
     wakeup_set(lane->wakeup);
 }
@@ -285,10 +284,13 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
     nofollow_stat(self->plan.top_fd, path, &found);
     *lane = (struct lane){ .priority = priority,
         .wakeup = self->wakeup,
+        .args = self->args,
         .path = path,
         .size = copy_space_for(&self->plan,
             &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size }),
-        .plan = { .directory = self->top,
+        .plan = { .frontend = self->plan.frontend,
+            .keeps_errors = true,
+            .directory = self->top,
             .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
             .uri = self->plan.uri,
             .is_upload = true,
@@ -299,10 +301,8 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
             .is_cancelled = &lane->is_cancelled } };
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
     lane->thread = thread_start(lane_run, lane);
-    if (!lane->thread) {
+    if (!lane->thread)
         lane_run(lane);
-        call_capture_errors(&self->error);
-    }
 }
 
 static void
@@ -312,15 +312,15 @@ lane_end(struct watcher *self, struct lane *lane)
 
     if (lane->thread)
         thread_join(&lane->thread);
-    is_sent = !lane->is_cancelled && lane->plan.code == EXIT_DONE && lane->has_compared;
+    is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
     if (!lane->is_cancelled)
-        record_result(self, lane->path, lane->plan.code != EXIT_DONE ? lane->error.text : NULL);
+        record_result(self, lane->path, lane->plan.has_failed ? lane->plan.error.text : NULL);
     guard_note(self, lane->path,
         (struct guard_look){ !is_sent,
             .local = &(struct copy_item){ .destroys = lane->destroys } });
     if (is_sent)
         note_sent(self, &lane->plan, false);
-    lane->is_stale |= lane->plan.code == EXIT_DONE && !lane->has_compared; /* the file has gone */
+    lane->is_stale |= !lane->plan.has_failed && !lane->has_compared; /* the file has gone */
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
     bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
@@ -479,7 +479,7 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
          clock_ms() < until_ms;
          job = job->hh.next)
         is_complete[count++] = examine(self, job, priority);
-    folder_send(&self->plan, &watch_write_options);
+    tree_send(&self->plan, &watch_write_options);
     has_failed = error_of(self);
     if (!has_failed || (count > 1 && !self->plan.is_aborted))
         note_sent(self, &self->plan, has_failed);

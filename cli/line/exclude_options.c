@@ -1,4 +1,4 @@
-#include "cli/mirror/exclude_options.h"
+#include "cli/line/exclude_options.h"
 
 #include "base/names/patterns.h"
 #include "base/names/utf8.h"

@@ -1,5 +1,5 @@
-#ifndef CLI_MIRROR_EXCLUDE_OPTIONS_H
-#define CLI_MIRROR_EXCLUDE_OPTIONS_H
+#ifndef CLI_LINE_EXCLUDE_OPTIONS_H
+#define CLI_LINE_EXCLUDE_OPTIONS_H
 
 /*
  * exclude_options - turns --exclude and --exclude-from into one list of patterns.
