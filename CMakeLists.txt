@@ -58,8 +58,8 @@ include(cmake/libraries.cmake)
 
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${name}/*.c)
-  list(FILTER sources EXCLUDE REGEX /main\\.c$)
+  file(GLOB_RECURSE sources RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${name}/*.c)
+  list(FILTER sources EXCLUDE REGEX "/main\\.c$|^client/mirror/")
   if(NOT sources)
     return()
   endif()
@@ -74,6 +74,10 @@ layer(backends knarr_base PkgConfig::CURL PkgConfig::JANSSON)
 layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)
 layer(client knarr_transport knarr_base)
+# Not in libknarr or the gateway: only the command line copies local files.
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS client/mirror/*.c)
+add_library(knarr_mirror STATIC ${sources})
+target_link_libraries(knarr_mirror PUBLIC knarr_client knarr_conf)
 layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON
       PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2 PkgConfig::SECCOMP
       PkgConfig::CRYPTO)

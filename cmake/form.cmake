@@ -24,7 +24,8 @@ set(shared $<TARGET_FILE:knarr_conf> $<TARGET_FILE:knarr_transport> $<TARGET_FIL
 form(symbols_of_gateway ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
      $<TARGET_FILE:knarr_gateway> $<TARGET_FILE:knarr_client>)
 form(symbols_of_server ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
-     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends> $<TARGET_FILE:knarr_client> $<TARGET_FILE:knarr_cli>)
+     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends> $<TARGET_FILE:knarr_client>
+     $<TARGET_FILE:knarr_mirror> $<TARGET_FILE:knarr_cli>)
 if(CLANG_FORMAT)
   form(clang_format ${CMAKE_SOURCE_DIR}/tests/form/clang_format.sh ${CLANG_FORMAT})
 endif()

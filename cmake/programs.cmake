@@ -2,7 +2,7 @@
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS cli/*.c)
 list(FILTER sources EXCLUDE REGEX "/(main|table)\\.c$")
 add_library(knarr_cli STATIC ${sources})
-target_link_libraries(knarr_cli PUBLIC knarr_client knarr_conf PkgConfig::POPT)
+target_link_libraries(knarr_cli PUBLIC knarr_mirror PkgConfig::POPT)
 target_include_directories(knarr_cli PRIVATE $<TARGET_PROPERTY:knarr_actors,INTERFACE_INCLUDE_DIRECTORIES>)
 set_source_files_properties(cli/commands/recover/settings.c PROPERTIES
                             OBJECT_DEPENDS ${CMAKE_SOURCE_DIR}/packaging/ov.conf) # base/system/embed.h

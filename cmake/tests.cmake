@@ -52,6 +52,9 @@ foreach(layer base conf transport backends actors client gateway cli)
     if(name STREQUAL "http_test") # first, because the helpers replace the HTTP client
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
+    if(source MATCHES "/tests/client/mirror/")
+      target_link_libraries(${target} PRIVATE knarr_mirror)
+    endif()
     target_link_libraries(${target} PRIVATE ${beneath})
     set(test ${KNARR_TEST_PREFIX}${layer}/${name})
     if(name STREQUAL "s3_test") # against two real services

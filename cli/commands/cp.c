@@ -7,11 +7,11 @@
 #include "cli/line/call.h"
 #include "cli/line/options.h"
 #include "cli/line/several.h"
-#include "cli/mirror/local.h"
-#include "cli/mirror/relay.h"
 #include "cli/output/entry.h"
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
+#include "client/mirror/local.h"
+#include "client/mirror/relay.h"
 #include "client/put.h"
 
 #include <stdlib.h>

@@ -5,9 +5,9 @@
 #include "cli/line/options.h"
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
-#include "cli/mirror/local.h"
-#include "cli/mirror/local_source.h"
 #include "cli/output/receipt.h"
+#include "client/mirror/local.h"
+#include "client/mirror/local_source.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #include "cli/line/options.h"
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
-#include "cli/mirror/local_source.h"
 #include "cli/output/receipt.h"
+#include "client/mirror/local_source.h"
 
 #include <errno.h>
 #include <string.h>

@@ -7,8 +7,8 @@
 #include "cli/line/lookup.h"
 #include "cli/line/options.h"
 #include "cli/line/usage.h"
-#include "cli/mirror/local.h"
 #include "cli/output/text.h"
+#include "client/mirror/local.h"
 
 #include <ctype.h>
 #include <stdio.h>

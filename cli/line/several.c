@@ -4,8 +4,8 @@
 #include "base/names/uri.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
-#include "cli/mirror/local.h"
 #include "cli/table.h"
+#include "client/mirror/local.h"
 
 #include <errno.h>
 #include <stdlib.h>

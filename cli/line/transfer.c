@@ -2,11 +2,11 @@
 
 #include "cli/line/exclude_options.h"
 #include "cli/line/options.h"
-#include "cli/mirror/local_target.h"
-#include "cli/mirror/tree_copy.h"
 #include "cli/output/json.h"
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
+#include "client/mirror/local_target.h"
+#include "client/mirror/tree_copy.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
  */
 
 #include "cli/line/call.h"
-#include "cli/mirror/local_source.h"
+#include "client/mirror/local_source.h"
 
 /* Upload an open file. */
 void transfer_put_file(struct knarr *, struct local_source *, const char *uri,

@@ -3,9 +3,9 @@
 #include "base/attributes.h"
 #include "base/memory.h"
 #include "base/mtime.h"
-#include "cli/mirror/local.h"
-#include "cli/mirror/symlink.h"
 #include "cli/output/text.h"
+#include "client/mirror/local.h"
+#include "client/mirror/symlink.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

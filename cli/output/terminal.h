@@ -5,8 +5,8 @@
  * terminal - prints what the mirror library reports, and gives it the user's options.
  */
 
-#include "cli/mirror/frontend.h"
 #include "cli/output/progress.h"
+#include "client/mirror/frontend.h"
 
 /* The library counts its work in `line`, which you begin and end. NULL: show no progress. */
 struct frontend terminal_frontend(struct progress *line);

@@ -19,13 +19,17 @@ only base
 only conf base
 only transport base
 only backends base
-only client transport base
+only client transport conf base
 only gateway client conf base
 only actors transport backends conf base
 only cli client transport actors conf backends base
 
+# Only the command line uses client/mirror/, and no other part of the client reads ov.conf.
+! grep -rnE '#include "(client/mirror|conf)/' client --exclude-dir=mirror || status=1
+! grep -rn '#include "client/mirror/' gateway || status=1
+
 # Only the policy matches a rule, and the router does not even ask.
-! grep -rn 'policies_match' actors cli gateway | grep -v '^actors/policy/' || status=1
+! grep -rn 'policies_match' actors cli client gateway | grep -v '^actors/policy/' || status=1
 ! grep -rn '#include "actors/policy/' actors/router || status=1
 
 # Among the actors, only encryption uses keys and ciphers. The others may pass a handle on.

@@ -1,5 +1,5 @@
 /*
- * folders - the server's side of watched folders (cli/mirror/watch/watcher.h).
+ * folders - the server's side of watched folders (client/mirror/watch/watcher.h).
  *
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
@@ -8,7 +8,7 @@
  * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A restore ends it
- *     the excludes    whether they are confirmed; see cli/mirror/watch/excluded.c
+ *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the census      the files of the day; see actors/journal/rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
  *                     Meanwhile no version expires

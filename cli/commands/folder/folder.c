@@ -7,10 +7,10 @@
 #include "cli/commands/commands.h"
 #include "cli/line/arguments.h"
 #include "cli/line/options.h"
-#include "cli/mirror/watch/watcher.h"
 #include "cli/output/folders.h"
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
+#include "client/mirror/watch/watcher.h"
 #include "conf/conf.h"
 
 #include <inttypes.h>

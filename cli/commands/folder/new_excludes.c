@@ -13,10 +13,10 @@
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
 #include "cli/line/options.h"
-#include "cli/mirror/copy_plan.h"
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "client/mirror/copy_plan.h"
 
 #include <stdlib.h>
 

@@ -19,11 +19,11 @@
 #include "cli/line/arguments.h"
 #include "cli/line/exclude_options.h"
 #include "cli/line/options.h"
-#include "cli/mirror/copy_plan.h"
-#include "cli/mirror/local.h"
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "client/mirror/copy_plan.h"
+#include "client/mirror/local.h"
 
 #include <errno.h>
 #include <fcntl.h>

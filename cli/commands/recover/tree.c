@@ -20,7 +20,7 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
-#include "cli/mirror/symlink.h"
+#include "client/mirror/symlink.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,0 +1,23 @@
+#include "client/mirror/frontend.h"
+
+#include "base/health/remedy.h"
+
+#include <stdarg.h>
+
+void
+frontend_count(const struct frontend *self, uint64_t more_files, uint64_t more_bytes)
+{
+    self->on_progress(self->context, more_files, more_bytes);
+}
+
+void
+frontend_notice(const struct frontend *self, const char *format, ...)
+{
+    char sentence[FRONTEND_SENTENCE_BYTES];
+    va_list values;
+
+    va_start(values, format);
+    remedy_vformat(sentence, sizeof sentence, format, values);
+    va_end(values);
+    self->on_notice(self->context, sentence);
+}

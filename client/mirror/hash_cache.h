@@ -1,0 +1,39 @@
+#ifndef CLIENT_MIRROR_HASH_CACHE_H
+#define CLIENT_MIRROR_HASH_CACHE_H
+
+/*
+ * hash_cache - remembers the hashes of local files, so that the next copy need not read the files.
+ *
+ * An entry says: the file with this stamp (client/mirror/local.h) has this hash.  The entry is a 64-bit
+ * digest of both, and needs no clock of the server.  Each local top has a file in the user's cache
+ * directory, with the sorted entries of the last run.  A lost or damaged file costs only time.
+ */
+
+#include "base/bytes.h"
+#include "client/mirror/frontend.h"
+#include "client/mirror/local.h"
+
+#include <stdint.h>
+
+#define HASH_CACHE_DIRECTORY ".knarr-proofs"
+
+struct hash_cache {
+    char *path;
+    struct bytes earlier, present; /* arrays of uint64_t */
+    bool has_read;                 /* a file had no entry */
+};
+
+void hash_cache_init(struct hash_cache *, const char *top);
+void hash_cache_save(struct hash_cache *, const struct frontend *);
+/* Move the present entries to the earlier entries, between two runs in the same process. */
+void hash_cache_merge(struct hash_cache *);
+void hash_cache_fini(struct hash_cache *);
+
+/* Add or find an entry.  Hashes are in hexadecimal.  The stamp 0 and the hash "" get no entry. */
+void hash_cache_add(struct hash_cache *, uint64_t stamp, const char *hash);
+bool hash_cache_has(struct hash_cache *, uint64_t stamp, const char *hash);
+/* Return true if the local file has the hash.  Read the file if the cache has no entry. */
+bool hash_cache_check(struct hash_cache *, struct tree_file, uint64_t stamp, uint64_t size,
+    const char *hash);
+
+#endif

@@ -1,0 +1,309 @@
+#include "client/mirror/local.h"
+
+#include "base/disk.h"
+#include "base/health/remedy.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+#include "base/outcome.h"
+#include "base/system/nofollow.h"
+#include "conf/places.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+enum knarr_outcome
+local_refuse(struct knarr_result *result, const char *file, const char *act, int error)
+{
+    char shown[PATH_MAX];
+    struct report report;
+
+    remedy_escape(shown, sizeof shown, file);
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", shown, act) == RETRY
+        ? KNARR_RETRY
+        : KNARR_REFUSED;
+    if (error == ELOOP)
+        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, shown,
+            act);
+    snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
+    snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
+    snprintf(result->reason, sizeof result->reason, "%s", report.text);
+    return result->outcome;
+}
+
+const char *
+local_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash && slash[1] ? slash + 1 : path;
+}
+
+uint64_t
+local_mtime_ns(const struct stat *found)
+{
+    const uint64_t mtime_ns = mtime_of(&found->st_mtim);
+
+    return mtime_ns ? mtime_ns : 1;
+}
+
+const struct timespec *
+local_times(uint64_t mtime_ns, struct timespec times[2])
+{
+    times[0] = times[1] = (struct timespec){ .tv_nsec = UTIME_OMIT };
+    if (mtime_ns > 0)
+        times[1] = mtime_timespec(mtime_ns);
+    return times;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static bool inherits_owners;
+
+int
+local_open_top(const char *path)
+{
+    const int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    struct stat found, trusted;
+    bool is_same;
+    int other;
+
+    if (fd < 0 || geteuid() != 0)
+        return fd;
+    other = fstat(fd, &found) == 0 ? nofollow_open_top(path, found.st_uid) : -1;
+    is_same = other >= 0 && fstat(other, &trusted) == 0 && trusted.st_dev == found.st_dev &&
+        trusted.st_ino == found.st_ino;
+    if (other >= 0)
+        close(other);
+    if (is_same)
+        return fd;
+    close(fd);
+    errno = ELOOP;
+    return -1;
+}
+
+int
+local_open_parent(struct tree_file file)
+{
+    const char *slash = strrchr(file.below, '/');
+    char *parent = memory_copy(file.below, slash ? (size_t) (slash - file.below) : 0);
+    const int fd = nofollow_open(file.top_fd, parent, O_PATH | O_DIRECTORY);
+
+    free(parent);
+    return fd;
+}
+
+char *
+local_temporary_name(const char *name)
+{
+    uint32_t number = 0;
+
+    (void) !getrandom(&number, sizeof number, 0);
+    return memory_print(".%.200s.%08" PRIx32, name, number);
+}
+
+bool
+local_set_mode(struct tree_file file, uint32_t mode)
+{
+    const int fd = nofollow_open(file.top_fd, file.below, O_PATH | O_NOFOLLOW);
+    struct stat found;
+    bool is_set;
+
+    if (fd < 0)
+        return false;
+    is_set = fstat(fd, &found) == 0 &&
+        (S_ISLNK(found.st_mode) || (found.st_mode & 0777) == mode ||
+            disk->chmod(fd, (found.st_mode & 07000) | mode) == 0);
+    close(fd);
+    return is_set;
+}
+
+void
+local_set_mtime(struct tree_file file, uint64_t mtime_ns)
+{
+    const int parent = local_open_parent(file);
+    struct timespec times[2];
+
+    if (parent < 0)
+        return;
+    utimensat(parent, *file.below ? local_name(file.below) : ".", local_times(mtime_ns, times),
+        AT_SYMLINK_NOFOLLOW);
+    close(parent);
+}
+
+void
+local_inherit_owners(bool inherits)
+{
+    inherits_owners = inherits;
+}
+
+static void
+give_owner(int fd, const struct stat *model)
+{
+    if (fchownat(fd, "", model->st_uid, model->st_gid, AT_EMPTY_PATH) != 0)
+        (void) !fchownat(fd, "", (uid_t) -1, model->st_gid, AT_EMPTY_PATH);
+}
+
+void
+local_keep_owner(int fd, int directory, const char *replaced)
+{
+    struct stat model;
+
+    if (fstatat(directory, replaced, &model, AT_SYMLINK_NOFOLLOW) == 0 ||
+        (inherits_owners && fstat(directory, &model) == 0))
+        give_owner(fd, &model);
+}
+
+int
+local_make_directory(int parent, const char *name, mode_t mode)
+{
+    const bool is_new = mkdirat(parent, name, mode) == 0;
+    struct stat model;
+    int fd;
+
+    if (!is_new && errno != EEXIST)
+        return -1;
+    fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 && !is_new)
+        errno = EEXIST;
+    if (fd >= 0 && is_new && inherits_owners && fstat(parent, &model) == 0)
+        give_owner(fd, &model);
+    return fd;
+}
+
+/* Give a new link its time, its owner and its final name. Return 0 or an errno. */
+static int
+publish_link(int directory, const char *from, const char *to, uint64_t mtime_ns)
+{
+    const int fd = openat(directory, from, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct timespec times[2];
+    struct stat found;
+
+    if (fd >= 0 && fstat(fd, &found) == 0 && S_ISLNK(found.st_mode))
+        local_keep_owner(fd, directory, to);
+    if (fd >= 0)
+        close(fd);
+    utimensat(directory, from, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+    return renameat(directory, from, directory, to) == 0 ? 0 : errno;
+}
+
+int
+local_make_link(const char *target, struct tree_file link, uint64_t mtime_ns)
+{
+    char *temporary = local_temporary_name("link");
+    const int directory = local_open_parent(link);
+    int error = directory >= 0 && symlinkat(target, directory, temporary) == 0 ? 0 : errno;
+
+    if (!error) {
+        interrupt_remove(directory, temporary);
+        error = publish_link(directory, temporary, local_name(link.below), mtime_ns);
+        if (error)
+            unlinkat(directory, temporary, 0);
+        interrupt_remove(-1, NULL);
+    }
+    if (directory >= 0)
+        close(directory);
+    free(temporary);
+    return error;
+}
+
+/* ---- looking --------------------------------------------------------------------------------- */
+
+bool
+local_is_directory(const char *path)
+{
+    struct stat about;
+
+    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+}
+
+bool
+local_is_link(const char *path)
+{
+    struct stat about;
+
+    return lstat(path, &about) == 0 && S_ISLNK(about.st_mode);
+}
+
+bool
+local_is_alias(const char *path)
+{
+    const char *name = local_name(path);
+    char *parent = memory_print("%.*s.", (int) (name - path), path);
+    DIR *stream = places_exists(path) ? opendir(parent) : NULL;
+    const struct dirent *entry;
+    bool is_alias;
+
+    free(parent);
+    if (!stream)
+        return false;
+    do {
+        entry = readdir(stream);
+    } while (entry && strcmp(entry->d_name, name) != 0);
+    is_alias = !entry;
+    closedir(stream);
+    return is_alias;
+}
+
+uint64_t
+local_stamp(const struct stat *found)
+{
+    const uint64_t parts[] = { found->st_ino, (uint64_t) found->st_size, mtime_of(&found->st_mtim),
+        mtime_of(&found->st_ctim) };
+
+    return XXH3_64bits(parts, sizeof parts) | 1;
+}
+
+/* ---- interrupts ------------------------------------------------------------------------------ */
+
+static const char *volatile temporary, *volatile last_message;
+static volatile int temporary_directory;
+
+static void
+on_interrupt(int number)
+{
+    if (temporary)
+        unlinkat(temporary_directory, temporary, 0);
+    if (last_message && write(STDERR_FILENO, last_message, strlen(last_message)) < 0)
+        last_message = NULL;
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+static void
+catch_signals(void)
+{
+    static const int numbers[] = { SIGINT, SIGTERM, SIGHUP };
+    static bool is_done;
+    struct sigaction before;
+
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers && !is_done; i++)
+        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            signal(numbers[i], on_interrupt);
+    is_done = true;
+}
+
+void
+interrupt_remove(int directory, const char *name)
+{
+    temporary_directory = directory;
+    temporary = name;
+    catch_signals();
+}
+
+void
+interrupt_print(const char *text)
+{
+    last_message = text;
+    catch_signals();
+}

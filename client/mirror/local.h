@@ -1,0 +1,84 @@
+#ifndef CLIENT_MIRROR_LOCAL_H
+#define CLIENT_MIRROR_LOCAL_H
+
+/*
+ * local - the user's own files: names, times, modes, and errors in the form of the server's errors.
+ */
+
+#include "client/knarr.h"
+
+#include <sys/stat.h>
+
+/* An entry of a local tree, for base/system/nofollow.h. */
+struct tree_file {
+    int top_fd;
+    const char *below; /* the path from the top */
+    const char *path;  /* the whole path, only for messages */
+};
+
+/* Fill the result with an error such as "FILE cannot be ACT: No such file or directory". */
+enum knarr_outcome local_refuse(struct knarr_result *, const char *file, const char *act,
+    int error);
+
+/* Return the part of a path or URI after the last slash; the whole text if that part is empty. */
+const char *local_name(const char *path);
+
+/* Return the modification time (base/mtime.h); never 0, because 0 means "now" for the server. */
+uint64_t local_mtime_ns(const struct stat *);
+/* Fill and return the argument of utimensat() for a modification time; 0: no change. */
+const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
+
+/*
+ * Writing. Root may write into a directory whose owner swaps any name for a link meanwhile. So we
+ * never write by path: we open the entry's directory, and then use only its name.
+ */
+
+/*
+ * Open a directory that the user has typed, with O_PATH. Root follows another user's link only to a
+ * directory of that user; otherwise errno is ELOOP.
+ */
+int local_open_top(const char *path);
+/* Open the directory of an entry with O_PATH, without following a link. -1: see errno. */
+int local_open_parent(struct tree_file);
+/* Return a hidden, random name that resembles `name`. The caller frees it. */
+char *local_temporary_name(const char *name);
+
+/*
+ * Set the permission bits, and keep the other bits, such as set-group-id.  A link stays as it is.
+ * False: see errno.
+ */
+bool local_set_mode(struct tree_file, uint32_t mode);
+void local_set_mtime(struct tree_file, uint64_t mtime_ns);
+/* Give a new file the owner and the group of the entry that it will replace, if this user may. */
+void local_keep_owner(int fd, int directory, const char *replaced);
+/* While this is set, an entry that replaces nothing gets the owner and the group of its directory. */
+void local_inherit_owners(bool);
+/* Create a directory unless it exists, and open it with O_PATH. -1: see errno. */
+int local_make_directory(int parent, const char *name, mode_t);
+/* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
+int local_make_link(const char *target, struct tree_file, uint64_t mtime_ns);
+
+bool local_is_directory(const char *path); /* follows links */
+bool local_is_link(const char *path);
+/* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
+bool local_is_alias(const char *path);
+#define LOCAL_LINK_IN_THE_WAY "a symbolic link is in the way"
+#define LOCAL_ALIAS "%s is not fetched: the local disk cannot tell %s from another name"
+
+/*
+ * Return a number that changes with every change of a file. No program can set the number back.
+ * Never 0.
+ */
+uint64_t local_stamp(const struct stat *);
+
+/*
+ * interrupt - the last actions before SIGINT, SIGTERM or SIGHUP end the program.
+ *
+ * A signal that the caller of the program ignores, as with nohup, stays ignored.  Both texts must
+ * stay valid until the next call.
+ */
+
+void interrupt_remove(int directory, const char *name); /* a temporary file; NULL: no file */
+void interrupt_print(const char *text);                 /* on stderr */
+
+#endif

@@ -1,0 +1,348 @@
+#include "client/mirror/local_source.h"
+
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/memory.h"
+#include "base/mtime.h"
+#include "base/system/nofollow.h"
+#include "client/mirror/local.h"
+#include "client/put.h"
+#include "client/session.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum {
+    BLOCK_BYTES = 1 << 16,
+    LEADERS_MAX = 4, /* for one upload */
+    TICK_MS = 20,    /* two writes within a tick of the kernel's clock may get the same time */
+    COARSE_TICK_MS = 2000, /* of a file system with whole seconds */
+    WRITEBACK_MS = 60000,  /* after this time, a write through mmap() sets the time again */
+};
+
+/* Return true if the next write changes the stamp. Only a file without a writer grants a lease. */
+static bool
+has_reliable_stamp(int fd, const struct stat *about)
+{
+    const int64_t age_ms = (int64_t) (clock_wall_ns() - mtime_of(&about->st_ctim)) / 1000000;
+
+    if (age_ms > WRITEBACK_MS)
+        return true;
+    return age_ms > (about->st_ctim.tv_nsec ? TICK_MS : COARSE_TICK_MS) &&
+        fcntl(fd, F_SETSIG, SIGURG) == 0 && /* the default, SIGIO, would end the program */
+        fcntl(fd, F_SETLEASE, F_RDLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+/*
+ * Return true for a file in /proc or /sys, which may give other bytes at each read.  Such file
+ * systems have no blocks.
+ */
+static bool
+is_generated(int fd, const struct stat *about)
+{
+    struct statfs system;
+
+    return about->st_blocks == 0 && fstatfs(fd, &system) == 0 && system.f_blocks == 0;
+}
+
+static XXH3_state_t *
+sum_new(void)
+{
+    XXH3_state_t *sum = XXH3_createState();
+
+    if (!sum)
+        abort();
+    XXH3_64bits_reset(sum);
+    return sum;
+}
+
+static bool
+source_init(struct local_source *self, const char *name, int take_fd)
+{
+    struct stat about = { .st_mode = 0 };
+    bool is_stdin = strcmp(name, "-") == 0;
+
+    *self = (struct local_source){ .name = name, .size = KNARR_SIZE_UNKNOWN };
+    self->fd = take_fd;
+    if (self->fd < 0)
+        return false;
+    if (fstat(self->fd, &about) == 0 && S_ISDIR(about.st_mode)) {
+        source_close(self);
+        errno = EISDIR;
+        return false;
+    }
+    if (S_ISREG(about.st_mode) && !is_generated(self->fd, &about)) {
+        self->stamp = has_reliable_stamp(self->fd, &about) ? local_stamp(&about) : 0;
+        self->start = self->offset = lseek(self->fd, 0, SEEK_CUR);
+        self->sum = sum_new();
+    }
+    if (!is_stdin && S_ISREG(about.st_mode)) {
+        if (about.st_size > KNARR_BATCH_FILE_BYTES)
+            self->size = (uint64_t) about.st_size;
+        self->mtime_ns = local_mtime_ns(&about);
+        self->mode = about.st_mode & 0777;
+    }
+    return true;
+}
+
+bool
+source_open(struct local_source *self, const char *name)
+{
+    return source_init(self, name,
+        strcmp(name, "-") == 0 ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC));
+}
+
+bool
+source_open_in_tree(struct local_source *self, struct tree_file file)
+{
+    return source_init(self, file.path, nofollow_open_file(file.top_fd, file.below));
+}
+
+void
+source_close(struct local_source *self)
+{
+    if (self->fd != STDIN_FILENO)
+        close(self->fd);
+    self->fd = STDIN_FILENO;
+    XXH3_freeState(self->sum);
+    self->sum = NULL;
+    content_hash_free(&self->hash);
+}
+
+static size_t
+block_of(uint64_t left)
+{
+    return left < BLOCK_BYTES ? (size_t) left : BLOCK_BYTES;
+}
+
+static bool
+reads_the_same(const struct local_source *self)
+{
+    XXH3_state_t *sum = sum_new();
+    char bytes[BLOCK_BYTES];
+    ssize_t got = 1;
+    bool is_same;
+
+    for (off_t at = self->start; at < self->offset && got > 0; at += got) {
+        got = pread(self->fd, bytes, block_of((uint64_t) (self->offset - at)), at);
+        XXH3_64bits_update(sum, bytes, got > 0 ? (size_t) got : 0);
+    }
+    is_same = XXH3_64bits_digest(sum) == XXH3_64bits_digest(self->sum);
+    XXH3_freeState(sum);
+    return is_same;
+}
+
+/* Return true if a write has changed the bytes that were read.  Call after the last read. */
+static bool
+is_torn(const struct local_source *self)
+{
+    struct stat now;
+
+    if (fstat(self->fd, &now) != 0 ||
+        (self->size != KNARR_SIZE_UNKNOWN && self->size != (uint64_t) self->offset))
+        return true;
+    if (local_stamp(&now) == self->stamp)
+        return false;
+    if (!reads_the_same(self))
+        return true;
+    if (now.st_size > self->offset)
+        frontend_notice(self->frontend, "%s grew while it was read; the copy ends after %jd bytes",
+            self->name, (intmax_t) self->offset);
+    return false;
+}
+
+static ssize_t
+read_next(struct local_source *self, void *into, size_t capacity)
+{
+    ssize_t got;
+
+    do {
+        got = read(self->fd, into, capacity);
+    } while (got < 0 && errno == EINTR);
+    if (got < 0) {
+        self->error = errno;
+        return got;
+    }
+    self->offset += got;
+    if (self->sum)
+        XXH3_64bits_update(self->sum, into, (size_t) got);
+    if (self->hash)
+        content_hash_add(self->hash, into, (size_t) got);
+    return got;
+}
+
+static ssize_t
+read_checked(struct local_source *self, void *into, size_t capacity)
+{
+    const ssize_t got = read_next(self, into, capacity);
+
+    if (self->sum && (got == 0 || (uint64_t) self->offset == self->size))
+        self->is_torn = is_torn(self);
+    return self->is_torn || (self->is_cancelled && *self->is_cancelled) ? -1 : got;
+}
+
+static ssize_t
+read_more(void *context, void *into, size_t capacity)
+{
+    struct local_source *self = context;
+    const ssize_t got = read_checked(self, into, capacity);
+
+    if (got > 0)
+        frontend_count(self->frontend, 0, (uint64_t) got);
+    return got;
+}
+
+void *
+source_read_small(struct local_source *self, size_t *length)
+{
+    char bytes[KNARR_BATCH_FILE_BYTES + 1];
+    ssize_t got;
+
+    *length = 0;
+    do {
+        got = read_checked(self, bytes + *length, sizeof bytes - *length);
+        *length += got > 0 ? (size_t) got : 0;
+    } while (got > 0 && *length < sizeof bytes);
+    return got == 0 ? memory_copy(bytes, *length) : NULL;
+}
+
+static void
+start_again(struct local_source *self)
+{
+    self->offset = lseek(self->fd, self->start, SEEK_SET);
+    self->is_torn = false;
+    XXH3_64bits_reset(self->sum);
+}
+
+/*
+ * Return true if an interrupted upload may start again at a cluster's next leader.  The old leader
+ * may have stored the file, so only a plain replacement can be repeated.
+ */
+static bool
+goes_to_next_leader(const struct local_source *self, const struct knarr *knarr,
+    const struct knarr_write_options *write_options, const struct knarr_result *result)
+{
+    const bool has_lost_leader =
+        strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && knarr->nodes;
+    const bool can_rewind = self->sum && self->offset > self->start;
+    const bool is_idempotent = write_options->how == KNARR_REPLACE && write_options->version == 0;
+
+    return has_lost_leader && can_rewind && is_idempotent;
+}
+
+enum knarr_outcome
+source_put(struct local_source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_write_options *write_options, struct knarr_result *result)
+{
+    const uint64_t left =
+        self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
+    const int whole_fd = self->offset == 0 ? self->fd : -1;
+
+    put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
+    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, knarr, write_options, result);
+         i++) {
+        knarr_result_clear(result);
+        start_again(self);
+        put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
+    }
+    if (self->error)
+        return local_refuse(result, self->name, "read", self->error);
+    if (self->is_torn) {
+        snprintf(result->code, sizeof result->code, "%s", cause_code(CAUSE_CONFLICT));
+        snprintf(result->reason, sizeof result->reason,
+            "%s changed while it was read, and is not sent; stop the program that writes the file, "
+            "or send a snapshot",
+            self->name);
+    }
+    return result->outcome;
+}
+
+static bool
+has_hash(const struct local_source *self, const char *wanted)
+{
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char text[2 * sizeof hash + 1];
+
+    content_hash_result(self->hash, hash);
+    hex_write(text, hash, sizeof hash);
+    return strcmp(text, wanted) == 0;
+}
+
+bool
+source_starts_with(struct local_source *self, uint64_t size, const char *hash)
+{
+    char bytes[BLOCK_BYTES];
+
+    self->hash = content_hash_new();
+    while ((uint64_t) self->offset < size)
+        if (!*hash || read_next(self, bytes, block_of(size - (uint64_t) self->offset)) <= 0)
+            return false;
+    return has_hash(self, hash);
+}
+
+/*
+ * Append the rest of the file to `head`, and return true on success.  The server's file may differ
+ * from its record, so the receipt must have our hash.
+ */
+static bool
+put_tail(struct local_source *self, const struct knarr_entry *head, struct knarr *knarr,
+    const char *uri, const struct knarr_write_options *write_options, struct knarr_result *result)
+{
+    struct knarr_write_options append = *write_options;
+
+    append.how = KNARR_APPEND;
+    append.version = head->version;
+    source_put(self, knarr, uri, &append, result);
+    if (result->seq > 0 && has_hash(self, result->hash))
+        return true;
+    knarr_result_clear(result);
+    return false;
+}
+
+/* An append would fill such a hole with zeros, in every place. */
+static bool
+has_hole_after(const struct local_source *self, uint64_t offset)
+{
+    const off_t position = lseek(self->fd, 0, SEEK_CUR);
+    const off_t hole = lseek(self->fd, (off_t) offset, SEEK_HOLE);
+
+    lseek(self->fd, position, SEEK_SET);
+    return hole >= 0 && (uint64_t) hole < self->size;
+}
+
+static bool
+copy_entry(void *into, const struct knarr_entry *entry)
+{
+    *(struct knarr_entry *) into = *entry;
+    return true;
+}
+
+enum knarr_outcome
+source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri,
+    const struct knarr_write_options *write_options, struct knarr_result *result)
+{
+    struct knarr_entry head = { .size = 0 };
+    bool is_sent;
+
+    knarr_describe(knarr, uri, copy_entry, &head, result);
+    knarr_result_clear(result);
+    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size ||
+        has_hole_after(self, head.size))
+        return source_put(self, knarr, uri, write_options, result);
+    is_sent = source_starts_with(self, head.size, head.hash) &&
+        put_tail(self, &head, knarr, uri, write_options, result);
+    content_hash_free(&self->hash);
+    if (is_sent)
+        frontend_count(self->frontend, 0, head.size);
+    if (is_sent)
+        return result->outcome;
+    start_again(self);
+    return source_put(self, knarr, uri, write_options, result);
+}

@@ -1,0 +1,67 @@
+#ifndef CLIENT_MIRROR_LOCAL_SOURCE_H
+#define CLIENT_MIRROR_LOCAL_SOURCE_H
+
+/*
+ * local_source - the user's content on the way to the server: an argument, a file, or standard
+ * input.
+ *
+ * The user's own files may be pipes and are not part of the storage, so plain system calls read
+ * them, not base/disk.
+ *
+ * Another program may write to a regular file during the read. Unless the file's stamp rules that
+ * out, a second read must give the same bytes. Else the upload ends before its last bytes, so the
+ * server keeps the earlier version. A file that only grows passes this check.
+ */
+
+#include "base/content_hash.h"
+#include "client/knarr.h"
+#include "client/mirror/frontend.h"
+#include "client/mirror/local.h"
+
+#include <stdatomic.h>
+#include <xxhash.h>
+
+struct local_source {
+    const char *name;
+    int fd;
+    int error; /* errno of the failed read, or 0 */
+    /* KNARR_SIZE_UNKNOWN unless a large regular file: files in /proc and /sys have wrong sizes */
+    uint64_t size;
+    uint32_t mode;       /* permission bits of a regular file, else 0 */
+    uint64_t mtime_ns;   /* of a regular file before the first read, else 0 */
+    uint64_t stamp;      /* local_stamp() before the first read; 0: the stamp may miss a write */
+    off_t start, offset; /* of the first byte and the next byte */
+    XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */
+    bool is_torn;
+    const atomic_bool *is_cancelled; /* by another thread; or NULL */
+    const struct frontend *frontend; /* set it before you send the file, or read it whole */
+    struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
+};
+
+/* Open a file.  "-" is standard input.  False: see errno; a directory is EISDIR. */
+bool source_open(struct local_source *, const char *name);
+/* Open only a regular file, and follow no link. */
+bool source_open_in_tree(struct local_source *, struct tree_file);
+void source_close(struct local_source *);
+
+/*
+ * Read the content to its end.  The caller frees the result.  NULL: an error, or more than
+ * KNARR_BATCH_FILE_BYTES.
+ */
+void *source_read_small(struct local_source *, size_t *length);
+
+/* Read the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
+bool source_starts_with(struct local_source *, uint64_t size, const char *hash);
+
+/* Send the whole content.  An error of the local file becomes the result's reason. */
+enum knarr_outcome source_put(struct local_source *, struct knarr *, const char *uri,
+    const struct knarr_write_options *, struct knarr_result *);
+
+/*
+ * Send only the new bytes if the server's file is the start of this file, by its recorded hash.
+ * Otherwise send the whole content.
+ */
+enum knarr_outcome source_put_grown(struct local_source *, struct knarr *, const char *uri,
+    const struct knarr_write_options *, struct knarr_result *);
+
+#endif

@@ -1,0 +1,52 @@
+#ifndef CLIENT_MIRROR_LOCAL_TARGET_H
+#define CLIENT_MIRROR_LOCAL_TARGET_H
+
+/*
+ * local_target - the user's file that receives content from the server.
+ *
+ * The content goes to a temporary file beside the target.  The temporary file is synced and
+ * renamed, so the target is always the complete old or the complete new file.  An interrupt removes
+ * the temporary file.  No symbolic link on the way from the target's top is followed.
+ *
+ * The file gets the modification time of the entry, unless a backup may have answered with an older
+ * version.  Long runs of zeros become holes.  The server verifies a whole file.
+ */
+
+#include "client/knarr.h"
+#include "client/mirror/frontend.h"
+#include "client/mirror/local.h"
+
+/*
+ * Fetch a file; the umask applies, and a link to a device, such as /dev/stdout, is followed.  An error
+ * of the local file becomes the result's reason.
+ */
+enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct tree_file,
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
+
+/* Fetch a file of a tree: the mode is exact, and a link is never followed. */
+enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struct tree_file,
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
+
+/*
+ * Store the files of a batch that was read, with a single sync for all files.  Set is_stored[i] for
+ * each new target.  After any problem, target_copy() can try the file again and name the reason.
+ * With is_new[i], the file replaces nothing.
+ */
+void target_store_batch(const struct knarr_file *, const struct tree_file targets[],
+    const bool is_new[], size_t count, bool is_stored[]);
+
+/* Write the bytes [offset, offset + length) to a descriptor. `name` stands for it in an error. */
+struct stream_target {
+    int fd;
+    const char *name;
+    uint64_t offset, length;
+    uint64_t *file_size; /* gets the size as soon as the server tells it; or NULL */
+    char last_byte;      /* that was written */
+};
+enum knarr_outcome target_stream(struct knarr *, const char *uri, struct stream_target *,
+    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
+
+/* Return the options, with verification by the server switched on.  The argument may be NULL. */
+struct knarr_read_options target_verified_options(const struct knarr_read_options *);
+
+#endif

@@ -1,0 +1,107 @@
+#include "client/mirror/symlink.h"
+
+#include "base/attributes.h"
+#include "base/content_hash.h"
+#include "base/hex.h"
+#include "base/system/nofollow.h"
+#include "client/mirror/local.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { STORED_MODE = 0644 }; /* with a link's own mode, every user could change the stored file */
+
+bool
+symlink_is_marked(const struct knarr_entry *entry)
+{
+    return !entry->is_directory && attributes_get(entry->attributes, SYMLINK_MARK).at;
+}
+
+/* Read the target and the status of a link, like readlink() and lstat(). */
+static ssize_t
+read_link(struct tree_file link, char target[PATH_MAX], struct stat *found)
+{
+    const int fd = nofollow_open(link.top_fd, link.below, O_PATH | O_NOFOLLOW);
+    ssize_t length;
+
+    if (fd < 0)
+        return -1;
+    length = fstat(fd, found) == 0 ? readlinkat(fd, "", target, PATH_MAX) : -1;
+    close(fd);
+    return length;
+}
+
+bool
+symlink_has_hash(struct tree_file link, const char *hash)
+{
+    struct content_hash *sum = content_hash_new();
+    uint8_t bytes[CONTENT_HASH_BYTES];
+    char target[PATH_MAX], text[2 * sizeof bytes + 1];
+    struct stat found;
+    const ssize_t length = read_link(link, target, &found);
+
+    content_hash_add(sum, target, length > 0 ? (size_t) length : 0);
+    content_hash_result(sum, bytes);
+    content_hash_free(&sum);
+    hex_write(text, bytes, sizeof bytes);
+    return strcmp(text, hash) == 0;
+}
+
+enum knarr_outcome
+symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
+    const struct knarr_write_options *given, struct knarr_result *result)
+{
+    struct knarr_write_options write_options = *given;
+    char target[PATH_MAX];
+    struct stat found;
+    const ssize_t length = read_link(link, target, &found);
+
+    *result = (struct knarr_result){ .outcome = KNARR_DONE };
+    if (length < 0)
+        return local_refuse(result, link.path, "read", errno);
+    write_options.mode = STORED_MODE;
+    write_options.mtime_ns = local_mtime_ns(&found);
+    write_options.attributes = SYMLINK_MARK ": true\n";
+    return knarr_write(knarr, uri, target, (size_t) length, &write_options, result);
+}
+
+/*
+ * Append downloaded bytes to the link's target.  Content that is too long, or has a NUL, leaves the
+ * target empty.
+ */
+static bool
+take_target(void *target, const void *bytes, size_t length, uint64_t size)
+{
+    const bool fits =
+        size < PATH_MAX && strlen(target) + length <= size && !memchr(bytes, '\0', length);
+
+    if (fits)
+        strncat(target, bytes, length);
+    else
+        *(char *) target = '\0';
+    return fits;
+}
+
+/*
+ * Download the target, and create the link.  The read is fresh, because an older version may have
+ * been a file.
+ */
+enum knarr_outcome
+symlink_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file link,
+    const struct frontend *frontend, struct knarr_result *result)
+{
+    const struct knarr_read_options read_options = { .consistency = KNARR_FRESH, .verifies = true };
+    char target[PATH_MAX] = "";
+    int error = 0;
+
+    (frontend->past ? frontend->past->get : knarr_get)(knarr, entry->uri, 0, UINT64_MAX,
+        take_target, target, &read_options, result);
+    if (result->outcome == KNARR_DONE)
+        error = local_make_link(target, link, entry->mtime_ns);
+    else if (*result->source && !*target)
+        error = EINVAL;
+    return error ? local_refuse(result, link.path, "made a symbolic link", error) : result->outcome;
+}

@@ -1,0 +1,30 @@
+#ifndef CLIENT_MIRROR_SYMLINK_H
+#define CLIENT_MIRROR_SYMLINK_H
+
+/*
+ * symlink - a symbolic link of the user, stored as a small file.
+ *
+ * The content is the link's target, and the attribute `symlink` marks the file.  So the server
+ * treats the link like any other file, and a place never has a link that a program could follow.
+ */
+
+#include "client/knarr.h"
+#include "client/mirror/frontend.h"
+#include "client/mirror/local.h"
+
+#define SYMLINK_MARK "symlink"
+
+/* Return true if the entry stands for a link.  The entry must come with its attributes. */
+bool symlink_is_marked(const struct knarr_entry *);
+
+/* Return true if the target of the local link has the hash, which is in hexadecimal. */
+bool symlink_has_hash(struct tree_file, const char *hash);
+
+/* Upload a local link.  An error of the local link becomes the result's reason. */
+enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
+    const struct knarr_write_options *, struct knarr_result *);
+/* Replace a file or a link in one step, but never a directory. */
+enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, struct tree_file,
+    const struct frontend *, struct knarr_result *);
+
+#endif

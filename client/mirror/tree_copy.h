@@ -1,0 +1,27 @@
+#ifndef CLIENT_MIRROR_TREE_COPY_H
+#define CLIENT_MIRROR_TREE_COPY_H
+
+/*
+ * tree_copy - carries out a plan: sends or fetches the entries that differ.
+ *
+ *     plan (copy_plan.h) ──▶ directories and files ──▶ modes and times of directories
+ *
+ * Small files travel in batches, large files travel alone.  If a file fails in a batch for a reason
+ * that may pass, such as a restart of the server, the file travels again, alone.
+ *
+ * Files that only the target has stay there.  After a failed file, the next file follows, unless
+ * the server is gone.  The plan gets the errors and the number of copied files.
+ */
+
+#include "client/mirror/copy_plan.h"
+
+void tree_send(struct copy_plan *, const struct knarr_write_options *);
+void tree_fetch(struct copy_plan *, const struct knarr_read_options *);
+
+/*
+ * After tree_send(), wait for the backups of the files that the server already had, so that all files
+ * get the same guarantee.
+ */
+void tree_await_backups(struct copy_plan *, const struct knarr_write_options *);
+
+#endif

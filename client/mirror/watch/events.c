@@ -1,0 +1,264 @@
+/*
+ * events - turns the events of inotify(7) into jobs, and repeats renames on the server.
+ *
+ * A directory gets its watch before its listing. So an entry is in the listing or causes an event,
+ * however fast a tree grows.
+ */
+
+#include "base/memory.h"
+#include "base/mtime.h"
+#include "base/names/path.h"
+#include "base/names/patterns.h"
+#include "base/system/nofollow.h"
+#include "client/mirror/overwrite.h"
+#include "client/mirror/watch/watcher.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/inotify.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+struct watched_directory {
+    UT_hash_handle hh;
+    int watch;
+    char *path;
+};
+
+static void
+remove_watch(struct watcher *self, struct watched_directory *watched)
+{
+    inotify_rm_watch(self->inotify, watched->watch);
+    HASH_DEL(self->watches, watched);
+    free(watched->path);
+    free(watched);
+}
+
+void
+events_close(struct watcher *self)
+{
+    while (self->watches)
+        remove_watch(self, self->watches);
+    if (self->inotify >= 0)
+        close(self->inotify);
+    self->inotify = -1;
+}
+
+void
+events_open(struct watcher *self)
+{
+    self->lacks_watches = false;
+    if (self->inotify < 0)
+        self->inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+}
+
+/* Watch a directory below the top.  inotify_add_watch() alone would follow links in the parents. */
+static int
+add_watch(struct watcher *self, const char *path)
+{
+    const int fd = nofollow_open(self->plan.top_fd, path, O_PATH | O_DIRECTORY);
+    char name[32];
+    int watch;
+
+    if (fd < 0)
+        return -1;
+    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+    watch = inotify_add_watch(self->inotify, name,
+        IN_CREATE | IN_MODIFY | IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE | IN_DELETE | IN_EXCL_UNLINK);
+    close(fd);
+    return watch;
+}
+
+void
+events_watch(struct watcher *self, const struct copy_item *directory)
+{
+    const int watch = add_watch(self, directory->path);
+    const bool is_unreachable =
+        errno == ENOENT || errno == ENOTDIR || errno == ELOOP || errno == EACCES;
+    struct watched_directory *watched;
+
+    self->lacks_watches |= watch < 0 && !is_unreachable;
+    if (watch < 0)
+        return;
+    HASH_FIND_INT(self->watches, &watch, watched);
+    if (!watched) {
+        watched = memory_new(sizeof *watched);
+        watched->watch = watch;
+        HASH_ADD_INT(self->watches, watch, watched);
+    }
+    if (watched->path && strcmp(watched->path, directory->path) != 0)
+        self->has_unwatched_names |= add_watch(self, watched->path) == watch; /* a bind mount */
+    free(watched->path);
+    watched->path = memory_print("%s", directory->path);
+}
+
+/* Update the paths of the watches after a rename.  `to` NULL: the directory has left. */
+static void
+move_watches(struct watcher *self, const char *from, const char *to)
+{
+    for (struct watched_directory *watched = self->watches, *next; watched; watched = next) {
+        char *old = watched->path;
+
+        next = watched->hh.next;
+        if (!watch_is_within(old, from))
+            continue;
+        if (to) {
+            watched->path = memory_print("%s%s", to, old + strlen(from));
+            free(old);
+        } else {
+            remove_watch(self, watched);
+        }
+    }
+}
+
+/* Return the event's path, on the heap.  NULL: the directory is not watched any more. */
+static char *
+path_of(const struct watcher *self, const struct inotify_event *event)
+{
+    struct watched_directory *watched;
+
+    HASH_FIND_INT(self->watches, &event->wd, watched);
+    return watched ? memory_print("%s%s%s", watched->path, *watched->path ? "/" : "", event->name)
+                   : NULL;
+}
+
+static const struct inotify_event *
+next_event(const struct inotify_event *event)
+{
+    return (const void *) (event->name + event->len);
+}
+
+/* Return true if the server may repeat the local rename of a file. */
+static bool
+may_move_file(struct watcher *self, char *from, char *to)
+{
+    struct copy_plan *plan = &self->plan;
+    struct copy_item here = { .path = to }, source = { .path = from }, target = { .path = to };
+    struct rename_facts facts;
+    enum rename_action action;
+    bool is_free, may_move;
+
+    if (guard_covers(self, from) || guard_covers(self, to))
+        return false;
+    facts.has_moved_locally =
+        !copy_stat_local(plan, &source) && copy_stat_local(plan, &here) && !here.is_secret;
+    facts.is_stored =
+        facts.has_moved_locally && copy_stat_remote(plan, &source) && !source.is_directory;
+    facts.is_stored_complete =
+        source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns);
+    action = overwrite_for_rename(facts);
+    is_free = action != RENAME_SKIP && !copy_stat_remote(plan, &target);
+    may_move = action == RENAME_AND_REPLACE || is_free;
+    free(source.hash);
+    free(target.hash);
+    return may_move;
+}
+
+/*
+ * Repeat a local rename on the server. The move only saves an upload. Both names are compared
+ * afterwards.
+ */
+static void
+follow_rename(struct watcher *self, char *from, const struct inotify_event *event, const void *end)
+{
+    struct copy_item source = { .path = from, .is_directory = event->mask & IN_ISDIR },
+                     target = source;
+    const struct inotify_event *other = next_event(event);
+    bool stays;
+
+    while (other != end && other->cookie != event->cookie)
+        other = next_event(other);
+    target.path = other != end ? path_of(self, other) : NULL;
+    stays = target.path && !copy_ignores(&self->plan, &target);
+    work_cancel(self, from);
+    if (source.is_directory)
+        move_watches(self, from, stays ? target.path : NULL);
+    if (stays && source.is_directory)
+        guard_follow_rename(self, from, target.path);
+    if (source.is_directory && sources_have_within(self, from))
+        sources_read(self, false); /* the kernel does not announce that a mount has moved */
+    if (stays && !self->plan.is_aborted &&
+        (source.is_directory || may_move_file(self, from, target.path))) {
+        char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
+        struct knarr_result result;
+
+        work_cancel(self, target.path);
+        knarr_move(self->plan.knarr, old, new, &watch_write_options, &result);
+        copy_check_result(&self->plan, &result);
+        excluded_look_again(self, from);
+        free(old);
+        free(new);
+    }
+    free(target.path);
+}
+
+static enum file_event
+file_event_of(uint32_t mask)
+{
+    if (mask & IN_MODIFY)
+        return FILE_WRITTEN;
+    return mask & IN_CREATE ? FILE_CREATED : FILE_SETTLED;
+}
+
+static void
+take_named(struct watcher *self, char *path, const struct inotify_event *event, const void *end)
+{
+    if (strcmp(event->name, INTERNAL_PREFIX "-place") == 0)
+        self->identity = 0; /* a watched directory has become a backup */
+    if (event->mask & IN_MOVED_FROM)
+        follow_rename(self, path, event, end);
+    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
+        return;
+    if (event->mask & IN_ISDIR)
+        job_add(&self->paths[URGENT], path)->is_deep |= !(event->mask & IN_ATTRIB);
+    else
+        pace_note_event(self, path, file_event_of(event->mask));
+}
+
+static void
+take(struct watcher *self, const struct inotify_event *event, const void *end)
+{
+    char *path = event->len > 0 ? path_of(self, event) : NULL;
+    struct watched_directory *watched;
+
+    HASH_FIND_INT(self->watches, &event->wd, watched);
+    if (event->mask & IN_Q_OVERFLOW)
+        self->compare_ms = 0;
+    if (watched && event->mask & IN_IGNORED && !*watched->path)
+        self->identity = 0;
+    if (watched && event->mask & IN_IGNORED)
+        remove_watch(self, watched);
+    if (path)
+        take_named(self, path, event, end);
+    free(path);
+}
+
+/*
+ * Return true if the work must catch up before it gets more. Once the comparison of a flush is over,
+ * the flush waits for an empty queue, which a busy folder would otherwise never have.
+ */
+static bool
+is_behind(const struct watcher *self)
+{
+    const bool is_ending_flush = self->flushed != self->flushes && !self->is_comparing;
+
+    return HASH_COUNT(self->paths[URGENT]) >= (is_ending_flush ? 1 : JOBS_MAX);
+}
+
+/* Read the whole queue, to have both halves of a rename. */
+void
+events_read(struct watcher *self)
+{
+    int waiting = 0;
+    void *events, *end;
+    ssize_t got;
+
+    if (is_behind(self) || ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+        return;
+    events = memory_new((size_t) waiting);
+    got = read(self->inotify, events, (size_t) waiting);
+    end = (char *) events + (got > 0 ? got : 0);
+    for (const struct inotify_event *event = events; event != end; event = next_event(event))
+        take(self, event, end);
+    free(events);
+}

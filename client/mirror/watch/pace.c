@@ -1,0 +1,199 @@
+/*
+ * pace - decides when a changed file is sent.
+ *
+ * Each copy of a file becomes a version on the backups. So a busy file waits between two copies:
+ *
+ *     the file                          is sent
+ *     -------------------------------   -----------------------------------------------------
+ *     is closed after a rest            at once
+ *     stays open                        3 s after a write, and 1 s later for each 10 MB
+ *     changes again soon after a copy   1 s for each MiB after that copy; then twice as late,
+ *                                       up to an hour. A rest of a quarter of the wait ends it
+ *     the same after any other attempt  likewise, but the first wait is 1 s for each 10 MB
+ *
+ * The last row limits the reading of a file that makes no version: one that changes during every
+ * attempt, or that a program keeps opening and closing without a change.
+ *
+ * NAME and NAME-* are one group, like a database and its journal: an old database beside a newer
+ * -wal is corrupt. The files of a group wait and go together, removals too. If a file changes while
+ * its group is being sent, the group goes once more without a wait.
+ */
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/system/nofollow.h"
+#include "client/mirror/watch/watcher.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum { OPEN_MS = 3000, READ_BYTES_PER_MS = 10000 };
+enum { BYTES_PER_MS = (1 << 20) / 1000, WAIT_MIN_MS = 100, WAIT_MAX_MS = 3600000, REST_PART = 4 };
+enum {
+    SENDING_MS = 250
+}; /* an event this soon after a copy may be older than the end of that copy */
+
+struct file_group {
+    UT_hash_handle hh;
+    struct watch_job *waiting;
+    uint64_t open_due_ms, changed_ms; /* of the waiting files; the first is 0 for closed files */
+    uint64_t sent_ms, wait_ms, least_wait_ms;
+    bool has_companions; /* a file NAME-* */
+    bool is_torn, is_repeated;
+    char name[];
+};
+
+static bool
+find_file(const struct watcher *self, const char *path, struct stat *found)
+{
+    return nofollow_stat(self->plan.top_fd, path, found) && S_ISREG(found->st_mode);
+}
+
+/* Return the name of a file's group, on the heap: the shortest NAME that exists. */
+static char *
+name_of_group(const struct watcher *self, const char *path)
+{
+    char *name = memory_print("%s", path), *slash = strrchr(name, '/');
+    struct stat found;
+
+    for (char *dash = slash ? slash + 1 : name; (dash = strchr(dash + 1, '-')); *dash = '-') {
+        *dash = '\0';
+        if (find_file(self, name, &found))
+            break;
+    }
+    return name;
+}
+
+/* Find or add the group of a file. */
+static struct file_group *
+group_of(struct watcher *self, const char *path)
+{
+    char *name = name_of_group(self, path);
+    struct file_group *group;
+
+    HASH_FIND_STR(self->groups, name, group);
+    if (!group) {
+        group = memory_new(sizeof *group + strlen(name) + 1);
+        strcpy(group->name, name);
+        HASH_ADD_STR(self->groups, name, group);
+    }
+    group->has_companions |= strcmp(name, path) != 0;
+    free(name);
+    return group;
+}
+
+bool
+pace_holds(struct watcher *self, const char *path)
+{
+    char *name = self->groups && *path ? name_of_group(self, path) : NULL;
+    struct file_group *group = NULL;
+
+    if (name)
+        HASH_FIND_STR(self->groups, name, group);
+    free(name);
+    return group && job_find(group->waiting, path);
+}
+
+static bool
+is_being_sent(const struct watcher *self, const struct file_group *group)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && strncmp(lane->path, group->name, strlen(group->name)) == 0)
+            return true;
+    return clock_ms() < group->sent_ms + SENDING_MS;
+}
+
+void
+pace_note_event(struct watcher *self, const char *path, enum file_event event)
+{
+    struct file_group *group = group_of(self, path);
+    struct stat found;
+
+    job_add(&group->waiting, path);
+    group->changed_ms = clock_ms();
+    group->is_torn |= group->has_companions && !group->is_repeated && is_being_sent(self, group);
+    if (event == FILE_SETTLED)
+        group->open_due_ms = 0;
+    if (event != FILE_WRITTEN || group->open_due_ms > 0 || !find_file(self, path, &found))
+        return;
+    group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / READ_BYTES_PER_MS;
+    self->has_unwatched_names |= found.st_nlink > 1;
+}
+
+void
+pace_note_replaced(struct watcher *self, const char *path, uint64_t size)
+{
+    struct file_group *group = group_of(self, path);
+    const uint64_t wait_ms = MIN(MAX(size / BYTES_PER_MS, WAIT_MIN_MS), WAIT_MAX_MS);
+
+    group->least_wait_ms = MAX(group->least_wait_ms, wait_ms);
+    group->wait_ms = MAX(group->wait_ms, wait_ms);
+    group->sent_ms = clock_ms();
+}
+
+static uint64_t
+due_ms_of(const struct file_group *group)
+{
+    const uint64_t rest_ms = MAX(group->least_wait_ms, group->wait_ms / REST_PART);
+    const uint64_t paced_ms = MIN(group->sent_ms + group->wait_ms, group->changed_ms + rest_ms);
+
+    return MAX(group->open_due_ms, group->is_torn ? 0 : paced_ms);
+}
+
+/* Return true if the group has had no change since its last copy, for twice its wait. */
+static bool
+has_rested(const struct watcher *self, const struct file_group *group)
+{
+    return !group->waiting && clock_ms() >= group->sent_ms + 2 * group->wait_ms &&
+        !is_being_sent(self, group);
+}
+
+static void
+release(struct watcher *self, struct file_group *group)
+{
+    uint64_t bytes = 0;
+    struct stat found;
+
+    for (; group->waiting; job_drop(&group->waiting, group->waiting)) {
+        job_add(&self->paths[URGENT], group->waiting->path)->is_deep = true;
+        bytes += find_file(self, group->waiting->path, &found) ? (uint64_t) found.st_size : 0;
+    }
+    if (!group->is_torn)
+        group->wait_ms = MIN(MAX(2 * group->wait_ms, bytes / READ_BYTES_PER_MS), WAIT_MAX_MS);
+    group->is_repeated = group->is_torn;
+    group->is_torn = false;
+    group->open_due_ms = 0;
+    group->sent_ms = clock_ms();
+}
+
+static void
+drop(struct watcher *self, struct file_group *group)
+{
+    HASH_DEL(self->groups, group);
+    jobs_clear(&group->waiting);
+    free(group);
+}
+
+uint64_t
+pace_release(struct watcher *self, bool releases_all)
+{
+    uint64_t next_ms = UINT64_MAX;
+
+    for (struct file_group *group = self->groups, *next; group; group = next) {
+        next = group->hh.next;
+        if (has_rested(self, group))
+            drop(self, group);
+        else if (group->waiting && (releases_all || due_ms_of(group) <= clock_ms()))
+            release(self, group);
+        else if (group->waiting)
+            next_ms = MIN(next_ms, due_ms_of(group));
+    }
+    return next_ms;
+}
+
+void
+pace_close(struct watcher *self)
+{
+    while (self->groups)
+        drop(self, self->groups);
+}

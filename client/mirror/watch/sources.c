@@ -1,0 +1,236 @@
+/*
+ * sources - knows whether the folder still consists of the directories that its copy belongs to.
+ *
+ * The sources are the top and each mount below it that is not excluded. The server stores their
+ * identities as the baseline. If a source of the baseline is gone or has another identity, the guard
+ * gets that path. The baseline takes the new state once the guard has nothing left there.
+ */
+
+#include "base/memory.h"
+#include "base/system/nofollow.h"
+#include "client/mirror/watch/watcher.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <mntent.h>
+#include <poll.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+struct source {
+    UT_hash_handle hh;
+    uint64_t baseline, present; /* identities; 0: none */
+    uint64_t found;             /* while the mount table is read */
+    bool needs_comparison;
+    char path[];
+};
+
+static struct source *
+source_at(struct watcher *self, const char *path)
+{
+    struct source *source;
+
+    HASH_FIND_STR(self->sources, path, source);
+    if (!source) {
+        source = memory_new(sizeof *source + strlen(path) + 1);
+        strcpy(source->path, path);
+        HASH_ADD_STR(self->sources, path, source);
+    }
+    return source;
+}
+
+static void
+drop(struct watcher *self, struct source *source)
+{
+    HASH_DEL(self->sources, source);
+    free(source);
+}
+
+/* Return false for the file systems that number their inodes anew at each mount. */
+static bool
+keeps_inode_numbers(int fd)
+{
+    enum { FUSE_MAGIC = 0x65735546, EXFAT_MAGIC = 0x2011bab0 }; /* not in older headers */
+    struct statfs system;
+
+    return fstatfs(fd, &system) == 0 && system.f_type != FUSE_MAGIC &&
+        system.f_type != EXFAT_MAGIC && system.f_type != MSDOS_SUPER_MAGIC;
+}
+
+/*
+ * Device numbers change with a reboot, and a new directory often gets the inode of the one just
+ * removed. So the time of birth counts, where the file system records it. The result fits the catalog.
+ */
+uint64_t
+sources_identify(int fd)
+{
+    struct statx found;
+    uint64_t parts[3] = { 0 };
+
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found) != 0)
+        return 0;
+    if (keeps_inode_numbers(fd))
+        parts[0] = found.stx_ino;
+    if (found.stx_mask & STATX_BTIME) {
+        parts[1] = (uint64_t) found.stx_btime.tv_sec;
+        parts[2] = found.stx_btime.tv_nsec;
+    }
+    return XXH3_64bits(parts, sizeof parts) >> 2 | UINT64_C(1) << 62;
+}
+
+static void
+find_source(struct watcher *self, const char *path)
+{
+    const int fd = nofollow_open(self->plan.top_fd, path, O_PATH);
+
+    if (fd < 0)
+        return;
+    source_at(self, path)->found = sources_identify(fd);
+    close(fd);
+}
+
+static void
+find_all(struct watcher *self)
+{
+    const size_t length = self->top[1] ? strlen(self->top) + 1 : 1;
+
+    for (struct source *source = self->sources; source; source = source->hh.next)
+        source->found = 0;
+    find_source(self, "");
+    rewind(self->mount_table);
+    for (const struct mntent *mount = getmntent(self->mount_table); mount;
+         mount = getmntent(self->mount_table))
+        if (path_is_under(view_of(mount->mnt_dir), view_of(self->top)) &&
+            !strchr(mount->mnt_dir + length, '\n') && watch_may_read(self, mount->mnt_dir + length))
+            find_source(self, mount->mnt_dir + length);
+}
+
+/* A new mount hides no disk. But a top without a baseline may be any directory. */
+static bool
+is_in_doubt(const struct source *source)
+{
+    return source->baseline != source->present && (source->baseline != 0 || !*source->path);
+}
+
+/* Begin anew at and below a source that has changed. If its disk is back, the guard ends there. */
+static void
+renew_guard(struct watcher *self, const char *path)
+{
+    work_cancel(self, path);
+    jobs_move(&self->guarded, path, NULL);
+    for (const struct source *source = self->sources; source; source = source->hh.next)
+        if (is_in_doubt(source) && watch_is_within(path, source->path))
+            job_add(&self->guarded, path);
+        else if (is_in_doubt(source) && watch_is_within(source->path, path) &&
+            watch_may_read(self, source->path))
+            job_add(&self->guarded, source->path);
+}
+
+void
+sources_read(struct watcher *self, bool begins)
+{
+    find_all(self);
+    for (struct source *source = self->sources; source; source = source->hh.next) {
+        source->needs_comparison |= !begins && source->present != source->found;
+        source->present = source->found;
+    }
+    for (const struct source *source = self->sources; source; source = source->hh.next)
+        if (begins ? !*source->path : source->needs_comparison)
+            renew_guard(self, source->path);
+}
+
+void
+sources_follow_mounts(struct watcher *self)
+{
+    if (poll(&(struct pollfd){ fileno(self->mount_table), POLLPRI, 0 }, 1, 0) > 0)
+        sources_read(self, false);
+}
+
+char *
+sources_find_renamed_top(struct watcher *self)
+{
+    const uint64_t baseline = source_at(self, "")->baseline;
+    char *parent = view_dup(path_parent(view_of(self->top))), *found = NULL;
+    DIR *stream = baseline != 0 ? opendir(parent) : NULL;
+
+    for (const struct dirent *entry; stream && !found && (entry = readdir(stream));) {
+        const int fd =
+            openat(dirfd(stream), entry->d_name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+        if (fd >= 0 && keeps_inode_numbers(fd) && sources_identify(fd) == baseline)
+            found = memory_print("%s/%s", parent[1] ? parent : "", entry->d_name);
+        if (fd >= 0)
+            close(fd);
+    }
+    if (stream)
+        closedir(stream);
+    free(parent);
+    return found;
+}
+
+bool
+sources_have_within(const struct watcher *self, const char *directory)
+{
+    for (const struct source *source = self->sources; source; source = source->hh.next)
+        if (watch_is_within(source->path, directory))
+            return true;
+    return false;
+}
+
+void
+sources_review(struct watcher *self)
+{
+    for (struct source *source = self->sources, *next; source; source = next) {
+        next = source->hh.next;
+        if (source->needs_comparison)
+            job_add(&self->paths[BACKGROUND], source->path)->is_deep = true;
+        source->needs_comparison = false;
+        if (source->baseline != source->present &&
+            !(is_in_doubt(source) && guard_overlaps(self, source->path))) {
+            source->baseline = source->present;
+            self->has_new_baseline = true;
+            self->report_ms = 0;
+        }
+        if (source->baseline == 0 && source->present == 0)
+            drop(self, source);
+    }
+}
+
+void
+sources_forget(struct watcher *self)
+{
+    while (self->sources)
+        drop(self, self->sources);
+}
+
+void
+sources_take_baseline(struct watcher *self, char *lines)
+{
+    const char *path;
+    uint64_t identity;
+
+    sources_forget(self);
+    while (folder_baseline_next(&lines, &identity, &path))
+        source_at(self, path)->baseline = identity;
+    self->has_new_baseline = false;
+}
+
+/* The top comes first, because a long list is cut. */
+char *
+sources_print_baseline(struct watcher *self)
+{
+    struct bytes text = { NULL, 0, 0 };
+
+    for (int is_top = 1; is_top >= 0; is_top--)
+        for (const struct source *source = self->sources; source; source = source->hh.next)
+            if (source->baseline != 0 && (*source->path == '\0') == is_top) {
+                char *line = memory_print(FOLDER_BASELINE_LINE, source->baseline, source->path);
+
+                if (text.length + strlen(line) <= FOLDER_BASELINE_BYTES)
+                    bytes_add_text(&text, line);
+                free(line);
+            }
+    return bytes_text(&text);
+}

@@ -1,0 +1,573 @@
+#include "client/mirror/watch/watcher.h"
+
+#include "base/clock.h"
+#include "base/health/remedy.h"
+#include "base/memory.h"
+#include "base/names/patterns.h"
+#include "base/names/shell.h"
+#include "base/system/nofollow.h"
+#include "base/system/thread.h"
+#include "client/mirror/tree_copy.h"
+#include "client/news.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <linux/magic.h>
+#include <poll.h>
+#include <sys/param.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+enum {
+    DEBOUNCE_MS = 50,      /* after an event, so that the steps of one save arrive together */
+    COMPARE_MS = 86400000, /* for changes without events, such as writes through mmap() */
+    POLL_COMPARE_MS = 60000,
+    RECONNECT_MS = 500,
+};
+
+/* ---- the top --------------------------------------------------------------------------------- */
+
+static uint64_t
+identity_of(int top_fd)
+{
+    struct stat found;
+
+    return fstat(top_fd, &found) == 0
+        ? (found.st_ino * 1000003 + found.st_dev) * 1009 + sources_identify(top_fd)
+        : 0;
+}
+
+static void
+report_top(struct watcher *self, int error)
+{
+    char *real = realpath(self->top, NULL);
+    char *renamed = error == ENOENT ? sources_find_renamed_top(self) : NULL;
+
+    errno = error;
+    if (renamed)
+        copy_fail(&self->plan, "%s was renamed. To follow it: knarr folder add %s %s", self->top,
+            shell_word(renamed).text, shell_word(self->plan.uri).text);
+    else if (error == ELOOP || (real && strcmp(real, self->top) != 0))
+        copy_fail(&self->plan,
+            "%s leads through a symbolic link, and a watcher follows none "
+            "(remove the link, or watch the real directory)",
+            self->top);
+    else
+        copy_report_errno(&self->plan, self->top, "read");
+    free(renamed);
+    free(real);
+}
+
+/*
+ * Open the top, and begin again if it is another directory now. With a new server, the events stay
+ * valid, but the copy may come from a restore. False: no usable top.
+ */
+static bool
+follow_top(struct watcher *self)
+{
+    struct copy_plan *plan = &self->plan;
+    const int fd = plan->top_fd = nofollow_open_absolute(self->top), error = fd < 0 ? errno : 0;
+    const uint64_t identity = identity_of(fd);
+    const bool is_same = identity != 0 && identity == self->identity;
+
+    if (is_same && !self->has_new_server)
+        return true;
+    if (!is_same) {
+        work_close(self);
+        events_close(self);
+    }
+    self->identity = self->compare_ms = 0;
+    self->is_comparing = self->has_compared = self->has_ever_compared = self->has_new_server =
+        false;
+    if (error) {
+        report_top(self, error);
+    } else {
+        sources_read(self, true);
+        copy_plan_tops(plan);
+        tree_send(plan, &watch_write_options);
+    }
+    self->unusable = self->plan.error;
+    if (plan->has_failed)
+        return false;
+    self->unusable.text[0] = '\0';
+    self->identity = identity;
+    if (!plan->hashes.path)
+        hash_cache_init(&plan->hashes, self->top);
+    return true;
+}
+
+/* Return true on a network file system, where the writes of other machines cause no events. */
+static bool
+is_on_network(const char *path)
+{
+    const uint32_t cifs_magic = 0xff534d42, smb2_magic = 0xfe534d42; /* not in older headers */
+    struct statfs system;
+    const uint32_t type = statfs(path, &system) == 0 ? (uint32_t) system.f_type : 0;
+
+    return type == NFS_SUPER_MAGIC || type == cifs_magic || type == smb2_magic;
+}
+
+/* Return true if files can change without an event. */
+static bool
+misses_changes(const struct watcher *self)
+{
+    return self->lacks_watches || self->has_dropped || self->has_unwatched_names;
+}
+
+/* Returns true if there are more secrets now. */
+static bool
+read_secrets(struct watcher *self)
+{
+    return own_secrets_read(&self->plan.secrets, self->plan.frontend->conf_file);
+}
+
+static void
+begin_comparison(struct watcher *self)
+{
+    self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
+    self->compare_ms = clock_ms() + COMPARE_MS;
+    self->is_comparing = true;
+    self->has_dropped = false;
+    self->has_unwatched_names = is_on_network(self->top);
+    read_secrets(self);
+    hash_cache_merge(&self->plan.hashes);
+    events_open(self);
+    job_add(&self->listings[BACKGROUND], "");
+    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        if (*job->path) /* no listing names a path that both sides lack, or have equal */
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+}
+
+static void
+end_comparison(struct watcher *self)
+{
+    hash_cache_save(&self->plan.hashes, self->plan.frontend);
+    bytes_free(&self->plan.hashes.earlier);
+    hash_cache_merge(&self->plan.hashes);
+    self->is_comparing = false;
+    self->has_compared = self->has_ever_compared = true;
+    self->report_ms = 0;
+}
+
+static void
+schedule_comparison(struct watcher *self)
+{
+    const uint64_t now_ms = clock_ms();
+
+    if (self->is_comparing && work_is_done(self, BACKGROUND) && !self->absences.has_unreviewed &&
+        !self->absences.review.directories)
+        end_comparison(self);
+    if (self->is_comparing)
+        return;
+    if (misses_changes(self))
+        self->compare_ms = MIN(self->compare_ms, now_ms + POLL_COMPARE_MS);
+    if (now_ms >= self->compare_ms)
+        begin_comparison(self);
+}
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+/* Return true if only waiting, failed and held paths are unsent. */
+static bool
+is_idle(const struct watcher *self)
+{
+    return self->has_compared && !self->is_comparing && self->compare_ms > 0 &&
+        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
+}
+
+static bool
+is_current(const struct watcher *self)
+{
+    return is_idle(self) && !self->failed && !self->guarded && !self->absences.paths;
+}
+
+/* Return true if only an event or an order can change the next report. */
+static bool
+is_at_rest(const struct watcher *self)
+{
+    return is_current(self) && self->identity != 0;
+}
+
+/* Count the failed paths that a retry has confirmed, and find the first. */
+static size_t
+count_failed(const struct watcher *self, const struct watch_job **first)
+{
+    size_t count = 0;
+
+    for (const struct watch_job *job = self->failed; job; job = job->hh.next)
+        if (job->failures > (job->gets_silent_retry ? 1 : 0) && count++ == 0)
+            *first = job;
+    return count;
+}
+
+/*
+ * Write the worst problem of the folder, and return its code; HEALTH_CODES: the folder is healthy.
+ */
+static enum health_code
+describe(const struct watcher *self, const struct message_folder_report *m,
+    char text[FOLDER_TROUBLE_BYTES])
+{
+    const struct watch_job *first = NULL;
+    const size_t failed = count_failed(self, &first);
+    const uint64_t excluded = HASH_COUNT(excluded_held(self)), differing = m->held - excluded;
+    char example[200];
+
+    if (*self->unusable.text) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%s", self->unusable.text);
+        return HEALTH_FOLDER_UNREADABLE;
+    }
+    if (differing > 0) {
+        remedy_escape(example, sizeof example, m->held_paths.at);
+        snprintf(text, FOLDER_TROUBLE_BYTES,
+            "%.300s %s. The server keeps %" PRIu64
+            " %s that the folder lacks or has with other content, such as %.*s",
+            self->top,
+            self->guarded ? "is new, restored or without its disk"
+                          : "has lost many files while nobody watched",
+            differing, differing == 1 ? "path" : "paths", (int) strcspn(example, "\n"), example);
+        return HEALTH_FOLDER_DIFFERS;
+    }
+    if (excluded > 0) {
+        remedy_escape(example, sizeof example, self->excluded->path);
+        snprintf(text, FOLDER_TROUBLE_BYTES,
+            "the excludes have changed, and %" PRIu64 " excluded %s held in the copy, such as %s",
+            excluded, excluded == 1 ? "path is" : "paths are", example);
+        return HEALTH_FOLDER_EXCLUDES_CHANGED;
+    }
+    if (first) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%zu %s not sent: %s", failed,
+            failed == 1 ? "path is" : "paths are", first->reason);
+        return HEALTH_FOLDER_FAILING;
+    }
+    if (self->lacks_watches) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "%.600s is compared only once a minute", self->top);
+        return HEALTH_FOLDER_POLLED;
+    }
+    strcpy(text, self->has_compared ? "" : "the comparison is under way");
+    return self->has_compared ? HEALTH_CODES : HEALTH_FOLDER_COMPARING;
+}
+
+/* Tell the caller the state of the watcher, if it has changed. */
+static void
+log_state(struct watcher *self, enum health_code code, const char *trouble)
+{
+    const bool is_healthy = !self->plan.is_aborted && !*trouble;
+    char *remedy = *trouble ? health_folder_remedy(code, self->plan.uri, self->top, 0) : NULL,
+         *state;
+
+    if (self->plan.is_aborted)
+        state = memory_print("%s", self->plan.error.text);
+    else if (code == HEALTH_FOLDER_UNREADABLE && remedy_find_advice(trouble))
+        state = memory_print("%s", trouble);
+    else
+        state =
+            is_healthy ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
+    if (!self->last_logged || strcmp(state, self->last_logged) != 0)
+        self->args->on_state(self->plan.uri, state, is_healthy);
+    free(self->last_logged);
+    self->last_logged = state;
+    free(remedy);
+}
+
+/*
+ * Compare the server's settings with those of the start. The watcher of an external folder may read
+ * more than the server's user, so it ends rather than read more than before.
+ */
+static void
+follow_settings(struct watcher *self, const struct folder *folder)
+{
+    const struct folder *started = self->started.at;
+    const char *dropped = patterns_find_missing(started->excludes, folder->excludes);
+
+    if (dropped || patterns_find_missing(folder->excludes, started->excludes) ||
+        strcmp(folder->directory, self->top) != 0 ||
+        folder->state.is_external != started->state.is_external)
+        self->course = WATCH_IS_RECONFIGURED;
+    if (dropped && self->args->local->directory) {
+        self->course = WATCH_IS_WIDENED;
+        frontend_notice(self->plan.frontend,
+            "%s: the server no longer excludes %s. If ov.conf agrees, start the watcher again",
+            self->top, dropped);
+    }
+}
+
+static void
+take_answer(struct watcher *self, const struct folder *folder)
+{
+    const struct message_folder *m = &folder->state;
+
+    follow_settings(self, folder);
+    self->plan.free_bytes = m->free_bytes;
+    self->plan.keeps_holes = m->keeps_holes;
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->path ? lane->size : 0);
+    self->has_new_baseline = false;
+    if (m->is_new) {
+        self->flushes = self->flushed = self->report_ms = 0;
+        self->has_new_server = true;
+        self->has_compared = self->has_ever_compared = false;
+        self->are_excludes_confirmed = false;
+        self->accepts = m->accepts;
+        sources_take_baseline(self, folder->baseline);
+    }
+    if (m->confirmed == patterns_digest(self->plan.excludes))
+        excluded_confirm(self);
+    if (m->accepts != self->accepts) {
+        guard_accept(self, m->accepted_hash);
+        self->report_ms = 0;
+    }
+    for (char **path = folder->missing; *path; path++)
+        job_add(&self->missing, *path);
+    if (m->flushes != self->flushes)
+        self->is_flush_due = true;
+    self->accepts = m->accepts;
+    self->flushes = m->flushes;
+}
+
+static void
+report(struct watcher *self, bool ends)
+{
+    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "";
+    char *baseline = self->has_new_baseline ? sources_print_baseline(self) : NULL;
+    struct message_folder_report m = { .uri = view_of(self->plan.uri),
+        .watcher = self->number,
+        .ends = ends,
+        .held = guard_list_held(self, held),
+        .held_hash = guard_hash_held(self),
+        .has_compared = self->has_ever_compared,
+        .is_idle = is_idle(self),
+        .is_current = is_current(self),
+        .flushed = self->flushed,
+        .accepted = self->accepts,
+        .confirmed = self->are_excludes_confirmed ? patterns_digest(self->plan.excludes) : 0,
+        .baseline = view_of(baseline ? baseline : "") };
+    struct folders answer = { NULL, 0 };
+    struct knarr_result result;
+    enum health_code code;
+
+    m.held_paths = view_of(held);
+    code = describe(self, &m, trouble);
+    m.code = view_of(*trouble ? health_kinds[code].code : "");
+    m.trouble = view_of(trouble);
+    if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
+        self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
+    if (result.outcome != KNARR_DONE)
+        copy_keep_refusal(&self->plan, &result);
+    self->plan.is_aborted = result.outcome != KNARR_DONE || answer.count != 1;
+    knarr_result_clear(&result);
+    self->report_ms =
+        clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_AT_REST_MS);
+    if (!ends)
+        log_state(self, code, trouble);
+    if (!self->plan.is_aborted && !ends)
+        take_answer(self, answer.at);
+    folders_fini(&answer);
+    free(baseline);
+}
+
+/* ---- the loop -------------------------------------------------------------------------------- */
+
+static void
+report_soon(struct watcher *self)
+{
+    const uint64_t soon_ms = clock_ms() + FOLDER_REPORT_MS;
+
+    self->report_ms = MIN(self->report_ms, soon_ms);
+}
+
+static void
+await_events(struct watcher *self, uint64_t due_ms)
+{
+    struct pollfd waits[] = { { self->inotify, POLLIN, 0 },
+        { wakeup_fd(self->wakeup), POLLIN, 0 } };
+    const size_t count = self->plan.is_aborted || self->identity == 0 ? 0 : 2;
+    const uint64_t now_ms = clock_ms();
+
+    if (!is_at_rest(self))
+        report_soon(self);
+    due_ms = MIN(due_ms, self->report_ms);
+    if (now_ms >= due_ms || *self->args->is_stopping)
+        return;
+    if (news_await(self->plan.knarr, waits, count, (int) (due_ms - now_ms)))
+        self->report_ms = 0;
+    if (waits[0].revents) {
+        report_soon(self);
+        poll(NULL, 0, DEBOUNCE_MS);
+    }
+}
+
+/*
+ * Send all failed files now, and compare the whole folder: only that finds the changes without an
+ * event, such as a write through mmap(), through a hard link outside, or by another machine.
+ */
+static void
+begin_flush(struct watcher *self)
+{
+    const uint64_t now_ms = clock_ms();
+
+    self->compare_ms = MIN(self->compare_ms, now_ms);
+    work_retry(self, true);
+}
+
+/* End a flush. The report then tells whether the folder is healthy. */
+static void
+end_flush(struct watcher *self)
+{
+    if (self->flushed != self->flushes)
+        self->report_ms = 0;
+    self->flushed = self->flushes;
+}
+
+/* Do a slice of all work. Returns the time for the next step. */
+static uint64_t
+step(struct watcher *self)
+{
+    const struct watch_job *first;
+    uint64_t due_ms, review_ms;
+
+    if (!follow_top(self)) {
+        end_flush(self);
+        return UINT64_MAX;
+    }
+    sources_follow_mounts(self);
+    events_read(self);
+    if (self->identity == 0)
+        return 0;
+    if (own_secrets_are_outdated(&self->plan.secrets) && read_secrets(self))
+        self->compare_ms = 0; /* the copy may have a file that has become a secret */
+    work_send_missing(self);
+    due_ms = pace_release(self, self->is_flush_due);
+    if (self->is_flush_due)
+        begin_flush(self);
+    self->is_flush_due = false;
+    work_step(self);
+    sources_review(self);
+    review_ms = absences_step(self);
+    schedule_comparison(self);
+    if (is_current(self) && !self->excluded)
+        excluded_confirm(self);
+    if (is_idle(self) && count_failed(self, &first) == HASH_COUNT(self->failed))
+        end_flush(self);
+    return work_is_ready(self) ? 0 : MIN(due_ms, review_ms);
+}
+
+static void
+run(struct watcher *self)
+{
+    self->plan.keeps_errors = true; /* they go into the reports */
+    while (!*self->args->is_stopping && self->course == WATCH_RUNS) {
+        uint64_t due_ms = UINT64_MAX;
+
+        if (clock_ms() >= self->report_ms) {
+            report(self, false);
+            work_retry(self, false);
+        }
+        if (!self->plan.is_aborted && self->course == WATCH_RUNS)
+            due_ms = step(self);
+        copy_plan_close_top(&self->plan); /* an open directory would prevent an unmount */
+        await_events(self, due_ms);
+    }
+    if (self->course != WATCH_IS_REFUSED)
+        report(self, true);
+}
+
+static void
+watcher_fini(struct watcher *self)
+{
+    struct hash_cache *hashes = &self->plan.hashes;
+
+    work_close(self);
+    if (hashes->present.length > 0) {
+        bytes_add(&hashes->present, bytes_view(&hashes->earlier));
+        hash_cache_save(hashes, self->plan.frontend);
+    }
+    events_close(self);
+    sources_forget(self);
+    copy_plan_fini(&self->plan);
+    wakeup_free(&self->wakeup);
+    if (self->mount_table)
+        fclose(self->mount_table);
+    folders_fini(&self->started);
+    free(self->last_logged);
+}
+
+void
+watch_add_excludes(struct local_settings *self, char *const *excludes)
+{
+    for (; excludes && *excludes; excludes++)
+        patterns_add(&self->excludes, *excludes);
+}
+
+/* Ask the server for the settings of the folder. Returns NULL after a reported error. */
+static const struct folder *
+ask_for_folder(struct watcher *self)
+{
+    const char *uri = self->args->uri, *directory = self->args->local->directory;
+    struct copy_plan *plan = &self->plan;
+    struct knarr_result result;
+    const struct folder *folder;
+
+    if (folders_ask(plan->knarr, uri, FOLDER_LIST, &self->started, &result) != KNARR_DONE) {
+        plan->frontend->on_refusal(plan->frontend->context, &result);
+        knarr_result_clear(&result);
+        return NULL;
+    }
+    knarr_result_clear(&result);
+    folder = self->started.at;
+    if (self->started.count != 1)
+        copy_fail(plan, "%s is no watched folder; see knarr folder list", uri);
+    else if (directory && strcmp(folder->directory, directory) != 0)
+        copy_fail(plan, "the server names %s instead of %s, so the watcher ends", folder->directory,
+            directory);
+    else if (directory && !folder->state.is_external)
+        copy_fail(plan, "the server itself watches %s", folder->directory);
+    return plan->has_failed ? NULL : folder;
+}
+
+static bool
+watcher_init(struct watcher *self, const struct watch_args *args)
+{
+    struct copy_plan *plan = &self->plan;
+    const struct folder *folder;
+
+    *self = (struct watcher){
+        .plan = { .knarr = args->knarr,
+            .frontend = args->frontend,
+            .top_fd = -1,
+            .is_upload = true },
+        .args = args,
+        .inotify = -1,
+    };
+    folder = ask_for_folder(self);
+    if (!folder)
+        return false;
+    watch_add_excludes(args->local, folder->excludes);
+    self->top = plan->directory = folder->directory;
+    plan->uri = folder->uri;
+    plan->excludes = args->local->excludes;
+    read_secrets(self);
+    self->mount_table = fopen("/proc/self/mounts", "re");
+    self->wakeup = self->mount_table ? wakeup_new() : NULL;
+    if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)
+        copy_fail(plan, "the watcher cannot start: %s", strerror(errno));
+    return !plan->has_failed;
+}
+
+/* After new settings, the server restarts its own watchers, and an external one restarts itself. */
+bool
+watch_run(const struct watch_args *args)
+{
+    struct watcher self;
+    bool has_started;
+
+    folder_become_watcher(args->knarr);
+    do {
+        has_started = watcher_init(&self, args);
+        if (has_started)
+            run(&self);
+        watcher_fini(&self);
+    } while (self.course == WATCH_IS_RECONFIGURED && args->local->directory && !*args->is_stopping);
+    return has_started && self.course != WATCH_IS_REFUSED && self.course != WATCH_IS_WIDENED;
+}

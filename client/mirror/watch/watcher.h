@@ -1,0 +1,250 @@
+#ifndef CLIENT_MIRROR_WATCH_WATCHER_H
+#define CLIENT_MIRROR_WATCH_WATCHER_H
+
+/*
+ * watcher - `knarr folder watch`: keeps the copy of a local directory an exact mirror.
+ *
+ *     events.c ──▶ pace.c ──▶ paths ──▶ work.c ──small files, directories, removals──▶ server
+ *                               ▲        │ └────large files──▶ lanes ────────────────▶ server
+ *                               └listings┘
+ *
+ * An event only names a path. The work compares the present state of the path with the server's
+ * (client/mirror/copy_plan.h), so a late or repeated event does no harm. A comparison of the whole
+ * tree is the path "", and has its own queues, so events do not wait behind the comparison.
+ *
+ * A removal that the watcher sees follows at once, because the backups' versions protect the files,
+ * and the server raises an alarm if many are lost (actors/journal/rows/census.h). Four parts deal
+ * with the differences that nobody has seen happen:
+ *
+ *     sources.c    notices that the top or a mount is not the directory that the copy belongs to
+ *     guard.c      removes and replaces nothing there until `accept`
+ *     absences.c   holds the removals if a comparison misses a large part of the files
+ *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
+ *
+ * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
+ * disk ends the reports, and the server notices the silence.
+ */
+
+#include "client/folder.h"
+#include "client/mirror/copy_plan.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <uthash.h>
+
+enum { LANES = 3, JOBS_MAX = 100000, SLICE_MS = 100 };
+enum priority { URGENT, BACKGROUND, PRIORITIES }; /* from an event; from a comparison */
+
+/* A queue is a pointer to its oldest job, and has each path once. */
+struct watch_job {
+    UT_hash_handle hh;
+    bool is_deep;           /* a directory also needs a listing */
+    bool is_missing;        /* in `paths` and `large`: the server has lost the content */
+    bool is_held;           /* in `guarded` and `absences`: the path waits for `accept` */
+    bool is_directory;      /* in `absences`, like the next field */
+    struct bytes digests;   /* of the hashes of the server's files at and below the path */
+    unsigned failures;      /* in `failed`, like the next fields */
+    bool gets_silent_retry; /* the first failure is not reported */
+    uint64_t due_ms;
+    char *reason;
+    char path[]; /* below the top */
+};
+
+/* A thread with its own connection, for one large file. */
+struct lane {
+    struct thread *thread;
+    enum priority priority;
+    struct wakeup *wakeup;
+    const struct watch_args *args;
+    char *path; /* NULL: the lane is free */
+    struct copy_plan plan;
+    uint64_t size; /* on the primary */
+    atomic_bool is_cancelled, is_done;
+    bool is_stale; /* the path needs a new comparison afterwards */
+    bool has_compared;
+    bool destroys; /* as in the item */
+};
+
+/* Each `struct bytes` is a set of 64-bit digests. */
+struct absences {
+    struct watch_job *paths;                    /* that a comparison has found only on the server */
+    struct bytes sent_paths;                    /* of the files that it has added there */
+    struct bytes earlier_paths, earlier_hashes; /* of the files before the comparison */
+    uint64_t most_held; /* lost files, since the hold has begun; 0: there is no hold */
+    bool has_unreviewed;
+    bool is_outdated; /* the copy has changed since the last review */
+    uint64_t due_ms;  /* no review begins earlier */
+    struct {
+        struct watch_job *directories;      /* still to list; NULL: no review is under way */
+        struct bytes present, at_new_paths; /* hashes */
+        uint64_t began_ms;
+    } review;
+};
+
+/* What a watcher of an external folder knows without the server, which it does not trust. */
+struct local_settings {
+    char *directory; /* NULL: the server has started the watcher */
+    char **excludes; /* only grow; end with NULL. Or NULL */
+};
+
+struct watch_args {
+    struct knarr *knarr;
+    const char *uri;
+    struct local_settings *local;
+    const struct frontend *frontend;
+    const volatile sig_atomic_t *is_stopping; /* for your signal handler */
+    /* Opens another connection, in the thread of a lane. NULL: see the report. */
+    struct knarr *(*connect)(struct report *);
+    /* The state of the folder has changed: "watching", or a problem with its remedy. */
+    void (*on_state)(const char *uri, const char *state, bool is_healthy);
+};
+
+struct watcher {
+    struct copy_plan plan;  /* `directory` is `top` */
+    struct folders started; /* one folder: the settings */
+    const char *top;        /* absolute; no part of it may be a link */
+    const struct watch_args *args;
+
+    /* watcher.c */
+    uint64_t number;                /* as in FOLDER_REPORT */
+    struct report unusable;         /* why the work has stopped; or "" */
+    uint64_t identity;              /* of the open top; 0: begin again */
+    uint64_t report_ms, compare_ms; /* when these are due; a comparison at 0: events were lost */
+    uint64_t flushes, flushed, accepts; /* as in FOLDER */
+    bool is_comparing, has_compared, is_flush_due;
+    bool has_ever_compared; /* with this top, this server and the last `accept` */
+    bool has_new_server;
+    enum {
+        WATCH_RUNS,
+        WATCH_IS_RECONFIGURED,
+        WATCH_IS_WIDENED,
+        WATCH_IS_REMOVED,
+        WATCH_IS_REFUSED
+    } course;
+    char *last_logged; /* the last state for on_state() */
+
+    /* events.c */
+    int inotify;
+    struct watched_directory *watches;
+    bool lacks_watches;       /* a directory has no inotify watch */
+    bool has_unwatched_names; /* hard links, a second mount of a directory, or other machines */
+
+    /* pace.c */
+    struct file_group *groups;
+
+    /* work.c */
+    struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
+    struct watch_job *missing; /* as in FOLDER, until the next step */
+    struct watch_job *failed;
+    bool has_dropped; /* `failed` was full */
+    struct lane lanes[LANES];
+    struct wakeup *wakeup;
+
+    /* sources.c */
+    FILE *mount_table;
+    struct source *sources;
+    bool has_new_baseline; /* that the server lacks */
+
+    /* guard.c */
+    struct watch_job *guarded; /* the server may have the only copy at or below these paths */
+
+    /* excluded.c */
+    struct watch_job *excluded; /* entries of the copy */
+    bool are_excludes_confirmed;
+
+    struct absences absences;
+};
+
+/* watcher.c */
+bool watch_run(
+    const struct watch_args *); /* until a stop, or the folder's removal. False: a failure */
+void watch_add_excludes(struct local_settings *, char *const *excludes);
+
+/* events.c */
+void events_open(struct watcher *);
+void events_close(struct watcher *);
+void events_watch(struct watcher *, const struct copy_item *directory); /* before its listing */
+void events_read(struct watcher *);
+
+/* pace.c */
+enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
+void pace_note_event(struct watcher *, const char *path, enum file_event);
+void pace_note_replaced(struct watcher *, const char *path, uint64_t size);
+bool pace_holds(struct watcher *, const char *path); /* the file waits for its turn */
+/* Queue the waiting files that are due, or all. Returns the next due time. */
+uint64_t pace_release(struct watcher *, bool releases_all);
+void pace_close(struct watcher *);
+
+/* work.c */
+extern const struct knarr_write_options watch_write_options;
+bool watch_remove(struct watcher *, const struct copy_item *stored); /* past the guard */
+struct watch_job *job_find(struct watch_job *queue, const char *path);
+struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
+struct watch_job *job_covering(struct watch_job *queue,
+    const char *path); /* at or above the path */
+/* Rename the jobs within `from`; or drop them if `to` is NULL. False: there is none. */
+bool jobs_move(struct watch_job **queue, const char *from, const char *to);
+void job_drop(struct watch_job **queue, struct watch_job *); /* accepts NULL */
+void jobs_clear(struct watch_job **queue);
+/* Append the path as a line, if the list has space. */
+void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
+bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
+/* Return true if a path from outside is legal, and neither it nor a parent is left out. */
+bool watch_may_read(struct watcher *, const char *path);
+void work_send_missing(struct watcher *);
+void work_cancel(struct watcher *, const char *path); /* large uploads within the path */
+void work_retry(struct watcher *, bool retries_all);  /* queue the failed paths that are due */
+void work_step(struct watcher *);
+bool work_is_ready(const struct watcher *); /* for another step */
+bool work_is_done(const struct watcher *, enum priority);
+void work_close(struct watcher *);
+
+/* guard.c */
+struct guard_look { /* at both sides of a path */
+    bool has_failed;
+    const struct copy_item *local; /* after its comparison; NULL: no entry, or an excluded entry */
+    bool is_listed;                /* `local` is a directory, and both sides are listed */
+    bool is_stored;                /* without `local`: the server has an entry that would go */
+};
+bool guard_covers(const struct watcher *, const char *path);
+bool guard_overlaps(const struct watcher *, const char *path); /* also below the path */
+/* The server may have other content at the path. That matters only if the guard covers the path. */
+void guard_suspect(struct watcher *, const char *path);
+void guard_note(struct watcher *, const char *path, struct guard_look);
+void guard_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
+void guard_follow_rename(struct watcher *, const char *from, const char *to); /* of a directory */
+bool guard_allows_removal(struct watcher *, const struct copy_item *stored);
+/* These three also cover the held absences and the held excluded entries. */
+uint64_t guard_hash_held(const struct watcher *); /* 0 during a first comparison */
+void guard_accept(struct watcher *, uint64_t seen_hash);
+uint64_t guard_list_held(const struct watcher *, char list[FOLDER_LIST_BYTES]); /* returns all */
+
+/* sources.c */
+uint64_t sources_identify(int directory_fd);               /* 0: an error */
+void sources_take_baseline(struct watcher *, char *lines); /* as in FOLDER */
+char *sources_print_baseline(struct watcher *);            /* the caller frees the text */
+void sources_read(struct watcher *, bool begins);          /* guards those in doubt */
+void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
+char *sources_find_renamed_top(
+    struct watcher *); /* beside its old path; or NULL. The caller frees it */
+bool sources_have_within(const struct watcher *, const char *directory);
+void sources_review(struct watcher *); /* queues the changed ones, and updates the baseline */
+void sources_forget(struct watcher *);
+
+/* excluded.c */
+bool excluded_take(struct watcher *,
+    const struct copy_item *stored);                               /* false: it is not excluded */
+void excluded_look_again(struct watcher *, const char *directory); /* it may have left the copy */
+void excluded_confirm(struct watcher *);
+const struct watch_job *excluded_held(const struct watcher *);
+/* Remove the excluded entry at the path, if there is one. False: it is held, or an error. */
+bool excluded_clear_path(struct watcher *, char *path);
+
+/* absences.c */
+void absences_add(struct watcher *, const struct copy_item *stored);
+void absences_note_new_file(struct watcher *, const char *path);
+uint64_t absences_step(struct watcher *); /* returns the next due time */
+bool absences_are_reviewed(const struct watcher *);
+void absences_clear(struct watcher *);
+
+#endif

@@ -1,0 +1,608 @@
+/*
+ * work - the queues of a watcher. Each step takes a short slice of every queue.
+ */
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/patterns.h"
+#include "base/system/nofollow.h"
+#include "base/system/thread.h"
+#include "client/mirror/tree_copy.h"
+#include "client/mirror/watch/watcher.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/param.h>
+
+enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
+enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
+
+/* No writer waits for the watcher, so the watcher waits for no backup. */
+const struct knarr_write_options watch_write_options = { .acks = KNARR_ACKS_NONE };
+
+struct watch_job *
+job_find(struct watch_job *queue, const char *path)
+{
+    struct watch_job *job;
+
+    HASH_FIND_STR(queue, path, job);
+    return job;
+}
+
+struct watch_job *
+job_add(struct watch_job **queue, const char *path)
+{
+    struct watch_job *job = job_find(*queue, path);
+
+    if (!job) {
+        job = memory_new(sizeof *job + strlen(path) + 1);
+        strcpy(job->path, path);
+        HASH_ADD_STR(*queue, path, job);
+    }
+    return job;
+}
+
+struct watch_job *
+job_covering(struct watch_job *queue, const char *path)
+{
+    struct watch_job *job = NULL;
+
+    for (size_t length = strlen(path); queue && !job && length > 0; length--)
+        if (path[length] == '/' || path[length] == '\0')
+            HASH_FIND(hh, queue, path, length, job);
+    return job ? job : job_find(queue, "");
+}
+
+bool
+jobs_move(struct watch_job **queue, const char *from, const char *to)
+{
+    bool has_moved = false;
+
+    for (struct watch_job *job = *queue, *next; job; job = next) {
+        next = job->hh.next;
+        if (!watch_is_within(job->path, from))
+            continue;
+        if (to) {
+            char *path = memory_print("%s%s", to, job->path + strlen(from));
+            struct watch_job *moved = job_add(queue, path);
+
+            moved->is_held = job->is_held;
+            moved->is_directory = job->is_directory;
+            free(path);
+        }
+        job_drop(queue, job);
+        has_moved = true;
+    }
+    return has_moved;
+}
+
+void
+job_drop(struct watch_job **queue, struct watch_job *job)
+{
+    if (!job)
+        return;
+    HASH_DEL(*queue, job);
+    bytes_free(&job->digests);
+    free(job->reason);
+    free(job);
+}
+
+void
+jobs_clear(struct watch_job **queue)
+{
+    while (*queue)
+        job_drop(queue, *queue);
+}
+
+void
+job_append_line(const struct watch_job *job, char list[FOLDER_LIST_BYTES])
+{
+    const size_t used = strlen(list), length = strlen(job->path);
+
+    if (used + length + 1 >= FOLDER_LIST_BYTES)
+        return;
+    for (size_t i = 0; i < length; i++)
+        list[used + i] = job->path[i] == '\n' ? '?' : job->path[i];
+    strcpy(list + used + length, "\n");
+}
+
+bool
+watch_is_within(const char *path, const char *outer)
+{
+    return !*outer || strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer));
+}
+
+/* Return true if the parents of the path are real directories. */
+static bool
+watch_reaches(const struct watcher *self, const char *path)
+{
+    struct stat found;
+    char *parent;
+    bool reaches;
+
+    if (!strchr(path, '/'))
+        return true;
+    parent = view_dup(path_parent(view_of(path)));
+    if (nofollow_stat(self->plan.top_fd, parent, &found))
+        reaches = S_ISDIR(found.st_mode);
+    else
+        reaches = errno != ENOENT && errno != ENOTDIR;
+    free(parent);
+    return reaches;
+}
+
+bool
+watch_may_read(struct watcher *self, const char *path)
+{
+    char *absolute = memory_print("/%s", path), *above = absolute + 1;
+    bool may_read =
+        !path_flaw(view_of(absolute)) && !patterns_exclude(self->plan.excludes, path, true);
+
+    for (char *slash = strrchr(above, '/'); slash && may_read; slash = strrchr(above, '/')) {
+        struct copy_item parent = { .path = above };
+
+        *slash = '\0';
+        may_read = !copy_stat_local(&self->plan, &parent) || !copy_ignores(&self->plan, &parent);
+    }
+    free(absolute);
+    return may_read;
+}
+
+/* If the folder lacks such a file, too, the comparison decides about its removal. */
+void
+work_send_missing(struct watcher *self)
+{
+    struct stat found;
+
+    for (; self->missing; job_drop(&self->missing, self->missing)) {
+        const char *path = self->missing->path;
+
+        if (watch_may_read(self, path) && !job_find(self->failed, path) &&
+            !guard_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
+            !S_ISDIR(found.st_mode))
+            job_add(&self->paths[BACKGROUND], path)->is_missing = true;
+    }
+}
+
+/*
+ * Record the result for a path, and schedule a retry after an error.  After an event, the first
+ * failure is excused: often the file has just changed, or has gone.
+ */
+static void
+record_result(struct watcher *self, const char *path, const char *error)
+{
+    struct watch_job *job = job_find(self->failed, path);
+
+    if (!error) {
+        job_drop(&self->failed, job);
+    } else if (!job && HASH_COUNT(self->failed) >= JOBS_MAX) {
+        self->has_dropped = true;
+    } else {
+        job = job_add(&self->failed, path);
+        free(job->reason);
+        job->reason = memory_print("%s", error);
+        job->due_ms = clock_ms() + ((uint64_t) RETRY_MS << job->failures);
+        job->gets_silent_retry = self->has_compared;
+        job->failures += job->failures < DOUBLINGS_MAX;
+    }
+}
+
+/* Return true if a busy file can wait for its turn, because no `wait` needs it now. */
+static bool
+can_wait(struct watcher *self, const char *path)
+{
+    return self->flushed == self->flushes && pace_holds(self, path);
+}
+
+void
+work_retry(struct watcher *self, bool retries_all)
+{
+    for (struct watch_job *job = self->failed; job; job = job->hh.next)
+        if (retries_all || (job->due_ms <= clock_ms() && !can_wait(self, job->path)))
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+}
+
+static bool
+is_on_server(struct watcher *self, const struct copy_item *item)
+{
+    struct copy_item stored = { .path = item->path };
+    const bool exists = copy_stat_remote(&self->plan, &stored);
+
+    free(stored.hash);
+    return exists && stored.size == item->size && stored.mtime_ns == item->mtime_ns;
+}
+
+/* Note the files that a plan has sent. After a failure, only the server knows these files. */
+static void
+note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
+{
+    for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
+         item++) {
+        if (item->is_directory || !item->needs_copy || (has_failed && !is_on_server(self, item)))
+            continue;
+        if (item->is_new)
+            absences_note_new_file(self, item->path);
+        else if (item->destroys)
+            pace_note_replaced(self, item->path, item->size);
+        self->absences.is_outdated = true;
+    }
+}
+
+static const char *
+error_of(const struct watcher *self)
+{
+    return self->plan.has_failed || self->plan.is_aborted ? self->plan.error.text : NULL;
+}
+
+/* ---- large files ----------------------------------------------------------------------------- */
+
+static void
+lane_run(void *context)
+{
+    struct lane *lane = context;
+    struct knarr *knarr = lane->args->connect(&lane->plan.error);
+    struct copy_item item = { .path = lane->path };
+
+    copy_plan_clear(&lane->plan);
+    if (!knarr) {
+        lane->plan.has_failed = true;
+    } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
+        folder_become_watcher(knarr);
+        lane->plan.knarr = knarr;
+        copy_plan_item(&lane->plan, &item);
+        lane->destroys = item.destroys;
+        lane->has_compared = true;
+        tree_send(&lane->plan, &watch_write_options);
+    }
+    knarr_close(&knarr);
+    lane->is_done = true;
+    wakeup_set(lane->wakeup);
+}
+
+/*
+ * Return true if a lane is sending the path, and queue the path behind that upload.  Two uploads
+ * could overtake each other.
+ */
+static bool
+waits_for_lane(struct watcher *self, const char *path)
+{
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && strcmp(lane->path, path) == 0) {
+            lane->is_stale = true;
+            return true;
+        }
+    return false;
+}
+
+static void
+lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
+    enum priority priority)
+{
+    char *path = memory_print("%s", job->path);
+    struct stat found = { .st_size = 0 };
+
+    nofollow_stat(self->plan.top_fd, path, &found);
+    *lane = (struct lane){ .priority = priority,
+        .wakeup = self->wakeup,
+        .args = self->args,
+        .path = path,
+        .size = copy_space_for(&self->plan,
+            &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size }),
+        .plan = { .frontend = self->plan.frontend,
+            .keeps_errors = true,
+            .directory = self->top,
+            .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
+            .uri = self->plan.uri,
+            .is_upload = true,
+            .is_guarded = guard_covers(self, path),
+            .free_bytes = self->plan.free_bytes,
+            .keeps_holes = self->plan.keeps_holes,
+            .is_missing = job->is_missing,
+            .is_cancelled = &lane->is_cancelled } };
+    self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
+    lane->thread = thread_start(lane_run, lane);
+    if (!lane->thread)
+        lane_run(lane);
+}
+
+static void
+lane_end(struct watcher *self, struct lane *lane)
+{
+    bool is_sent;
+
+    if (lane->thread)
+        thread_join(&lane->thread);
+    is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
+    if (!lane->is_cancelled)
+        record_result(self, lane->path, lane->plan.has_failed ? lane->plan.error.text : NULL);
+    guard_note(self, lane->path,
+        (struct guard_look){ !is_sent,
+            .local = &(struct copy_item){ .destroys = lane->destroys } });
+    if (is_sent)
+        note_sent(self, &lane->plan, false);
+    lane->is_stale |= !lane->plan.has_failed && !lane->has_compared; /* the file has gone */
+    if (lane->is_stale || lane->is_cancelled)
+        job_add(&self->paths[URGENT], lane->path)->is_deep = true;
+    bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
+    copy_plan_fini(&lane->plan);
+    free(lane->path);
+    lane->path = NULL;
+}
+
+/*
+ * Collect the finished lanes, and start waiting files.  The first lane stays free for urgent files
+ * of a moderate size.
+ */
+static void
+run_lanes(struct watcher *self)
+{
+    wakeup_clear(self->wakeup);
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
+        if (lane->path && lane->is_done)
+            lane_end(self, lane);
+        for (enum priority priority = URGENT;
+             priority < (lane == self->lanes ? BACKGROUND : PRIORITIES); priority++)
+            for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
+                 job_drop(queue, *queue))
+                if (!watch_reaches(self, (*queue)->path))
+                    guard_pass_to_parent(self, (*queue)->path);
+                else if (!waits_for_lane(self, (*queue)->path))
+                    lane_begin(self, lane, *queue, priority);
+    }
+}
+
+void
+work_cancel(struct watcher *self, const char *path)
+{
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && watch_is_within(lane->path, path))
+            lane->is_cancelled = true;
+}
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+bool
+watch_remove(struct watcher *self, const struct copy_item *stored)
+{
+    char *uri = copy_uri(&self->plan, stored);
+    struct knarr_result result;
+
+    knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
+    free(uri);
+    return copy_check_result(&self->plan, &result);
+}
+
+/* Remove the server's entry, unless the guard holds that entry. False: the entry stays. */
+static bool
+remove_stored(struct watcher *self, const struct copy_item *stored)
+{
+    if (!guard_allows_removal(self, stored))
+        return false;
+    self->absences.is_outdated = true;
+    if (stored->is_directory)
+        excluded_look_again(self, stored->path);
+    return watch_remove(self, stored);
+}
+
+/*
+ * Remove the server's entry if the folder has no entry of that kind. `local` may be NULL. False: the
+ * entry is still in the way.
+ */
+static bool
+clear_path(struct watcher *self, char *path, const struct copy_item *local)
+{
+    struct copy_item stored = { .path = path };
+    const bool exists = copy_stat_remote(&self->plan, &stored);
+
+    free(stored.hash);
+    if (error_of(self))
+        return false;
+    if (!exists ||
+        (local ? local->is_directory == stored.is_directory : copy_ignores(&self->plan, &stored)))
+        return true;
+    return remove_stored(self, &stored);
+}
+
+/* Pass a local entry to the plan or to a queue. False: a listing or a lane continues the job. */
+static bool
+examine_local(struct watcher *self, struct watch_job *job, struct copy_item *item,
+    enum priority priority)
+{
+    struct copy_plan *plan = &self->plan;
+    const bool is_large = !item->is_directory && item->size > SMALL_BYTES;
+
+    if ((is_large || item->is_directory) && *job->path && !clear_path(self, job->path, item))
+        return true;
+    if (is_large) {
+        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path)
+            ->is_missing |= job->is_missing;
+        return false;
+    }
+    plan->is_guarded = guard_covers(self, job->path);
+    plan->is_missing = job->is_missing;
+    if (*job->path)
+        copy_plan_item(plan, item);
+    if (item->is_blocked && clear_path(self, job->path, item))
+        copy_plan_item(plan, item);
+    plan->is_guarded = plan->is_missing = false;
+    if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
+        job_add(&self->listings[priority], job->path);
+        return false;
+    }
+    guard_note(self, job->path, (struct guard_look){ error_of(self) != NULL, .local = item });
+    return true;
+}
+
+/* Compare a path, and do or queue its work. False: a listing or a lane continues the job. */
+static bool
+examine(struct watcher *self, struct watch_job *job, enum priority priority)
+{
+    struct copy_item item = { .path = job->path };
+    bool exists, is_clear;
+
+    if (!excluded_clear_path(self, job->path))
+        return true;
+    if (*job->path && patterns_match(self->plan.excludes, job->path, false)) {
+        guard_note(self, job->path, (struct guard_look){ .local = NULL });
+        return true;
+    }
+    if (waits_for_lane(self, job->path))
+        return false;
+    if (!watch_reaches(self, job->path)) {
+        guard_pass_to_parent(self, job->path);
+        return true;
+    }
+    exists = copy_stat_local(&self->plan, &item);
+    sources_follow_mounts(self); /* only now: the entry may have gone with its disk just before */
+    self->absences.is_outdated |= job_covering(self->absences.paths, job->path) != NULL;
+    if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
+        return examine_local(self, job, &item, priority);
+    /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
+    is_clear = (exists && !item.is_special && !item.is_secret) ||
+        (!error_of(self) && clear_path(self, job->path, NULL));
+    guard_note(self, job->path,
+        (struct guard_look){ error_of(self) != NULL, .is_stored = !is_clear });
+    return true;
+}
+
+/* Send at most `most` paths together. After an error, each path goes alone, to find the culprit. */
+static void
+send_paths(struct watcher *self, enum priority priority, size_t most)
+{
+    const uint64_t until_ms = clock_ms() + SLICE_MS;
+    struct watch_job **queue = &self->paths[priority], *job = *queue;
+    bool is_complete[KNARR_BATCH_FILES], has_failed;
+    size_t count = 0;
+
+    copy_plan_clear(&self->plan);
+    for (; job && count < most && !error_of(self) && self->plan.bytes_missing < SLICE_BYTES &&
+         clock_ms() < until_ms;
+         job = job->hh.next)
+        is_complete[count++] = examine(self, job, priority);
+    tree_send(&self->plan, &watch_write_options);
+    has_failed = error_of(self);
+    if (!has_failed || (count > 1 && !self->plan.is_aborted))
+        note_sent(self, &self->plan, has_failed);
+    for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
+        if (has_failed && count > 1) {
+            send_paths(self, priority, 1);
+            continue;
+        }
+        if (has_failed || is_complete[i])
+            record_result(self, (*queue)->path, error_of(self));
+        job_drop(queue, *queue);
+    }
+}
+
+/* ---- listings -------------------------------------------------------------------------------- */
+
+struct listing {
+    struct watcher *watcher;
+    enum priority priority;
+};
+
+/*
+ * Queue an entry that differs. Only a listing after an event stands for a change that the watcher has
+ * seen. Any other entry that the folder lacks is an absence, unless the guard holds it anyway.
+ */
+static void
+take_difference(void *context, const struct copy_item *item, bool is_extra)
+{
+    const struct listing *listing = context;
+    struct watcher *self = listing->watcher;
+
+    if (is_extra && excluded_take(self, item))
+        return;
+    if (is_extra && !guard_covers(self, item->path) &&
+        (listing->priority == BACKGROUND || job_covering(self->absences.paths, item->path))) {
+        absences_add(self, item);
+        return;
+    }
+    if (is_extra || !item->is_new)
+        guard_suspect(self, item->path);
+    if (item->is_directory || guard_covers(self, item->path) || !can_wait(self, item->path))
+        job_add(&self->paths[listing->priority], item->path)->is_deep = true;
+}
+
+/* Watch and compare the next queued directory. A failed listing may hide any difference. */
+static void
+list_directory(struct watcher *self, enum priority priority)
+{
+    struct copy_item item = { .path = self->listings[priority]->path };
+
+    copy_plan_clear(&self->plan);
+    if (watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
+        item.is_directory) {
+        events_watch(self, &item);
+        copy_list_differences(&self->plan, &item, take_difference,
+            &(struct listing){ self, priority });
+        guard_note(self, item.path,
+            (struct guard_look){ error_of(self) != NULL, &item, .is_listed = true });
+        if (!error_of(self)) /* the entries that are still absent now stand for the directory */
+            job_drop(&self->absences.paths, job_find(self->absences.paths, item.path));
+    }
+    if (error_of(self))
+        guard_suspect(self, item.path);
+    if (self->plan.is_aborted)
+        return;
+    record_result(self, item.path, error_of(self));
+    job_drop(&self->listings[priority], self->listings[priority]);
+}
+
+/* Return true if a listing can run. It fills the other queues, so it waits until they are short. */
+static bool
+may_list(const struct watcher *self, enum priority priority)
+{
+    return self->listings[priority] && HASH_COUNT(self->paths[priority]) < KNARR_BATCH_FILES &&
+        HASH_COUNT(self->large[priority]) < JOBS_MAX;
+}
+
+bool
+work_is_ready(const struct watcher *self)
+{
+    return self->paths[URGENT] || self->paths[BACKGROUND] || may_list(self, URGENT) ||
+        may_list(self, BACKGROUND);
+}
+
+bool
+work_is_done(const struct watcher *self, enum priority priority)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && lane->priority == priority)
+            return false;
+    return !self->paths[priority] && !self->listings[priority] && !self->large[priority];
+}
+
+void
+work_step(struct watcher *self)
+{
+    for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
+        const uint64_t until_ms = clock_ms() + SLICE_MS;
+
+        while (may_list(self, priority) && !self->plan.is_aborted && clock_ms() < until_ms)
+            list_directory(self, priority);
+        if (self->paths[priority])
+            send_paths(self, priority, KNARR_BATCH_FILES);
+    }
+    run_lanes(self);
+}
+
+void
+work_close(struct watcher *self)
+{
+    work_cancel(self, "");
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path)
+            lane_end(self, lane);
+    for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
+        jobs_clear(&self->paths[priority]);
+        jobs_clear(&self->listings[priority]);
+        jobs_clear(&self->large[priority]);
+    }
+    jobs_clear(&self->missing);
+    jobs_clear(&self->failed);
+    jobs_clear(&self->guarded);
+    jobs_clear(&self->excluded);
+    absences_clear(self);
+    pace_close(self);
+}
