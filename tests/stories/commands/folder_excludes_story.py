@@ -79,7 +79,7 @@ def by_hand(site):
     make(site, {"new": b"n"})
     has(site.refused("wait"), "4 excluded paths are held")
     has(check(site), "take the exclude back", "knarr backup accept " + URI)
-    has(site.run("backup", "accept", "source").stdout.decode(), "excludes", "d0", "d3")
+    has(site.run("folder", "accept", "source").stdout.decode(), "excludes", "d0", "d3")
     assert all(os.path.exists(on(site, "primary", name)) for name in [*MANY, "new"])
     site.knarr("folder", "accept", "source", "--yes")
     same(copied(site), [*MINE, "new"])

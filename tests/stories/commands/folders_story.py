@@ -404,12 +404,12 @@ def first_comparison(site):
     arrives(site, "d0/f0", b"a new edit")
     site.run("wait")
     assert all(content_of(on(site, "primary", name)) == stored[name] for name in ("data", "large", "kind/x", "only"))
-    listed = site.knarr("backup", "accept", "source", code=1)
+    listed = site.knarr("folder", "accept", "source", code=1)
     same(sorted(line.strip() for line in listed.splitlines()[1:]), ["data", "kind", "large", "only"])
     has(site.knarr("folder", "accept", URI, "--yes"), listed, "Accepted")
     mirrored(site)
     await_ok(site)
-    has(site.knarr("backup", "accept", URI), "no loss to accept")
+    has(site.knarr("folder", "accept", URI), "no loss to accept")
 
 
 def guarded(site, stored, local, *options):
@@ -439,7 +439,7 @@ def held_paths_move(site):
     rename(site, "d", "moved")
     make(site, {"moved/e/f": b"an edit"})
     site.run("wait")
-    has(site.knarr("backup", "accept", URI, code=1), "pipe", "moved/e/f")
+    has(site.knarr("folder", "accept", URI, code=1), "pipe", "moved/e/f")
     shutil.rmtree(site.path("source/moved"))
     stays(site, "moved/e/f")
     site.knarr("get", "-r", URI, "source", "--ignore-existing")
@@ -718,7 +718,7 @@ def accept_names_unreadable(site):
     site.configure([keeping(site)], knarr=folder(site))
     site.knarr("config", "reload")
     await_finding(site, "2 paths that the folder lacks")
-    same(sorted(site.knarr("backup", "accept", URI, code=1).splitlines()[1:]), ["    d", "    junk"])
+    same(sorted(site.knarr("folder", "accept", URI, code=1).splitlines()[1:]), ["    d", "    junk"])
 
 
 def remedy_keeps_edits(site):
@@ -784,7 +784,7 @@ def large_loss(site):
         rename(site, "photos/%d" % number, "photos/%d.locked" % number)
     await_finding(site, "photos", "build")
     mirrored(site)
-    has(site.knarr("backup", "accept", URI, code=1), "build", "photos")
+    has(site.knarr("folder", "accept", URI, code=1), "build", "photos")
     site.knarr("get", "-r", URI + "/photos", "source/photos", "--at", before)
     same(content_of(site.path("source/photos/7")), files["photos/7"])
     site.in_sync()
