@@ -1,6 +1,6 @@
 /*
- * watchers - runs `knarr folder watch` for each folder that is not external, and `knarrd notify
- * run`, which watches the verdict.
+ * watchers - runs `knarr folder watch` for each folder that is not external, and the notifier
+ * (`knarrd --notify-for PID`), which watches the verdict.
  *
  * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a
  * watcher, because a folder's disk may hang. The kernel kills a watcher that outlives the server.

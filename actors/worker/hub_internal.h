@@ -8,7 +8,7 @@
  *     hub_relay.c     messages between the server and the workers
  *     hub_session.c   sessions of workers
  *     hub_keys.c      keys, and the backup of each key
- *     hub_invitation.c, hub_history.c   `knarr-worker join`, and the commands `knarr worker`
+ *     hub_invitation.c, hub_history.c   `knarr-worker join`, and `knarr backup invite`
  *     hub_node_invitation.c             `knarr cluster join`
  */
 

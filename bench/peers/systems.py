@@ -145,7 +145,7 @@ class KnarrWorker(Knarr):
         home, endpoint = self.home, f'tcp://127.0.0.1:{self.port + 2}'
         self.configure({'name': 'copy', 'backend': 'remote'}, worker_endpoint=endpoint,
                        worker_curve_dir=home + '/workers')
-        run('knarr', 'keygen', home + '/key')
+        run('knarr', 'access', 'keygen', home + '/key')
         run('knarr', 'backup', 'allow', 'copy', home + '/key',
             env={**os.environ, 'OPENVIKING_CONFIG_FILE': home + '/ov.conf'})
         write(home + '/worker.conf', json.dumps({'server': endpoint, 'key': home + '/key',

@@ -61,7 +61,7 @@ def with_two_workers(bench):
     endpoint, keys = 'tcp://127.0.0.1:19399', os.path.join(place, 'keys')
     os.mkdir(keys)
     for name in 'server', 'b', 'c':
-        subprocess.run([f'{programs}/knarr', 'keygen', f'{keys}/{name}'], check=True, capture_output=True)
+        subprocess.run([f'{programs}/knarr', 'access', 'keygen', f'{keys}/{name}'], check=True, capture_output=True)
     with contextlib.ExitStack() as stack:
         for name in 'bc':
             with open(f'{place}/{name}.conf', 'w') as out:

@@ -44,7 +44,7 @@ class Cluster:
         return done.stdout
 
     def await_whole(self):
-        until(lambda: self.compose("exec", "-T", "b", "knarr", "cluster", call=run).stdout.count("standby  complete") == 2,
+        until(lambda: self.compose("exec", "-T", "b", "knarr", "cluster", "status", call=run).stdout.count("standby  complete") == 2,
               "all nodes are complete")
 
     def up(self):

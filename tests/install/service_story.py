@@ -155,7 +155,7 @@ def invites_a_worker(machine):
     configure(machine, {"name": "eu-west", "backend": "remote"}, worker_endpoint="tcp://*:1935",
               worker_curve_dir="/etc/knarr/workers")
     line = machine.shell("knarr backup invite eu-west --host 127.0.0.1 2>/dev/null").strip()
-    machine.output_of("knarr", "reload")
+    machine.output_of("knarr", "config", "reload")
     has(machine.output_of("knarr-worker", "join", line, "--dir", "/srv/regions/eu-west"), "knarr-worker@eu-west runs now")
     write(machine, "invited", *WAIT)
     same(machine.output_of("cat", "/srv/regions/eu-west/default/resources/invited"), "invited")

@@ -184,7 +184,7 @@ def refused_restart(rig):
         json.dump(conf, file)
     has(ann.init(code=1), "another change", "is as before")
     same(json.loads(content_of(rig.path("a/ov.conf"))), conf)
-    ann.knarr("a", "reload")
+    ann.knarr("a", "config", "reload")
     same(ann.join_all(ann.init()), "a")
 
 

@@ -25,7 +25,7 @@ public, secret = sys.stdin.read().split("\0")[2:4]
 with open("stolen_secret", "w") as file:
     file.write('curve\n    public-key = "%s"\n    secret-key = "%s"\n' % (public, secret))
 keys = ["--client-key", "stolen", "--server-key", "keys/server"] if secret else []
-os.execv("bin/knarr", ["knarr", "--config", "ov.conf", *keys, "prune", "b", "--versions-before", "1s", "--yes"])
+os.execv("bin/knarr", ["knarr", "--config", "ov.conf", *keys, "backup", "prune", "b", "--versions-before", "1s", "--yes"])
 """
 
 

@@ -265,7 +265,7 @@ def wrong_files(site):
     server = site.start()
     site.write_conf('{"storage": {"workspace": "%s", "agfs": {"backups": {"sync_type": "asynch", '
                     '"items": [{"name": "b1"}]}}}}' % site.path("data"))
-    done = site.run("--endpoint", site.endpoint(), "reload")
+    done = site.run("--endpoint", site.endpoint(), "config", "reload")
     same(done.returncode, 2)
     has(done.stdout.decode(), "'asynch' is not", "items[0].backend: missing")
     has(done.stderr.decode(), "nothing was changed")
@@ -282,7 +282,7 @@ def needs_a_restart(site):
     site.start()
     old = site.endpoint()
     site.configure([local(site, "b2")], knarr={"endpoint": "ipc://" + site.path("other")})
-    done = site.run("--endpoint", old, "reload")
+    done = site.run("--endpoint", old, "config", "reload")
     same(done.returncode, 1)
     has(done.stdout.decode(), "restart   storage.agfs.knarr.endpoint: %s -> ipc://%s" % (
         old, site.path("other")))

@@ -230,8 +230,7 @@ def rename_mistakes(site):
     same(site.run("backup", "accept").returncode, 2)
     same(site.run("backup", "accept", "nobody").returncode, 1)
     site.start()
-    done = site.run("backup", "accept", "b")
-    same((done.returncode, b"another process (pid" in done.stderr), (1, True), done.stderr)
+    has(site.refused("backup", "rename", "b", "c"), "another process (pid")
 
 
 # ---- running, stopping --------------------------------------------------------------------------

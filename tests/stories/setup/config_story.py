@@ -126,7 +126,6 @@ def settings(site):
                                ("knarr.endpoint", "ipc://" + site.path("s"), "needs a restart"), ("a..b", "1", "not a setting"),
                                ("server.root_api_key", "-", "standard input"), ("server.prot", "1", "port"), ("log_level", "info", "log_level")):
         has(unchanged(site, "config", "set", key, value), reason)
-    has(site.knarr("complete", "knarr backup add "), "disk", "s3", "region")
     same(site.knarr("complete", "knarr backup remove a."), "a.b\n")
 
 
