@@ -208,21 +208,37 @@ static const struct command rescue_commands[] = {
             "to 'knarr get --at' or 'knarr restore --at'." },
     { "restore", "PATH|--all --at TIME", "Undo a mistake: set files back to an earlier time",
         "knarr restore notes/todo.txt --at yesterday --overwrite\n"
-        "knarr restore photos --at 2h --dry-run",
+        "knarr restore photos --at 2h --dry-run\n"
+        "knarr restore --all --at '2026-05-12 10:00' --overwrite",
         READS_FILES, 0, 1, .run = run_restore, .options = restore_options,
         .details =
-            "The running server writes the earlier versions as new changes, and deletes nothing.\n"
-            "For files of a watched folder, use 'knarr get --at' instead." },
-    { "recover", "[PATH] [--location DIR|URL] [--to DIR]",
+            "The server must be running. It brings deleted files back, and with --overwrite also\n"
+            "the earlier content of changed ones. It deletes nothing, so newer files stay.\n"
+            "'knarr versions PATH' and 'knarr ls --deleted' show the times to choose from.\n"
+            "For files of a watched folder, use 'knarr get --at'. If a disk or the whole\n"
+            "machine is lost, use 'knarr recover'." },
+    { "recover", "[--location DIR|URL] [[PATH] --to DIR]",
         "Rebuild a lost disk or machine from the backups",
         "knarr recover\n"
         "knarr recover --location /mnt/usb/knarr --key master.key\n"
-        "knarr recover photos --location /mnt/usb/knarr --key master.key --to ~/rescued",
+        "knarr recover --location https://s3.example.com/bkt/knarr --access-key ID --key -\n"
+        "knarr recover photos --to rescued --location /mnt/usb/knarr --key master.key",
         0, 0, 1, WITH_SERVER(run_recover, recover_options),
         .details =
-            "Use it when the primary, the disk or bucket that the server writes to first, is\n"
-            "lost. It copies the files from the backups while no server runs. On a new machine,\n"
-            "--location also brings the settings back. With --to, it only copies files out." },
+            "\n"
+            "If the server's disk is dead, but you still have its ov.conf: stop the server, mount\n"
+            "an empty disk in place of the dead one, connect all backups, and run 'knarr "
+            "recover'.\n"
+            "\n"
+            "If the machine or its ov.conf is lost: give one of the backups with --location, and\n"
+            "your copy of the root key with --key. The settings come back, too. This fences the\n"
+            "old server: if it ever returns, it refuses all changes.\n"
+            "\n"
+            "Then start the server. If it runs as a system service, use sudo. After an\n"
+            "interruption, repeat the command.\n"
+            "\n"
+            "To only copy files out of a backup, add --to DIR. That changes nothing else, and\n"
+            "works beside a running server. To undo a mistake, use 'knarr restore'." },
     { .name = NULL },
 };
 

@@ -34,12 +34,11 @@ is_obsolete(const struct item *item, const struct message_segment *head)
     return restore_role(item, head) == ROLE_NONE || (has_ended && head->recovery_ns > 0);
 }
 
-/* No present row counts for a path that goes back. An intruder may have changed the key since. */
+/* With --at, no present row is used, and an intruder may have changed the key since. */
 bool
 authenticate_item(struct restore_run *self, struct restore_source *source, const struct item *item)
 {
     char *path;
-    bool is_unused;
 
     if (!mac_is_required(self->conf) || item->row.kind == NO_ROW)
         return true;
@@ -47,12 +46,13 @@ authenticate_item(struct restore_run *self, struct restore_source *source, const
         source->verified_seq = MAX(source->verified_seq, item->row.seq);
         return true;
     }
+    if (run_time(self))
+        return true;
     path = view_dup(item_origin(item));
-    is_unused = run_rewinds(self, path);
-    if (!is_unused && !is_obsolete(item, &source->manifest.head))
+    if (!is_obsolete(item, &source->manifest.head))
         note_forgery(self, source, path, "on");
     free(path);
-    return is_unused;
+    return false;
 }
 
 /* A point without a MAC is no forgery: a scan of the primary drops the MAC for a while. */
@@ -64,7 +64,7 @@ authenticate_point(struct restore_run *self, struct restore_source *source, stru
     struct point_files files = { { NULL, 0, 0 } };
     bool fits;
 
-    if (!mac_is_required(self->conf) || run_rewinds(self, "/"))
+    if (!mac_is_required(self->conf) || run_time(self))
         return true;
     if (head->recovery_mac == 0)
         return false;

@@ -35,7 +35,7 @@ primary_of(const struct restore_run *self, struct fiber *fiber)
 static bool
 is_exact(const struct restore_run *self, const char *path)
 {
-    return run_wants_point(self, view_of(path)) || run_rewinds(self, path);
+    return run_wants_point(self, view_of(path)) || run_time(self);
 }
 
 static enum outcome
@@ -586,7 +586,7 @@ note_backups(struct restore_run *self)
         history_may_lack_older_file(self);
 
     journal_note_restore(self->destination->catalog);
-    for (size_t b = 0; b < conf->backup_count && self->destination->is_recovery; b++)
+    for (size_t b = 0; b < conf->backup_count && self->destination->pauses_others; b++)
         if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
             journal_note_paused(self->destination->catalog, conf->backups[b].name);
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {

@@ -3,8 +3,7 @@
  *
  *     each backup's index ──▶ history_page() ──▶ past_merge_pages() ──▶ the inventory
  *
- * These rows replace all other rows of the named tree. Other paths get an ordinary restore, so the
- * primary is complete afterwards.
+ * These rows replace all other rows.
  *
  * An intruder may have changed the root key, and with it the guards. So a guard refuses no backup
  * here. Instead, a file of that time must show that the operator's key belongs to the workspace.
@@ -101,8 +100,7 @@ is_withheld(const struct earlier *self, const char *path, const struct message_i
 {
     bool has_changed = false;
 
-    if (self->time->path[1] || run_scope(self->run)[1] ||
-        !path_is_under(view_of(path), view_of("/" GATEWAY_ACCOUNT)))
+    if (run_scope(self->run)[1] || !path_is_under(view_of(path), view_of("/" GATEWAY_ACCOUNT)))
         return false;
     for (size_t i = 0; i < self->count; i++) {
         const struct history history = { .manifest = &self->backups[i].manifest };
@@ -122,7 +120,7 @@ add_version(void *earlier, const char *path, const struct past_version *version)
     struct earlier *self = earlier;
     const struct message_item *row = version->row;
 
-    if (version->has_gap && run_rewinds(self->run, path) && run_covers(self->run, path))
+    if (version->has_gap && run_covers(self->run, path))
         summary_note(self->run, NOTE_UNCERTAIN, path, NULL);
     if (!row)
         return true;
@@ -205,20 +203,6 @@ add_snapshot(struct earlier *self)
     self->row_count = 0;
 }
 
-/* Add the named path and its tree. The parents may be gone by now, so their rows follow. */
-static void
-add_tree(struct earlier *self)
-{
-    char *path = view_dup(view_of(self->time->path));
-
-    add_versions(self, path, SCOPE_TREE);
-    while (path[1]) {
-        add_versions(self, path, SCOPE_PATH);
-        path[self->row_count > 0 ? path_parent(view_of(path)).length : 1] = '\0';
-    }
-    free(path);
-}
-
 /* Explain why no row is left. Under a wrong key, every row looks forged. */
 static enum outcome
 refuse_forged(const struct earlier *self, const struct restore_source *source,
@@ -268,7 +252,7 @@ static enum outcome
 conclude(struct earlier *self, struct report *report)
 {
     struct restore_run *run = self->run;
-    const struct history_query query = query_of(self->time, self->time->path, SCOPE_TREE);
+    const struct history_query query = query_of(self->time, "/", SCOPE_TREE);
     const size_t base = past_base(self->pages, self->count);
     char time[MOMENT_BYTES], since[MOMENT_BYTES];
 
@@ -283,8 +267,8 @@ conclude(struct earlier *self, struct report *report)
         return refuse_without_versions(self, report);
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "nothing can be restored: the backups that were seen have no %s of %s at %.200s",
-            query.is_consistent ? "recovery point with a file" : "file", time, query.path);
+            "nothing can be restored: the backups that were seen have no %s of %s",
+            query.is_consistent ? "recovery point with a file" : "file", time);
     if (base == self->count) {
         summary_warn(run, "no backup's history goes back to %s", time);
     } else {
@@ -305,9 +289,8 @@ earlier_load(struct restore_run *run, struct fiber *fiber, struct report *report
         .count = run->source_count - SOURCE_BACKUPS };
     enum outcome outcome;
 
-    if (path_is_under(view_of(SNAPSHOT_DIRECTORY), view_of(self.time->path)))
-        add_snapshot(&self);
-    add_tree(&self);
+    add_snapshot(&self);
+    add_versions(&self, "/", SCOPE_TREE);
     outcome = conclude(&self, report);
     for (size_t i = 0; i < self.count; i++)
         history_page_fini(&self.pages[i]);

@@ -306,7 +306,7 @@ may_take_prior(const struct attempt *attempt, unsigned source)
 {
     const struct restore_run *run = attempt->run;
 
-    return !run->sources[source].has_gap || run->base || run_rewinds(run, attempt->path);
+    return !run->sources[source].has_gap || run->base || run_time(run);
 }
 
 /*
@@ -318,7 +318,7 @@ bool
 fetch_kept(struct attempt *attempt, unsigned index)
 {
     struct restore_source *source = &attempt->run->sources[index];
-    const bool is_earlier = run_rewinds(attempt->run, attempt->path);
+    const bool is_earlier = run_time(attempt->run);
     const bool takes_other_forms = is_earlier && attempt->run->conf->keys &&
         source_tells_past(attempt->run, source) && !mac_is_required(attempt->run->conf);
     const struct message_item *wanted = attempt->version;
@@ -399,7 +399,7 @@ fetch_anywhere(struct attempt *attempt)
     struct restore_run *run = attempt->run;
     bool tried[SOURCE_BACKUPS + BACKUPS_MAX] = { [SOURCE_JOURNAL] = true };
     struct copy_address own = { .path = view_dup(view_of(attempt->path)) };
-    const bool is_replaced = run_rewinds(run, attempt->path) && !attempt_has_recorded_copy(attempt);
+    const bool is_replaced = run_time(run) && !attempt_has_recorded_copy(attempt);
     bool is_done =
         (is_replaced && fetch_any_kept(attempt)) || fetch_listed(attempt, AT_PATH, tried);
 

@@ -372,7 +372,7 @@ history_choose(struct restore_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a recovery point. Without --consistent, every file that "
             "a backup has comes back");
-    if (!self->base && !self->is_recheck && !run_rewinds(self, "/")) {
+    if (!self->base && !self->is_recheck && !run_time(self)) {
         warn_of_filling(self);
         note_unconfirmed(self);
     }

@@ -32,7 +32,6 @@ struct conf;
 /* The earlier time of a restore with --at. */
 struct restore_time {
     uint64_t at_ns;     /* 0: the newest state */
-    const char *path;   /* of the file or the tree that goes back; "/": all */
     bool is_consistent; /* only the newest kept point up to the time */
 };
 
@@ -66,7 +65,7 @@ struct restore_destination {
     struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_consistent, takes_unlisted;
-    bool is_recovery; /* on a new machine, from the named backup: the other backups may be lost */
+    bool pauses_others;            /* beside the named backup; these may be lost */
     struct extraction *extraction; /* or NULL */
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
     const char *redone_directory;

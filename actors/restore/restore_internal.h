@@ -275,16 +275,6 @@ run_time(const struct restore_run *self)
     return self->destination && self->destination->time.at_ns > 0 ? &self->destination->time : NULL;
 }
 
-/* Return true if the path goes back to an earlier time. */
-static inline bool
-run_rewinds(const struct restore_run *self, const char *path)
-{
-    const struct restore_time *time = run_time(self);
-
-    return time &&
-        (strcmp(path, time->path) == 0 || path_is_under(view_of(path), view_of(time->path)));
-}
-
 /* Return true if the backup may say what the files of the earlier time were. */
 static inline bool
 source_tells_past(const struct restore_run *run, const struct restore_source *source)

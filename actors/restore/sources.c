@@ -215,7 +215,7 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
         view_begins(view_of(why->text + length), ": ");
-    const bool may_be_lost = self->destination && self->destination->is_recovery &&
+    const bool may_be_lost = self->destination && self->destination->pauses_others &&
         source != self->named && !source->has_rows;
     char *text = memory_print("backup '%s' %s: %s", source->name,
         source->has_rows ? "stopped answering" : "was not seen",
@@ -322,7 +322,7 @@ add_row(struct restore_run *self, struct restore_source *source, struct message_
         role = ROLE_NONE;
     if (role != ROLE_NONE && role != ROLE_EARLIER && row.seq > source->highest)
         source->highest = row.seq;
-    if (role != ROLE_NONE && role != ROLE_EARLIER && run_rewinds(self, path))
+    if (role != ROLE_NONE && role != ROLE_EARLIER && run_time(self))
         role = ROLE_UNDONE;
     inventory_add_row(self->inventory, (unsigned) (source - self->sources), row, role, presence,
         at);
@@ -478,9 +478,8 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
     if (source == self->named && (run_takes_unlisted(self) || run_time(self)))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "%.200s has no marker of a backup. Is its disk mounted? If files are there: knarr recover "
-        "--from "
-        "%s --unlisted",
+        "%.200s is not a knarr backup. Is its disk mounted? If files are there: knarr recover "
+        "--from %s --unlisted",
         source->backup->place, source->name);
 }
 

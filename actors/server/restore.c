@@ -21,7 +21,6 @@
 #include "base/memory.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
-#include "base/names/uri.h"
 
 #include <czmq.h>
 #include <sys/param.h>
@@ -33,6 +32,7 @@ struct offline_restore {
     struct restore_options *options;
     struct server server;
     struct report worker_failure;
+    uint64_t promoted_s; /* of our fence; or 0 */
 };
 
 void
@@ -74,15 +74,13 @@ open_catalog(struct offline_restore *self, struct report *report)
 static char *
 print_command(const struct restore_options *options)
 {
-    char time[MOMENT_BYTES], uri[URI_BYTES_MAX + 1];
+    char time[MOMENT_BYTES];
 
-    return memory_print("knarr recover%s%s%s%s%s%s%s%s%s%s", *options->backup ? " --from " : "",
-        options->backup, options->path ? " " : "",
-        options->path ? shell_word(path_to_uri_or_path(options->path, uri)).text : "",
+    return memory_print("knarr recover%s%s%s%s%s%s%s%s", *options->backup ? " --from " : "",
+        *options->backup ? shell_word(options->backup).text : "", options->fences ? " --fence" : "",
         options->at_ns ? " --at " : "", options->at_ns ? moment_print(options->at_ns, time) : "",
         options->overwrites ? " --overwrite" : "", options->is_consistent ? " --consistent" : "",
-        options->takes_unlisted ? " --unlisted" : "",
-        options->is_recovery ? " --pause-others" : "");
+        options->takes_unlisted ? " --unlisted" : "");
 }
 
 /*
@@ -175,6 +173,8 @@ commit(struct offline_restore *self, struct report *report)
     struct restore_destination *target = &self->target;
     enum outcome outcome = journal_expect_restored(target->catalog, target->passed_seq, report);
 
+    /* A rewound bucket shows an earlier marker, and our own fence must not stop the new server. */
+    target->marker.promoted_s = MAX(target->marker.promoted_s, self->promoted_s);
     if (!target->is_complete)
         catalog_forget_passed(target->catalog, catalog_head(target->catalog));
     if (outcome == DONE)
@@ -200,28 +200,44 @@ check_key(const struct conf *conf, struct report *report)
     return REFUSED;
 }
 
-/*
- * Mark the backup as promoted, before the first read. The old server may return at any time, and
- * must not change the place.
- */
+/* Raise the number `promoted` in the backup's marker. With --at, an intruder's key is no obstacle. */
 static enum outcome
-mark_promoted(const struct conf *conf, const struct conf_backend *backup, bool checks_key,
-    struct report *report)
+mark_promoted(struct offline_restore *self, struct report *report)
 {
+    const struct conf *conf = self->server.conf;
+    const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
     struct backend_args args;
     struct marker marker;
     struct place place;
 
     backend_args_of(conf, backup, &args);
     if (place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, report) != DONE ||
-        (checks_key && place_check_shape(&place, &args, report) != DONE))
+        (self->options->at_ns == 0 && place_check_shape(&place, &args, report) != DONE))
         return REFUSED;
     if (!place.marker.name[0])
-        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "%.200s has no marker of a backup. Is its disk mounted?", backup->place);
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s", backup->place,
+            PLACE_MARKER + 1);
     marker = place.marker;
     marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
+    self->promoted_s = marker.promoted_s;
     return place_mark_timed(conf, backup, &marker, &place, report);
+}
+
+/*
+ * Fence the old server before the first read, because it may return at any time. A backup that is
+ * read-only, full or damaged cannot record the fence. That must not keep anybody from their files,
+ * so we only stop if another attempt can succeed.
+ */
+static enum outcome
+fence(struct offline_restore *self, struct report *report)
+{
+    const enum outcome outcome = mark_promoted(self, report);
+
+    if (outcome == DONE || report->cause == CAUSE_BUSY || report->cause == CAUSE_NETWORK ||
+        report->cause == CAUSE_TIMEOUT)
+        return outcome;
+    self->options->fence_failure = *report;
+    return DONE;
 }
 
 /* Refuse to turn a primary with files back unasked. An interrupted restore goes on. */
@@ -234,14 +250,11 @@ check_overwrite(const struct offline_restore *self, struct report *report)
         workspace_read_text(self->target.directory, RESTORING, command, sizeof command) == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
-        "the primary has files, and no server runs. To keep the later files, start the server, and "
-        "repeat the command. To set the later files aside, add --overwrite");
+        "the primary has files. To set aside those that are newer than that time, add --overwrite. "
+        "To keep them and only get earlier files back, see knarr restore --help");
 }
 
-/*
- * Find out whether the named backup is a bucket whose own versions reach back to the time. Beside a
- * named path, the restore needs the present files.
- */
+/* Find out whether the named backup is a bucket whose own versions reach back to the time. */
 static enum outcome
 examine_bucket(struct offline_restore *self, struct report *report)
 {
@@ -250,7 +263,7 @@ examine_bucket(struct offline_restore *self, struct report *report)
     struct backend_args args;
     enum outcome outcome;
 
-    if (!backup || !backup->bucket || self->options->path)
+    if (!backup || !backup->bucket)
         return DONE;
     backend_args_of(conf, backup, &args);
     outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, report);
@@ -280,9 +293,8 @@ start(struct offline_restore *self, struct report *report)
         outcome = examine_bucket(self, report);
     if (outcome == DONE && workers_open(&s->workers, s->conf, false, &self->worker_failure) != DONE)
         args.worker_failure = self->worker_failure.text; /* the keys may be lost with the machine */
-    if (outcome == DONE && self->options->promoted)
-        outcome =
-            mark_promoted(s->conf, self->options->promoted, self->options->at_ns == 0, report);
+    if (outcome == DONE && self->options->fences)
+        outcome = fence(self, report);
     if (outcome == DONE)
         outcome = replication_start_backups(s, report);
     if (outcome != DONE)
@@ -392,10 +404,10 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .inbox = inbox_open("supervisor") };
     self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
         .is_consistent = options->is_consistent && options->at_ns == 0,
-        .time = { options->at_ns, options->path ? options->path : "/", options->is_consistent },
+        .time = { options->at_ns, options->is_consistent },
         .takes_unlisted = options->takes_unlisted,
         .redone_directory = options->redone_directory,
-        .is_recovery = options->is_recovery,
+        .pauses_others = options->fences,
         .extraction = options->extraction,
         .begin = begin_changes };
     backend_args_of(conf, &conf->primary, &self->target.args);

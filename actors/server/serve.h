@@ -31,15 +31,14 @@ struct restore_options {
     bool is_drill, reads_all;
     uint64_t key_copy; /* as in DRILL */
     bool is_consistent, takes_unlisted;
-    bool is_recovery;                    /* as in struct restore_destination; needs `backup` */
-    struct extraction *extraction;       /* as in struct restore_destination */
-    const char *redone_directory;        /* as in struct restore_destination */
-    uint64_t at_ns;                      /* an earlier time; or 0 */
-    const char *path;                    /* that goes back to the time; or NULL */
-    bool overwrites;                     /* a primary with files may go back */
-    const struct conf_backend *promoted; /* is taken from its server first; or NULL */
+    bool fences; /* takes `backup` from its server first, and pauses the other backups */
+    struct extraction *extraction;                 /* as in struct restore_destination */
+    const char *redone_directory;                  /* as in struct restore_destination */
+    uint64_t at_ns;                                /* an earlier time; or 0 */
+    bool overwrites;                               /* a primary with files may go back */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;
+    struct report fence_failure; /* a result: why the old server is not fenced; or "" */
     bool has_hung; /* a result: a thread is left behind, so end the program with _exit() */
 };
 

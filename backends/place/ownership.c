@@ -154,7 +154,7 @@ enum outcome
 ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "this server takes no changes: knarr promote has given '%.100s' to a new server. Use that "
+        "this server takes no changes: a recovery has given '%.100s' to a new server. Use that "
         "server. To return to this machine, stop both servers, and run: knarr recover --from "
         "%.100s. To "
         "give up the new server's changes: knarr backup accept %.100s",

@@ -279,7 +279,7 @@ assess_failures(const struct backup_facts *backup, struct health *health)
 
     if (backup->is_promoted)
         add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,
-            "writes are refused: %s was promoted to replace this server", backup->name);
+            "writes are refused: a new server has taken over from %s", backup->name);
     else if (backup->is_ahead)
         add(health, HEALTH_NODE_AHEAD, backup->name, NULL,
             "the node '%s' is ahead: the leader lacks some of its acknowledged changes",

@@ -11,6 +11,7 @@
 #include "cli/line/call.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
+#include "cli/output/json.h"
 #include "cli/output/text.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
@@ -31,6 +32,7 @@ struct restore {
     bool skipped_access;          /* the account with the keys and the bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
     struct progress progress;
+    struct json json;
 };
 
 /* Count and print a failure, and clear the result. */
@@ -49,10 +51,44 @@ is_done(struct restore *self, struct knarr_result *result)
 /* ---- one path -------------------------------------------------------------------------------- */
 
 static void
-print_path(struct restore *self, const char *uri, const char *text, const char *more)
+add_to_json(struct restore *self, const char *uri, const char *result, const char *aside)
+{
+    json_open(&self->json, NULL, '{');
+    json_text(&self->json, "uri", uri);
+    json_text(&self->json, "result", result);
+    if (aside)
+        json_text(&self->json, "set_aside_as", aside);
+    json_close(&self->json, '}');
+}
+
+static void
+print_skipped(struct restore *self, const char *uri, enum rollback_action action)
 {
     progress_end(&self->progress);
-    text_line(stdout, "%s %s%s", uri, text, more);
+    if (options.json)
+        add_to_json(self, uri, "skipped", NULL);
+    else
+        text_line(stdout, "%s %s, and stays", uri,
+            action == ROLLBACK_KEEP_DIRECTORY ? "is a directory now" : "has changed");
+}
+
+static void
+print_restored(struct restore *self, const char *uri, enum rollback_action action)
+{
+    const bool is_dry = self->rollback.is_dry;
+    const char *aside =
+        action == ROLLBACK_SET_ASIDE && !is_dry ? self->rollback.aside.reason : NULL;
+
+    if (options.json) {
+        add_to_json(self, uri, action == ROLLBACK_CREATE ? "created" : "replaced", aside);
+    } else if (is_dry) {
+        text_line(stdout, "would %s %s", action == ROLLBACK_CREATE ? "restore" : "replace", uri);
+    } else if (aside) {
+        progress_end(&self->progress);
+        text_line(stdout,
+            "%s had a version that no backup keeps. The primary has set it aside as %s", uri,
+            aside);
+    }
 }
 
 static void
@@ -62,20 +98,20 @@ count_file(struct restore *self, const char *uri, enum rollback_action action)
         self->unchanged++;
     } else if (action < ROLLBACK_CREATE) {
         self->skipped++;
-        print_path(self, uri,
-            action == ROLLBACK_KEEP_DIRECTORY ? "is a directory now" : "has changed",
-            ", and stays");
+        print_skipped(self, uri, action);
     } else {
         self->restored++;
-        if (self->rollback.is_dry)
-            text_line(stdout, "would %s %s", action == ROLLBACK_CREATE ? "restore" : "replace",
-                uri);
-        else if (action == ROLLBACK_SET_ASIDE)
-            print_path(self, uri,
-                "had a version that no backup keeps. The primary has set it aside as ",
-                self->rollback.aside.reason);
+        print_restored(self, uri, action);
     }
     progress_add_file(&self->progress);
+}
+
+static void
+print_failed(struct restore *self, const char *uri)
+{
+    call_failed("%s is not restored", uri);
+    if (options.json)
+        add_to_json(self, uri, "failed", NULL);
 }
 
 /* Return true if the path belongs to a watched folder, whose watcher would undo a restore. */
@@ -109,7 +145,7 @@ restore_path(void *context, const struct earlier_entry *earlier)
     else
         action = rollback_file(&self->rollback, earlier, &result);
     if (!is_done(self, &result))
-        call_failed("%s is not restored", earlier->entry.uri);
+        print_failed(self, earlier->entry.uri);
     else if (earlier->entry.is_directory)
         self->directories += !path_is_scope(view_of(earlier->path));
     else
@@ -157,17 +193,25 @@ count_bytes(void *progress, uint64_t count)
     progress_add(progress, count);
 }
 
-static enum exit_code
-print_summary(const struct restore *self, const char *uri)
+static void
+end_json(struct restore *self)
 {
-    char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
+    json_close(&self->json, ']');
+    json_number(&self->json, "at_ns", self->rollback.time.at_ns);
+    json_flag(&self->json, "dry_run", self->rollback.is_dry);
+    json_number(&self->json, "restored", self->restored);
+    json_number(&self->json, "unchanged", self->unchanged);
+    json_number(&self->json, "skipped", self->skipped);
+    json_number(&self->json, "failed", self->failed);
+    json_close(&self->json, '}');
+    json_end(&self->json);
+}
 
-    if (self->skipped_access)
-        puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
-    text_moment(self->rollback.time.at_ns, time);
-    if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
-        return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
-            uri ? uri : "");
+static void
+print_counts(const struct restore *self, const char *time)
+{
+    char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES];
+
     printf("%s %s file%s as of %s; %s unchanged\n",
         self->rollback.is_dry ? "would restore" : "restored", text_count(self->restored, files),
         self->restored == 1 ? "" : "s", time, text_count(self->unchanged, same));
@@ -176,6 +220,23 @@ print_summary(const struct restore *self, const char *uri)
             self->rollback.overwrites || self->skipped == 0
                 ? ""
                 : ". To replace changed files, add --overwrite");
+}
+
+static enum exit_code
+print_summary(struct restore *self, const char *uri)
+{
+    char time[TEXT_FIELD_BYTES];
+
+    if (options.json)
+        end_json(self);
+    else if (self->skipped_access)
+        puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
+    text_moment(self->rollback.time.at_ns, time);
+    if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
+        return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
+            uri ? uri : "");
+    if (!options.json)
+        print_counts(self, time);
     return self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 
@@ -191,8 +252,12 @@ restore_all(struct restore *self, const char *uri)
     rollback->sets_aside = true;
     rollback->on_bytes = count_bytes;
     rollback->context = &self->progress;
-    if (!rollback->is_dry)
+    if (options.json) {
+        json_open(&self->json, NULL, '{');
+        json_open(&self->json, "files", '[');
+    } else if (!rollback->is_dry) {
         progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    }
     if (!uri)
         past_visit(rollback->reader, "/", SCOPE_CHILDREN, restore_account, self, &result);
     else if (call_path(uri, self->top, &(struct report){ CAUSE_NONE, "" }) == DONE)
@@ -241,30 +306,48 @@ const struct poptOption restore_options[] = {
     { "all", 0, POPT_ARG_NONE, &options.all, 0,
         "restore the files of all accounts, instead of one PATH", NULL },
     { "overwrite", 0, POPT_ARG_NONE, &overwrites, 0,
-        "also replace files that have changed since then", NULL },
+        "also replace files that have changed since then; their present content is kept, too",
+        NULL },
     { "dry-run", 'n', POPT_ARG_NONE, &is_dry, 0, "list the files, and change nothing", NULL },
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };
+
+static const char *
+usage_mistake(const struct call *call)
+{
+    const bool is_complete = options.at && call->count + options.all == 1;
+
+    if (!is_complete && options.from && strchr(options.from, '/'))
+        return "--from takes the name of a backup. To recover from a directory or a URL, use "
+               "--location with recover; see knarr recover --help";
+    if (!options.at)
+        return "say with --at TIME which state you want back. If the primary is lost, see knarr "
+               "recover --help. If it only has missing or damaged files, run knarr verify --repair";
+    if (!is_complete)
+        return "give either a PATH or --all";
+    if (options.all && (options.account || options.user))
+        return "--all restores every account. For one account, give the PATH viking:// instead";
+    return NULL;
+}
 
 enum exit_code
 run_restore(struct call *call)
 {
     struct restore self = { .writer = call,
         .reader.command = call->command,
-        .rollback = { .overwrites = overwrites, .is_dry = is_dry } };
+        .rollback = { .overwrites = overwrites, .is_dry = is_dry },
+        .json.out = stdout };
+    const char *mistake = usage_mistake(call);
     enum exit_code code;
 
-    if (!options.at)
-        return call_usage(call,
-            "say with --at TIME which state you want back. If the primary is lost, see knarr "
-            "recover --help. If it only has missing or damaged files, run knarr verify --repair");
-    if (call->count + options.all != 1)
-        return call_usage(call, "give either a PATH or --all");
+    if (mistake)
+        return call_usage(call, "%s", mistake);
     if (!option_period(call, options.at, &(struct period){ 0, 0 }))
         return EXIT_USAGE;
     if (!call_has_server())
-        return call_failed("restore needs a running server. If the primary is lost, see knarr "
-                           "recover --help. Otherwise start the server");
+        return call_failed("restore needs a running server. If the primary or the machine is lost, "
+                           "see knarr recover --help. Otherwise start the server");
     if (!call_connect(call))
         return call->status;
     code = restore_unwatched(&self, call->arguments[0]);

@@ -43,7 +43,7 @@ find_advice(const struct command *command, const char *option)
         { "restore", "--location", "did you mean 'recover'?" },
         { "restore", "--unlisted", "did you mean 'recover'?" },
         { "restore", "--unverified", "did you mean 'recover'?" },
-        { "restore", "--pause-others", "did you mean 'recover'?" },
+        { "recover", "--pause-others", "did you mean '--fence'?" },
         { "restore", "--missing", "did you mean 'verify --repair'?" },
     };
 

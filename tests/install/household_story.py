@@ -141,7 +141,7 @@ def recover(ann, original):
     ann.does("echo new >Pictures/4.jpg")
     until(lambda: ann.shell.run("knarr wait && knarr stat Pictures/4.jpg")[0] == 0, "the watcher works")
     has(ann.types("knarr verify --content"), "eu: ", "cloud: ")
-    assert "recovery" not in ann.types("knarr drill")
+    assert "recovery (" not in ann.types("knarr drill")
     ann.does("rm Pictures/4.jpg")
     until(lambda: ann.shell.run("knarr wait && ! knarr stat Pictures/4.jpg")[0] == 0, "the removal has followed")
     until(lambda: "a recovery point" in ann.types("knarr drill"), "a recovery point has followed")

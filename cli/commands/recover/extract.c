@@ -1,5 +1,5 @@
 /*
- * extract - `recover --location PLACE --to DIR [PATH]`: only the files, without a server.
+ * extract - `recover [PATH] --to DIR`: only the files, without a server.
  *
  * An ordinary restore runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
  * moves the files up. The workspace stays until nothing is missing, and allows the next run in DIR.
@@ -196,7 +196,8 @@ complete_settings(struct recovery *self, const struct conf *old)
     conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
     conf->backups[0].is_read_only = true;
     conf->backups[0].is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
-    if (conf->backups[0].bucket)
+    origin_share_bucket(self, conf);
+    if (conf->backups[0].bucket && !self->configured)
         take_escaping(self, old, conf->backups[0].bucket);
 }
 
@@ -342,10 +343,11 @@ advise_unread(const struct recovery *self, const struct conf_backend *backup)
 
     recovery_say(self,
         "The backup '%s' was not read, and may have acknowledged writes that '%s' lacks. If it is "
-        "lost, go on with these files. Otherwise repeat the command%s with --from %s and another "
+        "lost, go on with these files. Otherwise repeat the command%s with %s %s and another "
         "directory for --to.",
         backup->name, self->draft.name, is_here ? "" : " on its worker's machine",
-        is_here ? shell_word(backup->place).text : "DIRECTORY");
+        is_here && !self->location ? "--from" : "--location",
+        is_here ? shell_word(self->location ? backup->place : backup->name).text : "DIRECTORY");
 }
 
 enum outcome

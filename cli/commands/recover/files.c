@@ -7,11 +7,13 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
+#include "actors/backup/backup.h"
 #include "base/names/path.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
 #include "conf/places.h"
 
+#include <czmq.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -271,6 +273,34 @@ save_key(struct recovery *self)
     return outcome;
 }
 
+/*
+ * Create the server's key for workers, if it is lost and no worker is left. The server needs it
+ * even then, but a remaining worker would know only the old key.
+ */
+static enum outcome
+replace_lost_key(struct recovery *self)
+{
+    const char *directory = self->conf->worker_curve_dir;
+    enum outcome outcome;
+    zcert_t *pair;
+    char *path;
+
+    for (size_t b = 0; b < self->conf->backup_count; b++)
+        if (backup_has_worker(&self->conf->backups[b]))
+            return DONE;
+    if (!directory || is_complete(&(struct named_file){ .is_directory = true }, directory))
+        return DONE;
+    pair = zcert_new();
+    path = memory_print("%s/server", directory);
+    outcome = invitation_make_directory(view_of(directory), self->owner, &self->report);
+    if (outcome == DONE)
+        outcome = invitation_save_key(path, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
+            self->owner, &self->report);
+    zcert_destroy(&pair);
+    free(path);
+    return outcome;
+}
+
 enum outcome
 files_save(struct recovery *self)
 {
@@ -278,5 +308,6 @@ files_save(struct recovery *self)
         .outcome = saves_key(self) ? save_key(self) : DONE };
 
     conf_named_files(self->conf, save_named, &placing);
-    return placing.outcome;
+    return placing.outcome == DONE && self->replaces_worker ? replace_lost_key(self)
+                                                            : placing.outcome;
 }

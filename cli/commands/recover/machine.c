@@ -120,7 +120,7 @@ check_primary(struct recovery *self)
     struct report ignored;
     struct place found;
 
-    if (self->keeps_file || (primary->bucket && !self->probe) ||
+    if ((self->keeps_file && !self->replaces_worker) || (primary->bucket && !self->probe) ||
         place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
         return DONE;
     if (!found.marker.workspace[0] ||
@@ -153,7 +153,9 @@ check_workspace(struct recovery *self)
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
     if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
         install_server_runs(workspace))
-        return recovery_refuse(self, "a server runs in %.200s%s", workspace, recovery_hint(self));
+        return recovery_refuse(self, "a server is running in %.200s%s%s", workspace,
+            recovery_hint(self),
+            self->probe ? ". To undo a mistake, see knarr restore --help" : "");
     return check_primary(self);
 }
 
@@ -181,7 +183,7 @@ machine_check(struct recovery *self)
     if (place && install_is_locked(place, ""))
         return recovery_refuse(self,
             "a server still writes to %.200s. Stop that server, and repeat the command. To get "
-            "only the files, add --to DIR",
+            "only the files, add --to DIR. To undo a mistake, see knarr restore --help",
             place);
     if (replaces_server(self) && check_unused(self) != DONE)
         return REFUSED;

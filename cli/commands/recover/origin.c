@@ -9,6 +9,7 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
@@ -18,6 +19,7 @@
 #include "actors/verifier/proxy.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
+#include "base/names/shell.h"
 #include "base/names/utf8.h"
 #include "cli/setup/prompt.h"
 #include "conf/invitation.h"
@@ -43,7 +45,7 @@ take_place(struct recovery *self)
     if (draft->access_key && !draft->secret_key)
         return recovery_refuse(self,
             "--access-key needs the secret key as a line on standard input");
-    return location_find(draft, self->from, &self->report);
+    return location_find(draft, self->location, &self->report);
 }
 
 static enum outcome
@@ -66,21 +68,30 @@ refuse_unmarked(struct recovery *self)
 
         free(marker);
         if (exists)
-            return recovery_refuse(self, "%.200s is no backup. Did you mean %.200s/%s?", where,
+            return recovery_refuse(self, "%.200s is not a knarr backup. Did you mean %.200s/%s?", where,
                 where, *name);
     }
-    return recovery_refuse(self, "%.200s has no marker of a backup. %s", where,
+    return recovery_refuse(self, "%.200s is not a knarr backup. %s", where,
         self->draft.disk ? "Is the disk mounted?" : "Is the prefix right?");
 }
 
-enum outcome
-origin_open(struct recovery *self)
+void
+origin_share_bucket(const struct recovery *self, struct conf *conf)
 {
-    enum outcome outcome = take_place(self);
+    if (!self->configured)
+        return;
+    bucket_free(&conf->backups->bucket);
+    conf->backups->bucket = bucket_hold(self->configured);
+}
+
+static enum outcome
+open_draft(struct recovery *self)
+{
+    enum outcome outcome = location_parse(&self->draft, &self->probe, &self->report);
     struct backend_args args;
 
     if (outcome == DONE)
-        outcome = location_parse(&self->draft, &self->probe, &self->report);
+        origin_share_bucket(self, self->probe);
     if (outcome == DONE && self->at_ns > 0 && self->draft.bucket) { /* the marker and kit of then */
         backend_args_of(self->probe, backup_of(self), &args);
         outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, &self->report);
@@ -98,6 +109,65 @@ origin_open(struct recovery *self)
             : self->draft.disk                          ? "disk"
                                                         : "bucket");
     return DONE;
+}
+
+enum outcome
+origin_open(struct recovery *self)
+{
+    const enum outcome outcome = take_place(self);
+
+    return outcome == DONE ? open_draft(self) : outcome;
+}
+
+/* Return the backup that --to reads from; or NULL, with the reason in the report. */
+static const struct conf_backend *
+choose_configured(struct recovery *self, const struct conf *conf, const struct conf_backend *named)
+{
+    const struct conf_backend *chosen = named;
+    size_t count = 0;
+
+    for (size_t b = 0; b < conf->backup_count && !named; b++)
+        if ((conf_durable_receivers(conf) >> b & 1) && !backup_has_worker(&conf->backups[b]) &&
+            count++ == 0)
+            chosen = &conf->backups[b];
+    if (count > 1)
+        recovery_refuse(self, "--to reads only one backup. Choose it, for example with --from %s",
+            shell_word(chosen->name).text);
+    else if (!chosen || chosen->is_volatile || backup_has_worker(chosen))
+        recovery_refuse(self,
+            "--to needs a backup in a directory or a bucket. For a worker's backup, run the "
+            "command on its machine, and give its directory with --location");
+    else
+        return chosen;
+    return NULL;
+}
+
+enum outcome
+origin_take_configured(struct recovery *self, const struct conf *conf,
+    const struct conf_backend *named)
+{
+    const struct conf_backend *backup = choose_configured(self, conf, named);
+    struct draft *draft = &self->draft;
+
+    if (!backup)
+        return REFUSED;
+    if (conf->encrypts && !conf->keys)
+        return recovery_refuse(self,
+            "the root key of %.200s is missing. Give your copy with --key, and the backup with "
+            "--location",
+            conf->file);
+    if (backup->bucket) {
+        self->configured = bucket_hold(backup->bucket);
+        draft->bucket = memory_print("%s/%s", backup->bucket->name, backup->bucket->prefix);
+        draft->endpoint = memory_print("%s", backup->bucket->server);
+    } else {
+        draft->disk = memory_print("%s", backup->place);
+    }
+    self->file = memory_print("%s", conf->file);
+    self->keys = conf->encrypts || conf->allows_plain ? keys_hold(conf->keys) : NULL;
+    self->is_unverified |= conf->allows_plain;
+    draft->encrypts = conf->encrypts;
+    return open_draft(self);
 }
 
 /* ---- the key ------------------------------------------------------------------------------- */

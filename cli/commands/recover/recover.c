@@ -1,5 +1,6 @@
 #include "cli/commands/recover/recover.h"
 
+#include "actors/backup/backup.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workspace.h"
 #include "base/clock.h"
@@ -9,7 +10,6 @@
 #include "base/names/utf8.h"
 #include "base/system/program.h"
 #include "cli/commands/commands.h"
-#include "cli/commands/recover/promote.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/commands/recover/run.h"
 #include "cli/line/options.h"
@@ -42,20 +42,19 @@ recovery_say(const struct recovery *self, const char *format, ...)
 /* ---- the files ----------------------------------------------------------------------------- */
 
 /*
- * Run the ordinary restore, and return its exit status. That process gives up root. A worker's
- * backup is promoted, so that the old server refuses changes if it returns.
+ * Run `recover --fence` with the new settings, and return its exit status. It needs a process of
+ * its own because it gives up root, which we still need to start the service.
  */
 static int
 restore_files(const struct recovery *self)
 {
     char *program = program_beside("knarr"), time[MOMENT_BYTES];
-    const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name,
-        "--pause-others", "--config", self->file };
-    const char *const more[] = { self->had_worker ? "--fence" : NULL,
-        self->is_consistent ? "--consistent" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
-        self->is_unverified ? "--unverified" : NULL, self->overwrites ? "--overwrite" : NULL,
-        self->wants_json ? "--json" : NULL, self->at ? "--at" : NULL,
-        self->at ? moment_print(self->at_ns, time) : NULL };
+    const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name, "--fence",
+        "--config", self->file };
+    const char *const more[] = { self->is_consistent ? "--consistent" : NULL,
+        self->takes_unlisted ? "--unlisted" : NULL, self->is_unverified ? "--unverified" : NULL,
+        self->overwrites ? "--overwrite" : NULL, self->wants_json ? "--json" : NULL,
+        self->at ? "--at" : NULL, self->at ? moment_print(self->at_ns, time) : NULL };
     size_t count = 7;
     int status;
 
@@ -112,7 +111,8 @@ advise_backups(const struct recovery *self)
             continue;
         if (is_first)
             recovery_say(self,
-                "When the old server is gone for good, resume or remove its other backups:");
+                "The other backups are paused. When the old server is gone for good, resume or "
+                "remove them:");
         is_first = false;
         recovery_say(self, "    knarr backup resume %s", conf->backups[b].name);
     }
@@ -163,17 +163,19 @@ conclude(struct recovery *self, int status, bool could_start)
     if (recovery_suspects_kit(self))
         suspect_advise(self);
     if (status != EXIT_DONE)
-        recovery_say(self, "The restore may be incomplete, as said above. If you accept that:");
+        recovery_say(self,
+            "Some files may be missing or old, as listed above. If you accept that:");
     if (status == EXIT_DONE && !recovery_suspects_kit(self) &&
         install_control_service(self->file, "start"))
-        recovery_say(self, "The service runs, and uses the backup '%s'.", self->draft.name);
+        recovery_say(self, "The service is running, and writes to the backup '%s'.",
+            self->draft.name);
     else
         advise_start(self);
     advise_backups(self);
     advise_folders(self);
 }
 
-/* ---- the command --------------------------------------------------------------------------- */
+/* ---- with --location ----------------------------------------------------------------------- */
 
 static enum outcome
 open_backup(struct recovery *self)
@@ -210,87 +212,17 @@ set_up_server(struct recovery *self)
 void
 recovery_fini(struct recovery *self)
 {
-    char *texts[] = { self->from, self->to, self->key, self->vault_settings, self->config, self->at,
-        self->file, self->text, self->suspect_text };
+    char *texts[] = { self->location, self->from, self->to, self->key, self->vault_settings,
+        self->config, self->at, self->file, self->text, self->suspect_text };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
     draft_fini(&self->draft);
     conf_free(&self->probe);
+    bucket_free(&self->configured);
     conf_free(&self->conf);
     keys_free(&self->keys);
     kit_fini(&self->kit);
-}
-
-static struct recovery given = { .draft.port = -1 };
-static char *preferred;
-static int pauses_others, fences;
-
-static const struct poptOption location_options[] = {
-    { "location", 0, POPT_ARG_STRING, &given.from, 0,
-        "where a backup is: DIR, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX", "DIR|URL" },
-    { "key", 0, POPT_ARG_STRING, &given.key, 0, "your copy of the root key; '-' asks for it",
-        "FILE" },
-    { "vault", 0, POPT_ARG_NONE, &given.uses_vault, 0,
-        "fetch the root key from Vault, with $VAULT_ADDR and $VAULT_TOKEN", NULL },
-    { "vault-settings", 0, POPT_ARG_STRING, &given.vault_settings, 0,
-        "the same, with these settings of encryption.vault", "JSON" },
-    { "s3-endpoint", 0, POPT_ARG_STRING, &given.draft.endpoint, 0, HELP_S3_ENDPOINT, "URL" },
-    { "region", 0, POPT_ARG_STRING, &given.draft.region, 0, HELP_REGION, "REGION" },
-    { "access-key", 0, POPT_ARG_STRING, &given.draft.access_key, 0, HELP_ACCESS_KEY, "ID" },
-    { "to", 0, POPT_ARG_STRING, &given.to, 0,
-        "only copy the files, or those at PATH, into this new directory", "DIR" },
-    { "dir", 0, POPT_ARG_STRING, &given.draft.directory, 0,
-        "the directory in which the new server stores its files (default: as before)", "DIR" },
-    { "port", 0, POPT_ARG_INT, &given.draft.port, 0, "the HTTP port (default: as before)", "PORT" },
-    { "trust-kit", 0, POPT_ARG_NONE, &given.trusts_kit, 0,
-        "with --at: there was no intruder, so take the settings from the backup", NULL },
-    POPT_TABLEEND,
-};
-
-const struct poptOption recover_options[] = {
-    { "from", 0, POPT_ARG_STRING, &preferred, 0,
-        "prefer this backup, and follow it if the backups disagree", "BACKUP" },
-    { "at", 0, POPT_ARG_STRING, &given.at, 0, "recover the files as they were at this time",
-        "TIME" },
-    { "consistent", 0, POPT_ARG_NONE, &given.is_consistent, 0,
-        "recover exactly the last state that a backup had in full, without later changes", NULL },
-    { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
-        "with --at: set the primary's later files aside", NULL },
-    { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,
-        "also recover files that the backup's manifest does not list", NULL },
-    { "unverified", 0, POPT_ARG_NONE, &given.is_unverified, 0,
-        "also recover files that are unsigned or unencrypted", NULL },
-    { "pause-others", 0, POPT_ARG_NONE, &pauses_others, 0,
-        "with --from: ignore missing backups, and leave the others paused", NULL },
-    { "fence", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &fences, 0, NULL, NULL },
-    INCLUDE_OPTIONS(json_option),
-    OPTIONS_UNDER("On a new machine:", location_options),
-    POPT_TABLEEND,
-};
-
-static const char *
-usage_mistake(struct recovery *self)
-{
-    if (self->only && !self->to)
-        return "recover takes a PATH only with --to DIR, and a backup's name only with --from";
-    if (self->only && !*self->only)
-        return "PATH is empty";
-    if (self->from && (preferred || pauses_others))
-        return "--location names the backup, so it takes neither --from nor --pause-others";
-    if (pauses_others && !preferred)
-        return "--pause-others needs --from";
-    if (self->to && (self->draft.directory || self->draft.port >= 0))
-        return "--to sets up no server, and takes neither --dir nor --port";
-    if (self->key && (self->uses_vault || self->vault_settings))
-        return "give either --key or --vault";
-    if (self->takes_unlisted && (self->is_consistent || self->at))
-        return "--unlisted goes with neither --consistent nor --at";
-    if (self->overwrites && !self->at)
-        return "--overwrite needs --at";
-    if (self->at && !moment_parse_at(self->at, clock_wall_ns(), &self->at_ns))
-        return "--at needs a time in the past, such as " MOMENT_EXAMPLES;
-    return NULL;
 }
 
 static enum exit_code
@@ -312,25 +244,202 @@ recover_from_location(struct recovery *self)
     return (enum exit_code) status;
 }
 
-static enum exit_code
-recover_with_settings(struct call *call, struct recovery *self)
+/* ---- with this machine's ov.conf ----------------------------------------------------------- */
+
+static enum outcome
+check_not_served(struct recovery *self)
 {
-    struct restore_options how = { .backup = preferred ? preferred : "",
-        .is_recovery = pauses_others,
+    if (!call_workspace_is_locked(self->conf))
+        return DONE;
+    return recovery_refuse(self,
+        "a server or another command is using %.100s. To undo a mistake, see knarr restore --help. "
+        "To replace missing or damaged files, run knarr verify --repair. To rebuild the primary "
+        "from the backups, stop the server first",
+        self->conf->workspace);
+}
+
+static enum outcome
+announce_fence(struct recovery *self, const struct conf_backend *backup)
+{
+    if (self->conf->cluster.name)
+        return recovery_refuse(self,
+            "%.200s belongs to a cluster, whose nodes would be fenced. To change the leader, run "
+            "knarr cluster switch. If all nodes are lost, remove the section cluster from that "
+            "file",
+            self->conf->file);
+    if (backup_has_worker(backup))
+        return recovery_refuse(self,
+            "a worker keeps '%s'. Run the command on its machine, and give its directory with "
+            "--location",
+            backup->name);
+    recovery_say(self,
+        "This recovery fences the old server: as soon as it sees the backup '%s' again, it will "
+        "refuse all changes.",
+        backup->name);
+    fflush(recovery_out(self));
+    return DONE;
+}
+
+static enum exit_code
+rebuild_primary(struct recovery *self, const struct conf_backend *named)
+{
+    struct restore_options how = { .backup = named ? named->name : "",
+        .fences = self->fences,
         .is_consistent = self->is_consistent,
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = self->overwrites };
 
-    self->conf = admin_conf(call, AS_SERVER_USER_OR_ROOT);
-    if (!self->conf)
-        return call->status;
-    if (fences && promote_prepare(&self->conf, how.backup, NULL, &self->report) != DONE)
+    if (check_not_served(self) != DONE || (self->fences && announce_fence(self, named) != DONE))
         return admin_end(REFUSED, &self->report);
-    if (fences)
-        how.promoted = place_find_backup(self->conf, how.backup, &self->report);
     self->conf->allows_plain |= self->is_unverified;
     return recovery_run(self->conf, &how);
+}
+
+static enum exit_code
+copy_out(struct recovery *self, const struct conf_backend *named)
+{
+    struct conf *present = self->conf;
+    enum outcome outcome;
+
+    self->conf = NULL;
+    log_setup(LEVEL_ERROR, false);
+    outcome = origin_take_configured(self, present, named);
+    conf_free(&present);
+    return admin_end(outcome == DONE ? extract(self) : outcome, &self->report);
+}
+
+/* The look of a wrong name only chooses the advice. */
+static enum exit_code
+refuse_name(struct recovery *self)
+{
+    if (strchr(self->from, '/') || places_exists(self->from))
+        return call_failed("--from takes the name of a backup in ov.conf. For a directory or a "
+                           "URL, use --location %s",
+            shell_word(self->from).text);
+    return self->conf ? call_failed("there is no backup '%s'. See knarr backup list", self->from)
+                      : EXIT_FAILED;
+}
+
+static enum exit_code
+recover_with_settings(struct call *call, struct recovery *self)
+{
+    const struct conf_backend *named = NULL;
+    enum exit_code code;
+    bool is_new_machine;
+
+    self->conf = admin_conf(call, self->to ? AS_ANYBODY : AS_SERVER_USER_OR_ROOT);
+    is_new_machine = self->conf ? self->conf->backup_count == 0 : call->status == EXIT_USAGE;
+    if (self->conf && self->from)
+        named = place_find_backup(self->conf, self->from, &self->report);
+    if (self->from && !named && (self->conf || is_new_machine))
+        code = refuse_name(self);
+    else if (self->conf)
+        code = self->to ? copy_out(self, named) : rebuild_primary(self, named);
+    else
+        code = call->status;
+    if (code != EXIT_DONE && is_new_machine)
+        call_notice("this machine's settings name no backup. If the old ov.conf is lost, give a "
+                    "backup's directory or URL with --location; see knarr recover --help");
+    return code;
+}
+
+/* ---- the command --------------------------------------------------------------------------- */
+
+static struct recovery given = { .draft.port = -1 };
+
+static const struct poptOption with_location_options[] = {
+    { "key", 0, POPT_ARG_STRING, &given.key, 0,
+        "your copy of the root key, which unlocks the old settings and encrypted files; '-' asks "
+        "for it",
+        "FILE" },
+    { "vault", 0, POPT_ARG_NONE, &given.uses_vault, 0,
+        "fetch the root key from Vault instead, with $VAULT_ADDR and $VAULT_TOKEN", NULL },
+    { "vault-settings", 0, POPT_ARG_STRING, &given.vault_settings, 0,
+        "like --vault, with these settings of encryption.vault", "JSON" },
+    { "s3-endpoint", 0, POPT_ARG_STRING, &given.draft.endpoint, 0, HELP_S3_ENDPOINT, "URL" },
+    { "region", 0, POPT_ARG_STRING, &given.draft.region, 0, HELP_REGION, "REGION" },
+    { "access-key", 0, POPT_ARG_STRING, &given.draft.access_key, 0, HELP_ACCESS_KEY, "ID" },
+    { "dir", 0, POPT_ARG_STRING, &given.draft.directory, 0,
+        "where the new server stores its files (default: where the old one did)", "DIR" },
+    { "port", 0, POPT_ARG_INT, &given.draft.port, 0,
+        "the new server's HTTP port (default: that of the old one)", "PORT" },
+    { "trust-kit", 0, POPT_ARG_NONE, &given.trusts_kit, 0,
+        "with --at: take the settings from the backup, too. Only if there was no intruder, who "
+        "could have changed them",
+        NULL },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption new_machine_options[] = {
+    { "location", 0, POPT_ARG_STRING, &given.location, 0,
+        "where one of the backups is: its directory, s3://BUCKET/PREFIX or "
+        "https://HOST/BUCKET/PREFIX",
+        "DIR|URL" },
+    INCLUDE_OPTIONS(with_location_options),
+    POPT_TABLEEND,
+};
+
+const struct poptOption recover_options[] = {
+    { "from", 0, POPT_ARG_STRING, &given.from, 0,
+        "the name of a backup in ov.conf: read it first, and follow it if the backups disagree",
+        "BACKUP" },
+    { "to", 0, POPT_ARG_STRING, &given.to, 0,
+        "only copy the files of one backup, or those at PATH, into this new directory", "DIR" },
+    { "at", 0, POPT_ARG_STRING, &given.at, 0,
+        "recover the files as they were at this time or age: " MOMENT_EXAMPLES, "TIME" },
+    { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
+        "with --at, if the primary still has files: set aside those that are newer", NULL },
+    { "consistent", 0, POPT_ARG_NONE, &given.is_consistent, 0,
+        "recover exactly the last state that a backup had in full, without later changes. Use it "
+        "for files that must fit together, such as a database",
+        NULL },
+    { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,
+        "also recover files that are in a backup, but not in its list of files", NULL },
+    { "unverified", 0, POPT_ARG_NONE, &given.is_unverified, 0,
+        "with encryption: also recover files that are unsigned or unencrypted", NULL },
+    { "fence", 0, POPT_ARG_NONE, &given.fences, 0,
+        "with --from: fence the old server and pause the other backups, as --location does", NULL },
+    INCLUDE_OPTIONS(json_option),
+    OPTIONS_UNDER("On a new machine:", new_machine_options),
+    POPT_TABLEEND,
+};
+
+/* Return the mistake of a line that mixes the command's forms, or NULL. */
+static const char *
+form_mistake(const struct recovery *self)
+{
+    if (self->only && !self->to)
+        return "recover takes a PATH only with --to DIR. To name a backup, use --from NAME or "
+               "--location DIR. To get a file back while the server runs, see knarr restore --help";
+    if (self->only && !*self->only)
+        return "PATH is empty";
+    if (self->location && self->from)
+        return "give either --from or --location";
+    if (self->fences && self->to)
+        return "--to only reads, and fences nothing";
+    if (self->fences && !self->from)
+        return self->location ? "--location always fences the old server, so leave out --fence"
+                              : "--fence needs --from";
+    if (self->to && (self->draft.directory || self->draft.port >= 0))
+        return "--to sets up no server, so it takes neither --dir nor --port";
+    if (self->to && self->overwrites)
+        return "--to never replaces a file, so leave out --overwrite";
+    return NULL;
+}
+
+static const char *
+option_mistake(struct recovery *self)
+{
+    if (self->key && (self->uses_vault || self->vault_settings))
+        return "give either --key or --vault";
+    if (self->takes_unlisted && (self->is_consistent || self->at))
+        return "--unlisted cannot be combined with --consistent or --at";
+    if (!self->at && (self->overwrites || self->trusts_kit))
+        return self->overwrites ? "--overwrite needs --at" : "--trust-kit needs --at";
+    if (self->at && !moment_parse_at(self->at, clock_wall_ns(), &self->at_ns))
+        return "--at needs a time in the past, such as " MOMENT_EXAMPLES;
+    return NULL;
 }
 
 enum exit_code
@@ -342,12 +451,15 @@ run_recover(struct call *call)
     given.only = call->arguments[0];
     given.config = options.config ? memory_print("%s", options.config) : NULL;
     given.wants_json = options.json;
-    mistake = usage_mistake(&given);
+    mistake = form_mistake(&given);
+    if (!mistake)
+        mistake = option_mistake(&given);
     if (mistake)
         return call_usage(call, "%s", mistake);
-    if (!given.from && !options_refuse(call, location_options, "needs --location"))
+    if (!given.location &&
+        !options_refuse(call, with_location_options, "needs --location with a directory or a URL"))
         return EXIT_USAGE;
-    code = given.from ? recover_from_location(&given) : recover_with_settings(call, &given);
+    code = given.location ? recover_from_location(&given) : recover_with_settings(call, &given);
     recovery_fini(&given);
     return code;
 }

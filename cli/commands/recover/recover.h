@@ -2,10 +2,11 @@
 #define CLI_COMMANDS_RECOVER_RECOVER_H
 
 /*
- * recover - `knarr recover --location PLACE`: a server on a new machine, from one backup and the key.
+ * recover - `knarr recover`: brings the files back from the backups. It has three forms:
  *
- *     the backup ──key──▶ its kit ──▶ settings for this machine ──▶ ov.conf, keys ──▶ knarr recover
- *                            └──────▶ --to DIR: only the files
+ *     with ov.conf     all backups ──▶ the primary, while no server runs
+ *     --location       one backup ──key──▶ its kit ──▶ ov.conf, keys ──▶ the first form, with --fence
+ *     --to DIR         one backup, found in either way ──▶ only the files; nothing else changes
  *
  * With --at, an intruder may have written the kit. The settings are then minimal, and no service
  * starts, unless the operator adds --trust-kit.

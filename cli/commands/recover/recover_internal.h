@@ -32,14 +32,15 @@
 struct recovery {
     /* The options. The draft has the place, --dir and --port. */
     struct draft draft;
-    char *from, *to, *key, *vault_settings, *config, *at;
-    int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites,
-        wants_json;
+    char *location, *from, *to, *key, *vault_settings, *config, *at;
+    int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites;
+    int fences, wants_json;
     uint64_t at_ns;
     const char *only; /* the PATH of --to, as typed; or NULL */
 
     /* origin.c */
-    struct conf *probe; /* has the place as its only backup; NULL in a join */
+    struct conf *probe;        /* has the place as its only backup; NULL in a join */
+    struct bucket *configured; /* --to: the backup's bucket, as ov.conf has it; or NULL */
     struct place place;
     struct keys *keys;  /* NULL: the files are plain, and no kit is open */
     struct kit kit;     /* without `settings`: no kit is open, or the kit is suspect */
@@ -51,7 +52,7 @@ struct recovery {
     bool is_service;
     bool keeps_file;       /* the present ov.conf has this backup, and counts instead of the kit */
     bool replaces_package; /* the present ov.conf is the unedited file of the package */
-    bool had_worker;       /* a worker has kept the backup */
+    bool replaces_worker;  /* with `keeps_file`: the backup is remote there, and becomes local */
     uid_t owner;           /* the user of the server */
 
     struct report report;
@@ -82,6 +83,11 @@ recovery_hint(const struct recovery *self)
 
 /* origin.c */
 enum outcome origin_open(struct recovery *);
+/* For --to: open a backup of this machine's ov.conf, with its keys. NULL: the only backup. */
+enum outcome origin_take_configured(struct recovery *, const struct conf *,
+    const struct conf_backend *);
+/* Give settings made from the draft all parameters of a bucket in this machine's ov.conf. */
+void origin_share_bucket(const struct recovery *, struct conf *);
 /* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
 enum outcome origin_unlock(struct recovery *, const struct conf *present);
 /* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */

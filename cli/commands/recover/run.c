@@ -36,6 +36,9 @@ recovery_run(struct conf *conf, struct restore_options *how)
     if (outcome == DONE)
         outcome = serve_restore(conf, how, &report);
     progress_end(&restored.progress);
+    if (outcome == DONE && how->fence_failure.text[0])
+        call_notice("warning: the old server is not fenced, so make sure that it stays off: %s",
+            how->fence_failure.text);
     if (outcome == DONE && !how->is_drill && geteuid() == 0)
         fputs("The restored files belong to root. If the server has another user, give that user "
               "the workspace and the backups with chown -R.\n",

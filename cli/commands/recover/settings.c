@@ -6,6 +6,7 @@
  *     no ov.conf, or that of the package   the kit's text, with this backup at its present place;
  *                                          without a kit or with a suspect one, a minimal text
  *     an ov.conf with this backup          that file, unchanged
+ *     one with it as a remote backup       that file, with the worker's directory as a local backup
  *     another ov.conf                      refused
  */
 #include "cli/commands/recover/recover_internal.h"
@@ -108,7 +109,7 @@ settings_of_old_server(const struct recovery *self)
 {
     struct conf *present = settings_load(self->file);
 
-    if (present && find_place(self, present) && !self->kit.settings)
+    if (present && (!self->location || find_place(self, present)) && !self->kit.settings)
         return present;
     conf_free(&present);
     return settings_of_kit(self);
@@ -128,9 +129,21 @@ kit_has_more(const struct recovery *self, const struct conf *present)
     return has_more;
 }
 
+/* Return the backup that lies at the place, or that a worker has kept there; or NULL. */
+static const struct conf_backend *
+find_place_or_worker(const struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *named = conf_find_backup(conf, self->place.marker.name);
+
+    if (find_place(self, conf))
+        return find_place(self, conf);
+    return named && backup_has_worker(named) && !named->is_standby ? named : NULL;
+}
+
 static enum outcome
 keep_file(struct recovery *self, const struct conf *present)
 {
+    const struct conf_backend *backup = find_place_or_worker(self, present);
     char *directory = self->draft.directory ? places_absolute(self->draft.directory) : NULL;
     const bool differs = (directory && strcmp(directory, present->workspace) != 0) ||
         (self->draft.port >= 0 && (uint64_t) self->draft.port != present->http.port);
@@ -141,16 +154,17 @@ keep_file(struct recovery *self, const struct conf *present)
             "%.200s has this backup, but another directory or port. Leave out --dir and --port, or "
             "name a new file with --config",
             self->file);
-    if (kit_has_more(self, present))
+    self->replaces_worker = backup_has_worker(backup);
+    if (!self->replaces_worker && kit_has_more(self, present))
         return recovery_refuse(self,
             "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
             "that file away, and repeat the command. To keep the file, run: knarr recover --from "
-            "%s",
-            self->file, find_place(self, present)->name);
+            "%s --fence",
+            self->file, backup->name);
     self->keeps_file = true;
     self->text = memory_print("%s", present->text);
     free(self->draft.name);
-    self->draft.name = memory_print("%s", find_place(self, present)->name);
+    self->draft.name = memory_print("%s", backup->name);
     return DONE;
 }
 
@@ -163,7 +177,7 @@ examine_file(struct recovery *self)
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
-    if (present && self->probe && find_place(self, present))
+    if (present && self->probe && find_place_or_worker(self, present))
         outcome = keep_file(self, present);
     else if (install_may_exist(self->file) && !self->replaces_package)
         outcome = recovery_refuse(self,
@@ -324,7 +338,6 @@ move_backup(struct recovery *self)
             self->draft.name);
     free(self->draft.name);
     self->draft.name = memory_print("%s", backup->name);
-    self->had_worker = backup_has_worker(backup);
     if (backup == find_place(self, self->conf) && is_reachable(self, backup))
         return DONE;
     return backup->bucket && self->draft.bucket ? update_bucket(self, backup)
@@ -386,24 +399,12 @@ adapt_kit(struct recovery *self, const char *workspace)
     return outcome;
 }
 
-/* Return true if a worker has kept the backup, as far as the directory shows that. */
-static bool
-looks_like_worker(const struct recovery *self)
-{
-    char *index = memory_print("%s" INDEX_DIRECTORY, self->probe->backups->place);
-    const bool has_index = self->draft.disk && places_exists(index);
-
-    free(index);
-    return has_index && self->place.marker.name[0];
-}
-
 static enum outcome
 write_minimal(struct recovery *self, const char *workspace)
 {
     struct draft *draft = &self->draft;
     enum outcome outcome;
 
-    self->had_worker = recovery_suspects_kit(self) && looks_like_worker(self);
     free(draft->directory);
     draft->directory = memory_print("%s", workspace);
     draft->key_file = draft_key_file(self->file);
@@ -461,6 +462,8 @@ settings_prepare(struct recovery *self)
         outcome = make_text(self);
     if (outcome == DONE)
         outcome = settings_parse(self);
+    if (outcome == DONE && self->replaces_worker)
+        outcome = move_backup(self) == DONE ? settings_parse(self) : REFUSED;
     if (outcome == DONE && !self->keeps_file && self->probe)
         outcome = origin_check_kit(self, self->conf);
     if (outcome != DONE)
@@ -503,7 +506,10 @@ settings_show(const struct recovery *self)
     const struct conf *conf = self->conf;
     char time[TEXT_FIELD_BYTES];
 
-    if (self->keeps_file)
+    if (self->replaces_worker)
+        recovery_say(self, "In %s, the worker's backup '%s' becomes a local one:", self->file,
+            self->draft.name);
+    else if (self->keeps_file)
         recovery_say(self, "%s has this backup, and stays as it is:", self->file);
     else if (self->kit.settings)
         recovery_say(self,
@@ -549,9 +555,11 @@ settings_save(struct recovery *self)
     char *text = memory_print("%s%s", self->text, strchr(self->text, '\0')[-1] == '\n' ? "" : "\n");
     enum outcome outcome = DONE;
 
-    if (!self->keeps_file)
+    if (self->replaces_worker)
+        outcome = conf_replace(self->file, text, &self->report);
+    else if (!self->keeps_file)
         outcome = save_text(self, text);
-    if (outcome == DONE && !self->keeps_file)
+    if (outcome == DONE && (self->replaces_worker || !self->keeps_file))
         recovery_say(self, "Wrote %s.", self->file);
     free(text);
     return outcome;

@@ -27,7 +27,7 @@ def taken_over(site):
         new = Site(site.programs, site.path("new"))
         try:
             new.configure([store(service)])
-            new.knarr("promote", "store")
+            new.knarr("recover", "--from", "store", "--fence")
             taken = time.monotonic()
             new.start()
             new.write("doc", "from the new server", "--wait")

@@ -449,7 +449,7 @@ def no_backup(site):
     same(os.path.exists(site.path("b")), False)
     os.mkdir(site.path("b"))
     replace(site.path("b/photo"), "")
-    has(site.refused("recover", "--from", "b"), "no marker of a backup")
+    has(site.refused("recover", "--from", "b"), "not a knarr backup")
     has(site.refused("recover", "--from", "b", "--unlisted"), "nothing can be restored")
     same((os.listdir(site.path("b")), os.listdir(site.path("data/viking"))), (["photo"], []))
     has(site.refused("recover", ROOT + "a", code=2), "--to DIR")

@@ -241,7 +241,7 @@ def torn(site):
         change(site, "write a --content new")
         tear(site, cloud, ".knarr-place")
         shutil.rmtree(site.path("data"))
-        has(site.refused("recover"), "has no marker of a backup")
+        has(site.refused("recover"), "is not a knarr backup")
         site.knarr("recover", "--from", "far", "--unlisted")
         same(content_of(site.path("data/viking/default/resources/a")), b"new")
 

@@ -11,7 +11,7 @@ import subprocess
 
 import paths  # noqa: F401
 import encryption_story
-import promote_story
+import old_server_story
 from disk_story import Mounted
 from health_support import codes, doctor, ends_ok, expect, follow, poll, restart, verdict
 from http_support import ask, serve
@@ -159,12 +159,12 @@ def private_names(site):
 
 
 def replaced(site):
-    site.configure([promote_story.EU])
-    with promote_story.other_machine(site) as new, promote_story.worker(site) as conf:
+    site.configure([old_server_story.EU])
+    with old_server_story.other_machine(site) as new, old_server_story.worker(site):
         site.start()
         put(site, "a", b"x")
         same(site.stop(), 0)
-        promote_story.promote(new, "eu", conf)
+        old_server_story.take_over(new, site.path("eu"))
         site.start()
         follow(site, expect(site, "server_replaced", "eu"), "knarr backup accept eu")
         ends_ok(site)

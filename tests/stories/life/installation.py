@@ -60,7 +60,7 @@ class Installation:
         self.transcript = transcript  # a list of lines
         self.worker = None
         self.log_start = 0  # where the log of the running server begins
-        self.is_promoted = False  # the worker's backup has become a disk of the server
+        self.has_replaced_worker = False  # the worker's backup has become a disk of the server
         self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
 
     def close(self):
@@ -78,7 +78,7 @@ class Installation:
         return {"name": name, "backend": "remote"} if self.is_remote(name) else self.disk_item(name)
 
     def is_remote(self, name):
-        return name == WORKER and not self.is_promoted
+        return name == WORKER and not self.has_replaced_worker
 
     def is_local(self, name):
         return not self.is_remote(name) and name not in self.buckets

@@ -32,7 +32,7 @@ TOUR = """
     dump dump.sql running; dump dump-2.sql killed; tidy running; mount_excluded folder/b/1.txt 10; mount_disk;
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
-    promote w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
+    take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
 TOUR_OF_DISKS = """

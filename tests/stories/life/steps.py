@@ -579,7 +579,7 @@ def prepare_loss(life, timing):
     life.uploads.clear()  # only the primary has their parts
 
 
-def lose(life, part, timing, command, is_consistent=False):
+def lose(life, part, timing, command, is_consistent=False, fenced=None):
     """Loses a part of the workspace, runs the command, and continues with the files that come back."""
     real = life.real
     prepare_loss(life, timing)
@@ -594,6 +594,8 @@ def lose(life, part, timing, command, is_consistent=False):
     if code != 0 and not is_lagging:
         life.fail("complete restore fails", text)
     real.start()
+    for name in sorted(set(life.model.backups) - {fenced}) if fenced else ():
+        real.knarr("backup", "resume", name)
     life.paused -= {name for name, state in real.states().items() if state != "paused"}  # a pause is in the workspace
     if life.has_done("redirect"):  # reads need the targets
         healing.end_outages(life)
@@ -616,16 +618,16 @@ def recover_consistent(life, timing):
     lose(life, "all", timing, lambda: life.real.run("recover", "--consistent"), is_consistent=True)
 
 
-def promote(life, name, timing):
+def take_over(life, name, timing):
     def command():
         if not life.real.is_remote(name):
-            return life.real.run("promote", name)
+            return life.real.run("recover", "--from", name, "--fence")
         life.real.kill_worker()
-        life.real.is_promoted = True
-        return life.real.run("promote", name, "worker.conf")
+        life.real.has_replaced_worker = True
+        return life.real.run("recover", "--location", life.real.site.path(name))
 
     require(name in life.model.backups)
-    lose(life, "all", timing, command)
+    lose(life, "all", timing, command, fenced=name)
 
 
 def lose_catalog(life):
@@ -741,7 +743,7 @@ STEPS = [
     Row("losses", 1, restore, "files {timing}"),
     Row("losses", 1, recover_consistent, "{timing}"),
     Row("losses", 1, lose_catalog),
-    Row("promotions", 1, promote, "{backup} {timing}"),
+    Row("takeovers", 1, take_over, "{backup} {timing}"),
     Row("disasters", 2, lose_in_outage, "{backup} all"),
     Row("disasters", 1, lose_in_outage, "{backup} files"),
     Row("disasters", 1, lose_in_outage, "{backup} catalog"),

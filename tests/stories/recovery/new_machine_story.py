@@ -320,7 +320,7 @@ def acknowledged_elsewhere(site):
     site.write("x", "new")
     key = copy_key(site)
     burn(site)
-    has(recover(site, "--key", key, "--to", "out", code=1), "'b' was not read", "--from %s " % site.path("b"))
+    has(recover(site, "--key", key, "--to", "out", code=1), "'b' was not read", "--location %s " % site.path("b"))
     os.rename(site.path("b"), site.path("away"))
     has(recover(site, "--key", key, code=1), "'b' may have acknowledged", "connect its disk", "knarr backup remove b --force")
     shutil.copy(site.conf, site.path("without.conf"))
@@ -390,7 +390,7 @@ def from_vault(site):
         "address": vault.url, "token": vault.token, "kv_version": 2}}}))
     site.start()
     site.write("x", "x", "--wait")
-    assert "recovery" not in site.knarr("drill")
+    assert "recovery (" not in site.knarr("drill")
     burn(site)
     has(recover(site, "--vault", code=1), "$VAULT_ADDR")
     recover(site, "--vault-settings", json.dumps({"address": vault.url, "token": vault.token}))
@@ -485,6 +485,26 @@ def only_files(site, encrypts):
         same(sorted(files for _, _, files in os.walk(site.path(directory)) if files), [["x"], ["y.zip"]])
         same(tree(site.path(directory, RESOURCES)), {b"d": None, b"d/x": content, b"y.zip": b"zip"})
     same((everything(site.path("a")), os.path.exists(site.path("machine"))), (stored, False))
+
+
+def files_with_settings(site):
+    configure(site, backup("a", site.path("a"), keep_days=9), backup("b", site.path("b")), encrypts=True)
+    site.start()
+    site.write("d/x", "old")
+    site.write("y", "y")
+    before = moment(site)
+    site.write("d/x", "new")
+    site.in_sync()
+    has(site.refused("recover", "--to", "out"), "only one backup", "--from a")
+    site.knarr("recover", "d", "--from", "a", "--at", before, "--to", "then")
+    same(tree(site.path("then", RESOURCES)), {b"d": None, b"d/x": b"old"})
+    site.knarr("backup", "remove", "b")
+    site.in_sync()
+    same(site.stop(), 0)
+    stored = everything(site.path("a")), everything(site.path("machine/data/viking"))
+    site.knarr("recover", "--to", "now")
+    same(tree(site.path("now", RESOURCES)), {b"d": None, b"d/x": b"new", b"y": b"y"})
+    same((everything(site.path("a")), everything(site.path("machine/data/viking"))), stored)
 
 
 def odd_tree(site):
@@ -693,10 +713,11 @@ if __name__ == "__main__":
         ("the kit has the retired keys", retired_keys),
         ("the key may be in Vault", from_vault),
         ("the kit has the present keys of the workers", with_a_worker),
-        ("a worker's backup becomes the server's, and is promoted", at_a_worker),
+        ("a worker's backup becomes the server's, and fences the old one", at_a_worker),
         ("after an intruder, too, and the workers' keys stay away", worker_after_an_intruder),
         ("--to writes only the files, and changes no byte of the backup", lambda site: only_files(site, False)),
         ("--to decrypts the files", lambda site: only_files(site, True)),
+        ("--to finds the backup and the key in ov.conf, beside a server or not", files_with_settings),
         ("--to gives the same tree as get -r", odd_tree),
         ("--to fetches a single directory or file, and reads no other", one_path),
         ("--to fetches only the rest at a second run, and keeps the user's files", lambda site: continued(site, False)),

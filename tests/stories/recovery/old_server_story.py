@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The server's machine is lost, `knarr promote` replaces the server at a worker, and the old machine returns."""
+"""The server's machine is lost, `knarr recover --location` fences it from another one, and the old machine returns."""
 
 import contextlib
 import json
@@ -11,7 +11,7 @@ import subprocess
 import paths  # noqa: F401
 from encryption_story import SECRET, configure, finds_nothing
 from services import free_ports
-from support import Site, backup, content_of, terminate_or_kill, has, main, needs_root, replace, same, tree, until
+from support import Site, backup, content_of, terminate_or_kill, has, main, needs_private_mounts, needs_root, replace, same, tree, until
 
 EU = {"name": "eu", "backend": "remote"}
 
@@ -23,7 +23,7 @@ def worker(old):
                               "backup": backup("eu", old.path("eu"), keep_days=3)}))
     process = subprocess.Popen([os.path.join(old.programs, "knarr-worker"), "--config", conf], stdout=old.log, stderr=old.log)
     try:
-        yield conf
+        yield
     finally:
         terminate_or_kill(process)
 
@@ -36,14 +36,15 @@ def other_machine(old):
     return contextlib.closing(new)
 
 
-def promote(new, *words):
-    """Run `knarr promote`, with retries: the worker needs some seconds to notice the loss of its server."""
+def take_over(new, directory):
+    """Recover from the directory, with retries: the worker needs some seconds to notice the loss of its server."""
     def attempt():
-        done = new.run("promote", *words)
+        done = new.run("recover", "--location", directory)
         return b"still writes" not in done.stderr and done
 
     done = until(attempt, "the worker has closed its place")
     same(done.returncode, 0, done.stdout + done.stderr)
+    has(done.stdout.decode(), "fences the old server")
 
 
 def is_replaced(old):
@@ -60,21 +61,21 @@ def at_a_worker(old):
     configure(old, EU, backup("nas", old.path("nas")),
               agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["eu"]}]})
     with other_machine(old) as new:
-        with worker(old) as conf:
+        with worker(old):
             old.start()
             for name in "a", "b.zip":
                 old.write(name, SECRET, "--wait")
             old.in_sync()
             copy = content_of(new.conf)
-            has(new.refused("promote", "eu", conf), "the old server still writes to 'eu'")
-            has(new.refused("promote", "us"), "has no backup 'us'", "a copy of the old server's ov.conf")
-            has(new.refused("promote", "eu", new.conf), "not a configuration of a worker for 'eu'")
+            has(new.refused("recover", "--location", old.path("eu")), "a server still writes to")
+            has(new.refused("recover", "--from", "eu", "--fence"), "a worker keeps 'eu'", "--location")
             same(content_of(new.conf), copy)
             old.stop(signal.SIGKILL)
-            promote(new, "eu", conf)
-            promote(new, "eu")
+            take_over(new, old.path("eu"))
+            take_over(new, old.path("eu"))
             has(content_of(new.conf).decode(), '// "remote" is far', "$HOME/data", '"keep_days": 3')
             new.start()
+            new.knarr("backup", "resume", "nas")
             same([new.knarr("read", name) for name in ("a", "b.zip")], [SECRET] * 2)
             new.write("a", "new", "--wait")
             old.start()
@@ -94,11 +95,11 @@ def at_a_worker(old):
 
 def before_the_new_start(old):
     old.configure([EU])
-    with other_machine(old) as new, worker(old) as conf:
+    with other_machine(old) as new, worker(old):
         server = old.start()
         old.write("a", "old", "--wait")
         server.send_signal(signal.SIGSTOP)
-        promote(new, "eu", conf)
+        take_over(new, old.path("eu"))
         server.send_signal(signal.SIGCONT)
         is_replaced(old)
         old.knarr("backup", "accept", "eu")
@@ -124,7 +125,7 @@ def lost_with_a_disk(old):
 
 def the_way_back(old):
     with lost_with_a_disk(old) as new:
-        promote(new, "eu")
+        take_over(new, old.path("eu"))
     is_replaced(old)
     same(old.stop(), 0)
     old.knarr("recover", "--from", "eu")
@@ -136,14 +137,14 @@ def the_way_back(old):
 
 def without_that_backup(old):
     with lost_with_a_disk(old) as new:
-        promote(new, "eu")
+        has(new.knarr("recover", "--from", "eu", "--fence"), "fences the old server")
     is_replaced(old)
     old.configure()
     old.knarr("config", "reload")
     old.write("a", "mine", "--wait")
 
 
-def only_a_promotion_counts(old):
+def only_a_fence_counts(old):
     with lost_with_a_disk(old) as new:
         new.knarr("recover")
     until(lambda: "knarr backup accept eu" in old.knarr("status"), "the backup is refused")
@@ -158,14 +159,41 @@ def without_a_configuration(old):
     with lost_with_a_disk(old) as new:
         os.remove(new.conf)
         new.knarr("recover", "--location", old.path("eu"), "--dir", new.path("data"), "--port", str(free_ports(1)[0]))
-        promote(new, "eu")
     is_replaced(old)
+
+
+def read_only_disk(old):
+    needs_private_mounts()
+    with lost_with_a_disk(old) as new:
+        subprocess.run(["mount", "--bind", "-o", "ro", old.path("eu"), old.path("eu")], check=True)
+        try:
+            done = new.run("recover", "--location", old.path("eu"))
+        finally:
+            subprocess.run(["umount", old.path("eu")], check=True)
+        same(done.returncode, 0, done.stderr)
+        has(done.stderr.decode(), "the old server is not fenced")
+
+
+def foreign_workspace(old):
+    """The other machine has a server of its own, whose worker happens to have the same name."""
+    old.configure([EU])
+    with other_machine(old) as new:
+        with worker(old):
+            old.start()
+            old.write("a", "old", "--wait")
+            same(old.stop(), 0)
+        new.start()
+        new.write("b", "mine")
+        same(new.stop(), 0)
+        before = content_of(new.conf)
+        has(new.refused("recover", "--location", old.path("eu")), "has other files")
+        same(content_of(new.conf), before)
 
 
 def as_root(old):
     needs_root()
     old.configure([EU])
-    with worker(old) as conf:
+    with worker(old):
         old.start()
         old.write("a", "old", "--wait")
         same(old.stop(), 0)
@@ -176,7 +204,7 @@ def as_root(old):
     os.chown(old.path("data"), 65534, 65534)
     os.chown(old.conf, 0, 65534)
     os.chmod(old.conf, 0o640)
-    promote(old, "eu", conf)
+    take_over(old, old.path("eu"))
     same(os.stat(old.conf).st_mode & 0o777, 0o640)
     old.run_as_nobody()
     old.start()
@@ -187,8 +215,10 @@ def as_root(old):
 if __name__ == "__main__":
     main([("a worker's machine serves encrypted and redirected files, and the old server refuses changes, also after a restart", at_a_worker),
           ("a woken server refuses changes before the new server starts, until accept", before_the_new_start),
-          ("a restore on the old machine brings the changes of both servers", the_way_back),
-          ("a server without the promoted backup takes changes again", without_that_backup),
-          ("a restore elsewhere, or the promotion of another workspace, stops no change", only_a_promotion_counts),
-          ("a new configuration with another name for the backup is enough", without_a_configuration),
-          ("root promotes for the worker's user", as_root)])
+          ("a recovery on the old machine brings the changes of both servers", the_way_back),
+          ("a server without the fenced backup takes changes again", without_that_backup),
+          ("a recovery without a fence, or the fence of another workspace, stops no change", only_a_fence_counts),
+          ("a disk fences the old server without its ov.conf, too", without_a_configuration),
+          ("a read-only disk gives the files, and a warning that it fences nothing", read_only_disk),
+          ("a worker's backup is not mixed into the files of another server", foreign_workspace),
+          ("root recovers for the worker's user", as_root)])
