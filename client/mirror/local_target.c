@@ -247,6 +247,24 @@ is_link_to_special(struct tree_file target)
         fstatat(target.top_fd, target.below, &there, 0) == 0 && is_special_mode(there.st_mode);
 }
 
+/*
+ * Return the standard stream that a link leads to, or -1. After `> file`, /dev/stdout looks like any
+ * link to a file, and root would replace it for the whole machine.
+ */
+static int
+find_redirected_stream(struct tree_file target)
+{
+    struct stat link, file, stream;
+
+    if (!nofollow_stat(target.top_fd, target.below, &link) || !S_ISLNK(link.st_mode) ||
+        fstatat(target.top_fd, target.below, &file, 0) != 0 || !S_ISREG(file.st_mode))
+        return -1;
+    for (int fd = STDERR_FILENO; fd >= STDIN_FILENO; fd--)
+        if (fstat(fd, &stream) == 0 && stream.st_dev == file.st_dev && stream.st_ino == file.st_ino)
+            return fd;
+    return -1;
+}
+
 enum knarr_outcome
 target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, const struct frontend *frontend,
@@ -266,9 +284,13 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fil
 {
     struct knarr_entry masked = *entry;
     const mode_t mask = umask(0);
+    const int stream = find_redirected_stream(target);
 
     umask(mask);
     memset(result, 0, sizeof *result);
+    if (stream >= 0)
+        return write_through(knarr, entry, dup(stream), target.path, read_options, frontend,
+            result);
     if (is_link_to_special(target))
         return write_through(knarr, entry,
             openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC), target.path, read_options,

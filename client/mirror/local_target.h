@@ -17,8 +17,8 @@
 #include "client/mirror/local.h"
 
 /*
- * Fetch a file; the umask applies, and a link to a device, such as /dev/stdout, is followed.  An error
- * of the local file becomes the result's reason.
+ * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout, is
+ * followed.  An error of the local file becomes the result's reason.
  */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct tree_file,
     const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
@@ -35,14 +35,15 @@ enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struc
 void target_store_batch(const struct knarr_file *, const struct tree_file targets[],
     const bool is_new[], size_t count, bool is_stored[]);
 
-/* Write the bytes [offset, offset + length) to a descriptor. `name` stands for it in an error. */
+/* A descriptor that takes the bytes [offset, offset + length) of a file as they arrive. */
 struct stream_target {
     int fd;
-    const char *name;
+    const char *name; /* for errors */
     uint64_t offset, length;
-    uint64_t *file_size; /* gets the size as soon as the server tells it; or NULL */
-    char last_byte;      /* that was written */
+    uint64_t *file_size; /* is set as soon as the server tells it; or NULL */
+    char last_byte;      /* is set with each write */
 };
+
 enum knarr_outcome target_stream(struct knarr *, const char *uri, struct stream_target *,
     const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 

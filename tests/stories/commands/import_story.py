@@ -573,6 +573,21 @@ def planted_links(site):
     same(site.knarr("get", URI + "/a", "/dev/stdout"), "a")
 
 
+def redirected_output(site):
+    """The links stand in for /dev/stdout and /dev/stderr, which a failure would replace."""
+    make(site, {"a": b"a"})
+    serve(site)
+    site.knarr("put", "-r", "source", URI)
+    for number in 1, 2:
+        os.symlink("/proc/self/fd/%d" % number, site.path("stream"))
+        subprocess.run(["sh", "-ec", 'printf old >out; "$0" get "$1" stream %d>>out' % number, site.programs + "/knarr", URI + "/a"],
+                       cwd=site.directory, env=site.environment(), check=True)
+        assert os.path.islink(site.path("stream"))
+        with open(site.path("out")) as file:
+            same(file.read(), "olda")
+        os.remove(site.path("stream"))
+
+
 def leased_file(site):
     make(site, {"a": b"a"})
     serve(site)
@@ -611,6 +626,7 @@ stories = [
     ("import reads nothing through a name that has become a link or a pipe", swapped_names),
     ("get writes nothing through a name that has become a link", swapped_targets),
     ("root's get follows another user's link only to a directory of that user", planted_links),
+    ("get to /dev/stdout writes to the file that it is redirected to", redirected_output),
     ("import waits for the holder of a lease", leased_file),
 ]
 
