@@ -156,8 +156,8 @@ struct watcher {
 };
 
 /* watcher.c */
-bool watch_run(
-    const struct watch_args *); /* until a stop, or the folder's removal. False: a failure */
+/* Watch until a stop, or until the folder is removed. False: a failure. */
+bool watch_run(const struct watch_args *);
 void watch_add_excludes(struct local_settings *, char *const *excludes);
 
 /* events.c */
