@@ -184,6 +184,18 @@ conf_receivers(const struct conf *conf)
 }
 
 bool
+conf_keeps_holes(const struct conf_backend *primary)
+{
+    const bool is_plain_disk = strcmp(primary->kind, "local") == 0 && !primary->is_encrypted;
+    const int fd = is_plain_disk ? open(primary->place, O_PATH | O_CLOEXEC) : -1;
+    const bool keeps = is_plain_disk && disk_keeps_holes(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return keeps;
+}
+
+bool
 backup_has_worker(const struct conf_backend *backup)
 {
     return strcmp(backup->kind, "remote") == 0;

@@ -249,6 +249,8 @@ uint64_t conf_durable_receivers(const struct conf *);
 size_t conf_all_backups(const struct conf *); /* the number, with the idle backups of a standby */
 /* Return true if a backup is meant to have a manifest, whether or not it can be reached now. */
 bool conf_keeps_manifests(const struct conf *);
+/* Return true if the holes of a sparse file take no space on the primary. Looks at its disk. */
+bool conf_keeps_holes(const struct conf_backend *primary);
 bool backup_has_worker(const struct conf_backend *);
 /*
  * Return true if "sync" reaches its count only with volatile backups.  Writes then wait for fewer

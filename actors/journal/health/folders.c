@@ -360,14 +360,6 @@ free_bytes(const struct journal *self)
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
-static bool
-keeps_holes(const struct journal *self)
-{
-    const int *primary = self->health->primary_directory;
-
-    return primary && !self->conf->primary.is_encrypted && disk_keeps_holes(*primary);
-}
-
 /* `extra` has the fields that only a watcher gets. */
 static void
 pack_folder(struct journal *self, const struct watched_folder *folder, struct message_folder extra,
@@ -404,7 +396,7 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .baseline = extra.baseline,
                 .missing = extra.missing,
                 .free_bytes = free_bytes(self),
-                .keeps_holes = keeps_holes(self),
+                .keeps_holes = conf_keeps_holes(&self->conf->primary),
                 .is_new = extra.is_new } },
         packed);
     bytes_free(&excludes);

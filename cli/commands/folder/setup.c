@@ -11,7 +11,6 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
 
-#include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
@@ -108,18 +107,6 @@ become(uid_t user)
     return setgroups(0, NULL) == 0 && setgid(user) == 0 && setuid(user) == 0;
 }
 
-static bool
-keeps_holes(const struct conf_backend *primary)
-{
-    const bool is_plain_disk = strcmp(primary->kind, "local") == 0 && !primary->is_encrypted;
-    const int fd = is_plain_disk ? open(primary->place, O_PATH | O_CLOEXEC) : -1;
-    const bool keeps = is_plain_disk && disk_keeps_holes(fd);
-
-    if (fd >= 0)
-        close(fd);
-    return keeps;
-}
-
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
 count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns)
@@ -139,7 +126,7 @@ count_as(const struct conf *conf, uid_t user, char *directory, char *const *patt
                                    .directory = directory,
                                    .is_upload = true,
                                    .excludes = patterns,
-                                   .keeps_holes = keeps_holes(&conf->primary) },
+                                   .keeps_holes = conf_keeps_holes(&conf->primary) },
             .contents = shared };
 
         own_secrets_read(&count.plan.secrets, frontend.conf_file);
