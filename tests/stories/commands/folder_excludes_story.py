@@ -78,7 +78,7 @@ def by_hand(site):
         site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
     make(site, {"new": b"n"})
     has(site.refused("wait"), "4 excluded paths are held")
-    has(check(site), "take the exclude back", "knarr backup accept " + URI)
+    has(check(site), "take the exclude back", "knarr folder accept " + URI)
     has(site.run("folder", "accept", "source").stdout.decode(), "excludes", "d0", "d3")
     assert all(os.path.exists(on(site, "primary", name)) for name in [*MANY, "new"])
     site.knarr("folder", "accept", "source", "--yes")

@@ -799,7 +799,7 @@ def loss_without_a_watcher(site):
     make(site, dict.fromkeys((*MANY, *("d%d/.sync_log.json" % number for number in range(4))), b"scrambled"))
     site.start()
     await_finding(site, "40 files were removed or replaced")  # although each batch has a refused name
-    has(site.refused("folder", "remove", "source"), "knarr backup accept " + URI)
+    has(site.refused("folder", "remove", "source"), "knarr folder accept " + URI)
     for number in range(4):
         os.remove(site.path("source/d%d/.sync_log.json" % number))
     mirrored(site)

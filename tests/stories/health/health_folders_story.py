@@ -43,7 +43,7 @@ def troubles(site):
     ends_ok(site)
     os.rename(site.path("source"), site.path("unmounted"))
     os.mkdir(site.path("source"))
-    has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr backup accept " + URI)
+    has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr folder accept " + URI)
     site.knarr("get", "-r", URI, "source")
     ends_ok(site)
 
