@@ -150,7 +150,9 @@ static const struct command setup_commands[] = {
         .details =
             "LINE comes from 'knarr cluster init' or 'knarr cluster invite'; '-' asks for it." },
     { "cluster switch", "[NODE]", "Make another node the leader", "knarr cluster switch b", 0, 0, 1,
-        WITH_SERVER(run_cluster_switch, cluster_switch_options) },
+        WITH_SERVER(run_cluster_switch, cluster_switch_options),
+        .details = "It refuses if that could lose an acknowledged change. If the cluster has no\n"
+                   "leader and you name no node, it takes the node that has every change." },
     { "openviking attach", "OV.conf", "Move an OpenViking's files to knarr, and let it run on them",
         "knarr openviking attach ~/.openviking/ov.conf", HAS_NO_CONFIG, 1, 1,
         WITH_SERVER(run_openviking_attach, openviking_attach_options) },

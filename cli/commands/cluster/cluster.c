@@ -87,7 +87,8 @@ run_cluster_invite(struct call *call)
 static enum outcome
 print_status(struct conf *conf, const struct call *call, struct report *report)
 {
-    return cluster_command(conf, call->arguments, false, options.json, report);
+    (void) call;
+    return cluster_print_status(conf, options.json, report);
 }
 
 enum exit_code
@@ -99,10 +100,7 @@ run_cluster_status(struct call *call)
 static enum outcome
 switch_leader(struct conf *conf, const struct call *call, struct report *report)
 {
-    const char *words[] = { accepts_loss || call->count == 0 ? "promote" : "switch",
-        call->arguments[0] };
-
-    return cluster_command(conf, words, accepts_loss, options.json, report);
+    return cluster_switch(conf, call->arguments[0], accepts_loss, options.json, report);
 }
 
 enum exit_code

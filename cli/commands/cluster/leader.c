@@ -20,7 +20,8 @@ struct run {
     struct cluster cluster;
     unsigned node; /* that should lead */
     bool is_named; /* by the operator */
-    bool promotes, accepts_loss;
+    bool accepts_loss;
+    bool hands_over; /* a running leader passes the lead on */
 };
 
 /* A node that has served alone may not have asked the leader yet. */
@@ -52,8 +53,7 @@ is_leading(const struct run *self)
 static bool
 has_result(const struct run *self)
 {
-    return is_leading(self) &&
-        !(self->promotes && (self->accepts_loss || find_ahead(&self->cluster) != NO_NODE));
+    return is_leading(self) && !self->accepts_loss && find_ahead(&self->cluster) == NO_NODE;
 }
 
 /* Read, let `change` edit the record, and write. Without `change`, only read. */
@@ -87,7 +87,8 @@ describe_state(const struct cluster *self, unsigned node)
         return json_string(self->record.members[node] ? "missing; has every change" : "missing");
     if (cluster_is_foreign(self, node))
         return json_sprintf("has files that are not from this cluster; needs an empty workspace%s",
-            self->leader == NO_NODE ? ", or promote --accept-loss to go on with these files" : "");
+            self->leader == NO_NODE ? ", or switch to it with --accept-loss to keep these files"
+                                    : "");
     if (is_ahead(self, node) && self->leader != NO_NODE)
         return json_string("ahead: has acknowledged changes that the leader lacks");
     if (cluster_has_other_key(self, node))
@@ -269,7 +270,7 @@ overrule(struct run *self, struct report *report)
         const char *ahead = self->conf->nodes[find_ahead(&self->cluster)].name;
 
         return REFUSE("'%s' has acknowledged changes that the leader lacks, and would set these "
-                      "changes aside. Add --accept-loss, or promote '%s'",
+                      "changes aside. Add --accept-loss, or switch to '%s'",
             ahead, ahead);
     }
     for (unsigned node = 0; node < self->cluster.count; node++)
@@ -280,21 +281,12 @@ overrule(struct run *self, struct report *report)
     return DONE;
 }
 
+/* Make the node the only member, so that it leads without a handover. */
 static enum outcome
-promote(struct run *self, struct report *report)
+impose_leader(struct run *self, struct report *report)
 {
     struct cluster *cluster = &self->cluster;
-    const bool has_leader = cluster->leader_lease != 0;
 
-    if (has_leader && !is_leading(self) && find_ahead(cluster) == NO_NODE)
-        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch %s",
-            self->node == NO_NODE ? "NODE" : self->conf->nodes[self->node].name);
-    if (has_leader && !is_ahead(cluster, self->node))
-        return self->node != NO_NODE && cluster_is_complete(cluster, self->node)
-            ? overrule(self, report)
-            : REFUSE("name the leader or the node that is ahead. To keep the changes of that node: "
-                     "knarr cluster switch %s --accept-loss",
-                  self->conf->nodes[find_ahead(cluster)].name);
     for (unsigned node = 0; node < cluster->count && !self->is_named; node++)
         if (cluster_is_set_back(cluster) && loses_nothing(cluster, node) &&
             (self->node == NO_NODE || cluster->nodes[node].served_alone))
@@ -318,12 +310,35 @@ promote(struct run *self, struct report *report)
     return DONE;
 }
 
+/* Choose the gentlest way to make the node the leader. */
+static enum outcome
+change_leader(struct run *self, struct report *report)
+{
+    const struct cluster *cluster = &self->cluster;
+    const unsigned ahead = find_ahead(cluster);
+
+    self->hands_over = false;
+    if (cluster->leader_lease == 0 || is_ahead(cluster, self->node))
+        return impose_leader(self, report);
+    if (!self->is_named && ahead == NO_NODE)
+        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
+    if (!self->is_named)
+        return REFUSE("name the leader or the node that is ahead. To keep the changes of that "
+                      "node: knarr cluster switch %s --accept-loss",
+            self->conf->nodes[ahead].name);
+    if (is_leading(self) ||
+        (self->accepts_loss && ahead != NO_NODE && cluster_is_complete(cluster, self->node)))
+        return overrule(self, report);
+    self->hands_over = true;
+    return name_successor(self, report);
+}
+
 /*
- * Wait until the chosen node leads. After a switch, the operator may stop the old leader. So a
- * further node must be complete.
+ * Wait until the chosen node leads. After a handover, the operator may want to stop the old leader,
+ * so we also wait until another node is complete.
  */
 static enum outcome
-await_leader(struct run *self, bool needs_standby, struct report *report)
+await_leader(struct run *self, struct report *report)
 {
     const struct record before = self->cluster.record;
     const struct cluster *now = &self->cluster;
@@ -338,7 +353,7 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
             return REFUSE("'%s' could not lead, and '%s' leads now. See knarr status",
                 self->conf->nodes[self->node].name, self->conf->nodes[now->leader].name);
         for (unsigned node = 0; node < now->count && is_leading(self); node++)
-            if (!needs_standby || now->record.term == before.term ||
+            if (!self->hands_over || now->record.term == before.term ||
                 (cluster_is_complete(now, node) &&
                     now->record.members[node] != before.members[node]))
                 return DONE;
@@ -348,26 +363,20 @@ await_leader(struct run *self, bool needs_standby, struct report *report)
         CHANGE_MS / 1000);
 }
 
-enum outcome
-cluster_command(const struct conf *conf, const char **words, bool accepts_loss, bool wants_json,
+static enum outcome
+run_and_print(const struct conf *conf, struct run self, bool switches, bool wants_json,
     struct report *report)
 {
-    const bool switches = words[0] && strcmp(words[0], "switch") == 0;
-    const char *name = words[0] ? words[1] : NULL;
-    struct run self = { &conf->cluster, .node = conf_find_node(&conf->cluster, name ? name : ""),
-        .is_named = name != NULL, .promotes = words[0] && !switches, .accepts_loss = accepts_loss };
     enum outcome outcome;
 
     if (!conf->cluster.name)
         return REFUSE(
             "%.200s is for a single server: the section storage.agfs.knarr.cluster is missing",
             conf->file);
-    if (name && self.node == NO_NODE)
-        return REFUSE("'%.100s' is not among the nodes in %.200s", name, conf->file);
     self.etcd = etcd_new(self.conf);
-    outcome = ask_etcd(&self, switches ? name_successor : words[0] ? promote : NULL, report);
-    if (outcome == DONE && words[0])
-        outcome = await_leader(&self, switches, report);
+    outcome = ask_etcd(&self, switches ? change_leader : NULL, report);
+    if (outcome == DONE && switches)
+        outcome = await_leader(&self, report);
     if (outcome == DONE)
         print_nodes(&self, wants_json);
     etcd_free(&self.etcd);
@@ -375,4 +384,24 @@ cluster_command(const struct conf *conf, const char **words, bool accepts_loss, 
         return outcome;
     cluster_explain(&self.cluster, self.conf, NO_NODE, report);
     return self.cluster.leader == NO_NODE || cluster_is_set_back(&self.cluster) ? RETRY : DONE;
+}
+
+enum outcome
+cluster_print_status(const struct conf *conf, bool wants_json, struct report *report)
+{
+    return run_and_print(conf, (struct run){ .conf = &conf->cluster, .node = NO_NODE }, false,
+        wants_json, report);
+}
+
+enum outcome
+cluster_switch(const struct conf *conf, const char *name, bool accepts_loss, bool wants_json,
+    struct report *report)
+{
+    const struct run self = { &conf->cluster,
+        .node = conf_find_node(&conf->cluster, name ? name : ""), .is_named = name != NULL,
+        .accepts_loss = accepts_loss };
+
+    if (conf->cluster.name && name && self.node == NO_NODE)
+        return REFUSE("'%.100s' is not among the nodes in %.200s", name, conf->file);
+    return run_and_print(conf, self, true, wants_json, report);
 }

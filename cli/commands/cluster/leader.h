@@ -1,15 +1,17 @@
 #ifndef CLI_COMMANDS_CLUSTER_LEADER_H
 #define CLI_COMMANDS_CLUSTER_LEADER_H
 /*
- * cluster_command - the operator's commands. They ask only etcd, and so also work without a leader.
+ * leader - shows and changes who leads. These commands ask only etcd, so they work without a leader.
  */
 #include "conf/conf.h"
 
+enum outcome cluster_print_status(const struct conf *, bool wants_json, struct report *);
+
 /*
- * Run a command, and print the table of nodes.  `words` are none, "switch" NODE, or "promote" and
- * perhaps NODE.
+ * Make a node the leader, and print the status. If the cluster has no leader, `name` may be NULL for
+ * the node that has every change.
  */
-enum outcome cluster_command(const struct conf *, const char **words, bool accepts_loss,
+enum outcome cluster_switch(const struct conf *, const char *name, bool accepts_loss,
     bool wants_json, struct report *);
 
 /*

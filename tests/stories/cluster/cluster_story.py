@@ -86,7 +86,8 @@ def switch(rig):
     writer.join()
     same([done.stderr for done in codes if done.returncode], [])
     same(rig.knarr("cat", "log"), "x" * len(codes))
-    rig.knarr("cluster", "switch", "b")
+    has(rig.knarr("cluster", "switch", code=1), "has a leader")
+    rig.knarr("cluster", "switch", "b", "--accept-loss")  # allows a loss, but needs none
     rig.knarr("backup", "resume", "far")
     rig.knarr("wait")
     same(rig.files("far"), rig.files("b"))
