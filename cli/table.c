@@ -121,8 +121,10 @@ static const struct command setup_commands[] = {
     { "key encrypt", "", "Turn encryption on, and encrypt the existing files", "knarr key encrypt",
         0, 0, 0, WITH_SERVER(run_key_encrypt, key_encrypt_options),
         .details = "If it is interrupted, run it again." },
-    { "key rotate", "", "Replace the root key with a new one", "knarr key rotate", 0, 0, 0,
-        WITH_SERVER(run_key_rotate, NULL) },
+    { "key rotate", "", "Replace the root key, and convert the files to the new one",
+        "knarr key rotate", 0, 0, 0, WITH_SERVER(run_key_rotate, key_rotate_options),
+        .details = "The old key is kept as a retired key. In a cluster, the command prints the\n"
+                   "steps that remain for you." },
     { "key audit", "", "Count the files that need each root key", "knarr key audit", CONNECTS, 0, 0,
         .run = run_key_audit, .options = json_option },
     { "access add", "ID", "Create a key for an HTTP user, or with --bucket for S3",

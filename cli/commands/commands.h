@@ -106,6 +106,7 @@ extern const struct poptOption glob_options[];
 extern const struct poptOption grep_options[];
 extern const struct poptOption init_options[];
 extern const struct poptOption key_encrypt_options[];
+extern const struct poptOption key_rotate_options[];
 extern const struct poptOption ls_options[];
 extern const struct poptOption mkdir_options[];
 extern const struct poptOption openviking_attach_options[];

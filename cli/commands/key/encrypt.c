@@ -15,13 +15,19 @@
 
 #define KEY_LEGACY KEY_KNARR ".legacy_plaintext"
 
-static int is_forced;
+static int is_forced, is_key_only;
 
 const struct poptOption key_encrypt_options[] = {
     { "force", 0, POPT_ARG_NONE, &is_forced, 0,
-        "finish without a backup that is away; the server refuses it until the next knarr key "
-        "encrypt",
+        "finish without the backups that are away; the server won't use them until you run this "
+        "command again",
         NULL },
+    POPT_TABLEEND,
+};
+
+const struct poptOption key_rotate_options[] = {
+    { "key-only", 0, POPT_ARG_NONE, &is_key_only, 0,
+        "only create the new key; 'knarr key encrypt' converts the files later", NULL },
     POPT_TABLEEND,
 };
 
@@ -229,7 +235,7 @@ run_key_encrypt(struct call *call)
 static enum exit_code
 rotate(struct conversion *self)
 {
-    if (!is_possible(self->conf) || !write_key_quietly(self->call, replace_key))
+    if (!write_key_quietly(self->call, replace_key))
         return EXIT_FAILED;
     print_key(self->conf, "new root key");
     puts(OLD_KIT_WARNING);
@@ -238,16 +244,23 @@ rotate(struct conversion *self)
     return convert_and_finish(self);
 }
 
-/* Without a running single server that encrypts, only make the key, and name the next step. */
+/*
+ * Without encryption there are no files to convert, and in a cluster each node needs a copy of the
+ * key first. In both cases we only create the key, and name the next step.
+ */
 enum exit_code
 run_key_rotate(struct call *call)
 {
     struct conversion self = { call, .conf = call_conf(false), .is_rotation = true };
-    const bool converts =
-        self.conf && self.conf->encrypts && !self.conf->cluster.name && call_has_server();
-    const enum exit_code code =
-        converts ? rotate(&self) : admin_run(call, AS_SERVER_USER, replace_key);
+    enum exit_code code;
 
+    if (is_key_only || !self.conf || !self.conf->encrypts || self.conf->cluster.name) {
+        code = admin_run(call, AS_SERVER_USER, replace_key);
+    } else {
+        self.is_stopped = !call_has_server();
+        code = rotate(&self);
+        conversion_stop_private_server(&self);
+    }
     conf_free(&self.conf);
     return code;
 }

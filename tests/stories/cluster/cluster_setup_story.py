@@ -96,7 +96,7 @@ def running_server(rig):
     until(lambda: "is ready" in rig.log("a"), "the single server")
     ann.knarr("a", "write", "old", "--content", "from the single server")
     rig.stop("a", how=signal.SIGTERM)
-    ann.knarr("a", "key", "rotate")
+    ann.knarr("a", "key", "rotate", "--key-only")
     ann.start("a")
     until(lambda: rig.log("a").count("is ready") == 2, "the single server")
 

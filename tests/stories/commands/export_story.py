@@ -203,7 +203,7 @@ def retired_keys_are_replaced(site):
     configure(site)
     run_knarr(site, ("write", ROOT + "a.txt", "--content", "a"))
     put(in_primary(site, "_system/accounts.json"), encrypt_v1(key_of(site), "/_system/accounts.json", ACCOUNTS.encode()))
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     has(site.refused("openviking", "export"), ROOT + "a.txt is encrypted with a retired key", "knarr config apply --wait")
     run_knarr(site, APPLY)
     same(exported(site), "")

@@ -209,7 +209,7 @@ def versions(site):
     for content in b"first", b"second":
         put(site, "a", content)
     same(site.stop(), 0)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.start()
     site.knarr("config", "apply", "--wait")
     assert re.search(r"b1 .*\(retired\)", site.knarr("key", "audit"))

@@ -109,7 +109,7 @@ class Journey:
     def knarr_exports(self, item):
         """Rotate the key, and export by the steps that the export's refusal names."""
         same(self.site.stop(), 0)
-        self.site.knarr("key", "rotate")
+        self.site.knarr("key", "rotate", "--key-only")
         has(self.site.refused("openviking", "export"), "knarr config apply --wait")
         self.configure(item, envelope="v1")
         self.site.start()

@@ -353,7 +353,7 @@ def in_mid_work(site, is_encrypted=False):
     same(site.stop(), 0)
     site.steer("control", "")
     if is_encrypted:
-        site.knarr("key", "rotate")
+        site.knarr("key", "rotate", "--key-only")
     lose_primary(site, catalog=True)
     has(site.knarr("recover", code=1), "missing (1)", ROOT + "stuck", "returned (1)", ROOT + "gone", "displaced (1)")
     if not is_encrypted:

@@ -133,7 +133,7 @@ def old_form(site, service):
     before = moment(site)
     same(site.stop(), 0)
     shutil.copytree(site.path("keys"), site.path("saved"))
-    site.run("key", "rotate", check=True)
+    site.run("key", "rotate", "--key-only", check=True)
     site.start()
     site.knarr("config", "apply", "--wait")
     site.in_sync()

@@ -145,7 +145,7 @@ def encrypted_hashes(site):
     every_change(site, encryption_story.key_of(site))
     before = recorded(site)
     same(site.stop(), 0)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.start()
     site.knarr("config", "apply", "--wait")
     same(site.stop(), 0)

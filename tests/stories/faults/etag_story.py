@@ -188,7 +188,7 @@ def cheap_scans(site, service):
         site.knarr("mv", "old", "d")
         site.in_sync()
         same(scheduled_scan(site, proxy, item), [])
-        site.knarr("key", "rotate")
+        site.knarr("key", "rotate", "--key-only")
         same(len(scheduled_scan(site, proxy, item)), 43, "each header once")
         same(site.stop(), 0)
         configure(site, item)

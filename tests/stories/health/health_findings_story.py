@@ -89,7 +89,7 @@ def versions(site):
     for content in b"first", b"second":
         put(site, "a", content)
     same(site.stop(), 0)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.start()
     site.knarr("config", "apply", "--wait")
     same(site.stop(), 0)

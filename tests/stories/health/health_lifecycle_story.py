@@ -195,7 +195,7 @@ def new_key(site, archive):
     site.start()
     fill(site, "cold")
     archive.take(FILES)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.stop()
     site.start()
     site.knarr("config", "apply")

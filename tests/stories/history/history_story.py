@@ -186,7 +186,7 @@ def stolen_key(site):
     Worker(site, backup=disk(site, "far"))
     before, _ = two_states(site)
     shutil.copytree(site.path("keys"), site.path("saved"))
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.start()
     site.in_sync()
     site.knarr("config", "apply", "--wait")

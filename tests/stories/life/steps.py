@@ -382,7 +382,7 @@ def apply_plan(life):
 def new_key(life):
     """Turns encryption on, or rotates the root key."""
     if life.model.is_encrypted:
-        life.real.site.knarr("key", "rotate")
+        life.real.site.knarr("key", "rotate", "--key-only")
         restart(life)
     else:
         life.real.stop()

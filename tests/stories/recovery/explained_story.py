@@ -520,7 +520,7 @@ def forward_again(site):
 
 
 def rotate_key(site):
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
 
 
 def turn_encryption_on(site):

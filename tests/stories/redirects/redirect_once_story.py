@@ -138,7 +138,7 @@ def new_key(site, bucket, _):
     write(site, {"a.zip": LARGE})
     before = kept(bucket)
     same(site.stop(), 0)
-    site.knarr("key", "rotate")
+    site.knarr("key", "rotate", "--key-only")
     site.start()
     site.knarr("config", "apply", "--wait")
     audit = site.knarr("key", "audit")

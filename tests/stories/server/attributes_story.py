@@ -314,7 +314,7 @@ def encrypted(site):
     finds_no_attribute()
     same(stored_attributes(at(site, "plain", "small")).decode(), attributes_for("small"))
     same(site.stop(), 0)
-    same(site.run("key", "rotate").returncode, 0)
+    same(site.run("key", "rotate", "--key-only").returncode, 0)
     site.start()
     site.knarr("config", "apply", "--wait")
     site.in_sync()

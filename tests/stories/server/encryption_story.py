@@ -260,7 +260,7 @@ def rotated(site):
         put(site, name, size, "x", "--wait")
     was = {name: stored(site, "one", name) for name in sizes}
     same(site.stop(), 0)
-    has(site.run("key", "rotate").stdout.decode(), "new root key", "keys/master.key")
+    has(site.run("key", "rotate", "--key-only").stdout.decode(), "new root key", "keys/master.key")
     site.start()
     put(site, "new", 3, "x", "--wait")
     same(files(site), {**sizes, "new": 3})
@@ -302,7 +302,7 @@ def maps_rotated(site):
     same(site.knarr("key", "audit").split()[:3], ["one", "2", "files"])  # under its path, and in .knarr-kept
     until(lambda: os.path.exists(site.path("data/viking" + path)), "the map is there")
     same(site.stop(), 0)
-    same(site.run("key", "rotate").returncode, 0)
+    same(site.run("key", "rotate", "--key-only").returncode, 0)
     site.start()
     has(site.knarr("key", "audit"), "(retired)")
     site.knarr("config", "apply", "--wait")

@@ -102,7 +102,7 @@ def rotated(site):
     configure(site, vault)
     site.start()
     put(site, "a", 3, "x", "--wait")
-    has(site.run("key", "rotate").stdout.decode(), "new root key", "Vault at " + vault.url)
+    has(site.run("key", "rotate", "--key-only").stdout.decode(), "new root key", "Vault at " + vault.url)
     was, now = vault.secrets[SECRET]
     same(now["knarr_retired"], [was["encrypted_root_key"]])
     assert root_of(vault, now["encrypted_root_key"]) != root_of(vault, was["encrypted_root_key"])

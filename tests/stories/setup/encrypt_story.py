@@ -159,6 +159,9 @@ def rotation(site):
     assert "kit" not in site.knarr("key", "audit")
     has(site.knarr("key", "rotate"), "The new root key is in", "still opens its recovery kit", DONE)
     has(site.knarr("key", "audit"), "b1: has the recovery kit of an earlier key", "root_api_key")
+    same(site.stop(), 0)
+    has(site.knarr("key", "rotate"), DONE)  # the same without a server
+    site.start()
     assert "retired" not in site.knarr("key", "audit")
     is_encrypted(site, "b1")
     site.knarr("backup", "pause", "b1")
