@@ -2,7 +2,6 @@
  * knarr-gateway - HTTP for knarr, started by the server.  See knarr-gateway(1).
  *
  *     knarr-gateway [--config FILE] [--s3]
- *     knarr-gateway [--config FILE] key USER [--account ACCOUNT] [--admin]
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -17,7 +16,6 @@
 #include "gateway/gateway.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/upload.h"
-#include "gateway/users/user_key.h"
 
 #include <czmq.h>
 #include <popt.h>
@@ -32,8 +30,8 @@ enum { STOP_MS = 3000 };
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct options {
-    char *config, *account;
-    int is_admin, is_s3;
+    char *config;
+    int is_s3;
     int has_excerpt;              /* on standard input: conf/gateway/excerpt.h */
     int socket, counters, server; /* given by the server; 0: started by a user */
 };
@@ -198,38 +196,15 @@ exec_with_excerpt(const struct conf *conf, bool is_s3)
 }
 
 static int
-print_key(const struct conf *conf, const struct options *options, const char *user)
-{
-    const char *account = options->account ? options->account : conf->default_account;
-    struct user_key parsed;
-    bool is_right;
-    char *key;
-
-    if (!conf->http.root_key) {
-        fprintf(stderr, "knarr-gateway: keys follow from server.root_api_key, and there is none\n");
-        return EXIT_FAILED;
-    }
-    key = user_key_make(conf->http.root_key, options->is_admin ? ROLE_ADMIN : ROLE_USER, account,
-        user);
-    is_right = user_key_parse(key, &parsed);
-    if (is_right)
-        puts(key);
-    else
-        fprintf(stderr, "knarr-gateway: '%s' and '%s' cannot be a user and an account\n", user,
-            account);
-    free(key);
-    return is_right ? EXIT_DONE : EXIT_USAGE;
-}
-
-static int
 run(const struct options *options, poptContext words)
 {
-    const char *command = poptGetArg(words), *user = command ? poptGetArg(words) : NULL;
     struct conf *conf;
     int status = EXIT_USAGE;
 
-    if (command && (strcmp(command, "key") != 0 || !user || poptPeekArg(words))) {
-        fprintf(stderr, "usage: knarr-gateway [--config FILE] [--s3 | key USER]\n");
+    if (poptPeekArg(words)) {
+        fprintf(stderr,
+            "knarr-gateway: this program only serves HTTP and S3. To create a key, run: knarr "
+            "access add USER\n");
         return EXIT_USAGE;
     }
     if (options->has_excerpt && options->config) {
@@ -239,11 +214,11 @@ run(const struct options *options, poptContext words)
     conf = load(options->config);
     if (!conf)
         return EXIT_USAGE;
-    if ((command || !options->is_s3) && secret_is_unset(conf->http.root_key))
+    if (!options->is_s3 && secret_is_unset(conf->http.root_key))
         fprintf(stderr, "knarr-gateway: %s: server.root_api_key names a variable that is not set\n",
             conf->file);
     else
-        status = command ? print_key(conf, options, user) : exec_with_excerpt(conf, options->is_s3);
+        status = exec_with_excerpt(conf, options->is_s3);
     conf_free(&conf);
     return status;
 }
@@ -254,12 +229,10 @@ main(int argc, char **argv)
     struct options options = { 0 };
     int wants_version = 0, status = EXIT_USAGE, got;
     const struct poptOption table[] = {
-        { "config", 'c', POPT_ARG_STRING, &options.config, 0, "else $OPENVIKING_CONFIG_FILE, ...",
-            "FILE" },
-        { "account", 0, POPT_ARG_STRING, &options.account, 0, "of the user (key)", "ACCOUNT" },
-        { "admin", 0, POPT_ARG_NONE, &options.is_admin, 0, "who may see and retry backups (key)",
+        { "config", 'c', POPT_ARG_STRING, &options.config, 0,
+            "the server's ov.conf (default: as for knarrd)", "FILE" },
+        { "s3", 0, POPT_ARG_NONE, &options.is_s3, 0, "serve the S3 API instead of HTTP and WebDAV",
             NULL },
-        { "s3", 0, POPT_ARG_NONE, &options.is_s3, 0, "serve the S3 API", NULL },
         { "excerpt", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.has_excerpt, 0, NULL,
             NULL },
         { "socket", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.socket, 0, NULL, NULL },
@@ -270,7 +243,6 @@ main(int argc, char **argv)
     };
     poptContext words = poptGetContext(NULL, argc, (const char **) argv, table, 0);
 
-    poptSetOtherOptionHelp(words, "[OPTION...] [key USER]");
     got = poptGetNextOpt(words);
     fault_install();
     if (got < -1) {
@@ -283,6 +255,5 @@ main(int argc, char **argv)
     }
     poptFreeContext(words);
     free(options.config);
-    free(options.account);
     return status;
 }

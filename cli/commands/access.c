@@ -357,8 +357,8 @@ remove_key(struct access_command *self, json_t *list)
             "'%s' is a key of s3_api.keys. Remove the key from %s; then run: knarr config reload",
             self->name, self->conf->file);
     if (!json_is_object(json_object_get(list, self->name)))
-        return call_failed("'knarr access list' has no key '%s'. For the keys of 'knarr-gateway "
-                           "key' and of OpenViking, run: knarr access revoke --user %s",
+        return call_failed("'knarr access list' has no key '%s'. For a key that OpenViking has "
+                           "issued, run: knarr access revoke --user %s",
             self->name, self->name);
     json_object_del(list, self->name);
     return EXIT_DONE;

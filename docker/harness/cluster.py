@@ -62,7 +62,7 @@ def cluster(world, pace):
     with Cluster("compose.yaml") as nodes:
         nodes.up()
         assert b"a     leader" in nodes.knarr("cluster", "status")
-        key = nodes.compose("exec", "-T", "b", "knarr-gateway", "key", "ann").strip()
+        key = nodes.compose("exec", "-T", "b", "knarr", "access", "add", "ann").strip()
         nodes.knarr("write", URI, "--content", "one")
         nodes.knarr("put", "-", "large", given=LARGE)
         nodes.compose("kill", "a")

@@ -82,7 +82,7 @@ class Project:
 
 def serves_http(project):
     project.knarr("write", URI, "--content", "hello")
-    key = must("docker", "exec", project.server, "knarr-gateway", "key", "ann").strip()
+    key = project.knarr("access", "add", "ann").strip()
     until(lambda: status_of(project.port, key) == 200, "HTTP finds the file")
     until(lambda: status_of(project.port, "wrong") == 401, "HTTP refuses a wrong key")
 

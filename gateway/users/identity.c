@@ -168,15 +168,14 @@ static bool
 find_user(struct request *request, const char *key, const struct user_key *parsed)
 {
     char name[256];
-    const bool is_listed = user_key_name(key, name);
-    const enum role role = is_listed
-        ? listed_role(request, key, name)
-        : user_key_role(request->gateway->conf->http.root_key, key, parsed);
+    enum role role;
 
-    if (role != ROLE_ANYONE &&
-        (is_listed || credential_take_for_user(request, parsed->account, parsed->user)))
+    if (!user_key_name(key, name))
+        return false;
+    role = listed_role(request, key, name);
+    if (role != ROLE_ANYONE)
         set_identity(request, parsed->account, parsed->user, role);
-    else if ((!is_listed && role == ROLE_ANYONE) || credential_asks_for_list(request))
+    else if (credential_asks_for_list(request))
         return false;
     else
         identity_refuse(request, "Invalid API Key: unknown, revoked or ended");
@@ -265,7 +264,7 @@ check_role(struct request *request, enum role min_role)
         !is_for_root(request->path))
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "The root key administers the server. For single files, use the key that "
-            "'knarr access add USER' or 'knarr-gateway key USER' prints");
+            "'knarr access add USER' prints");
 }
 
 /* Find the user for a public route, if possible.  Refuse no request. */

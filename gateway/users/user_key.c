@@ -1,15 +1,9 @@
 #include "gateway/users/user_key.h"
 
-#include "base/hex.h"
-#include "base/memory.h"
 #include "base/names/base64.h"
 #include "conf/gateway/key_list.h"
 
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
-
-static const char *const role_names[] = { [ROLE_USER] = "user", [ROLE_ADMIN] = "admin" };
 
 /* ---- base64url without padding ----------------------------------------------------------- */
 
@@ -66,43 +60,10 @@ user_key_name(const char *key, char name[256])
     return true;
 }
 
-char *
-user_key_make(const char *root_key, enum role role, const char *account, const char *user)
-{
-    char *signed_text =
-        memory_print("knarr user key 1%c%s%c%s%c%s", 0, role_names[role], 0, account, 0, user);
-    const size_t length =
-        strlen("knarr user key 1") + 3 + strlen(role_names[role]) + strlen(account) + strlen(user);
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    char secret[2 * EVP_MAX_MD_SIZE + 1];
-    unsigned digest_length = 0;
-
-    HMAC(EVP_sha256(), root_key, (int) strlen(root_key), (const unsigned char *) signed_text,
-        length, digest, &digest_length);
-    hex_write(secret, digest, digest_length);
-    free(signed_text);
-    return http_key_join(account, user, secret);
-}
-
 bool
 keys_are_equal(const char *a, const char *b)
 {
     const size_t length = strlen(a);
 
     return length == strlen(b) && CRYPTO_memcmp(a, b, length) == 0;
-}
-
-enum role
-user_key_role(const char *root_key, const char *key, const struct user_key *parsed)
-{
-    enum role found = ROLE_ANYONE;
-
-    for (enum role role = ROLE_USER; role <= ROLE_ADMIN; role++) {
-        char *right = user_key_make(root_key, role, parsed->account, parsed->user);
-
-        if (keys_are_equal(right, key))
-            found = role;
-        free(right);
-    }
-    return found;
 }

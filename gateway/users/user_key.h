@@ -6,11 +6,7 @@
  *
  *     base64url(account) . base64url(user) . base64url(secret)
  *
- * `knarr-gateway key` needs no list, because the secret follows from the root key:
- *
- *     HMAC-SHA256(root_api_key, "knarr user key 1" 0 role 0 account 0 user), in hexadecimal
- *
- * So a new root key invalidates every user key.
+ * A key comes from `knarr access add`, or from OpenViking's users.json.
  */
 
 #include "gateway/request.h"
@@ -27,12 +23,6 @@ bool user_key_parse(const char *key, struct user_key *);
  * other keys.
  */
 bool user_key_name(const char *key, char name[256]);
-
-/* Derive a key from the root key.  `role`: ROLE_USER or ROLE_ADMIN. free() the key. */
-char *user_key_make(const char *root_key, enum role, const char *account, const char *user);
-
-/* Return the role of a key.  ROLE_ANYONE: the key does not follow from the root key. */
-enum role user_key_role(const char *root_key, const char *key, const struct user_key *);
 
 /* Compare two keys, in the same time wherever the keys differ. */
 bool keys_are_equal(const char *a, const char *b);

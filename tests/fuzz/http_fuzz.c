@@ -73,7 +73,6 @@ try_key(const char *text)
         return;
     must(*parsed.account && *parsed.user && *parsed.account != '.' && *parsed.user != '.');
     must(!strchr(parsed.account, '/') && !strchr(parsed.user, '/'));
-    must(user_key_role("another root key", text, &parsed) == ROLE_ANYONE);
 }
 
 static void

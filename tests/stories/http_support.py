@@ -6,6 +6,7 @@
 
 import http.client
 import json
+import os
 import re
 import urllib.parse
 
@@ -41,6 +42,11 @@ def serve(site, server=None, **more):
     site.start()
     until(lambda: len(addresses(site)) > known, "the gateway is ready")
     await_gateway(site)
+
+
+def user_key(site, user, *options):
+    """A new key of the user."""
+    return site.knarr("access", "add", os.urandom(4).hex(), "--user", user, *options).strip()
 
 
 def gateway_of(site):

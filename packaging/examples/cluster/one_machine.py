@@ -155,7 +155,7 @@ In another terminal:
     aws --endpoint-url http://127.0.0.1:{self.balancer_port("s3")} s3 ls
     knarr cluster status
 
-The page is at http://127.0.0.1:{self.balancer_port("http")}/; `knarr-gateway key ann --admin` prints a key.
+The page is at http://127.0.0.1:{self.balancer_port("http")}/; `knarr access add ann --admin` prints a key.
 Now kill the leader, and repeat the commands. A killed node starts again after {RESTART_SECONDS} s.""", flush=True)
 
     def watch(self):

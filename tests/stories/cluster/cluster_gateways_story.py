@@ -27,12 +27,13 @@ class Gateway(Service):
     def __init__(self, rig, name, purpose):
         self.rig, self.purpose, self.secret = rig, purpose, rig.secret("client.key")
         self.host, self.port = rig.host(name), rig.port(name, purpose)
-        self.user_key = rig.run("key", "ann", name="knarr-gateway").stdout.strip()
+        if not hasattr(rig, "user_key"):
+            rig.user_key = rig.run("access", "add", "ann").stdout.strip()
         until(self.readiness, "the gateway listens")
 
     def send(self, method, path, query="", body=None, has_key=True, **headers):
         if has_key:
-            headers.update(self.signed(method, path, query, **headers) if self.purpose == "s3" else {"X-API-Key": self.user_key})
+            headers.update(self.signed(method, path, query, **headers) if self.purpose == "s3" else {"X-API-Key": self.rig.user_key})
         connection = http.client.HTTPConnection(self.host, self.port, timeout=TIMEOUT_SECONDS)
         with self.rig.net.inside("out"):
             connection.request(method, path + "?" * bool(query) + query, body, headers)

@@ -18,7 +18,7 @@ sys.dont_write_bytecode = True
 
 import paths  # noqa: F401
 import knarr
-from http_support import ask, serve
+from http_support import ask, serve, user_key
 from knarr.filesystem import KnarrFileSystem
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, same, tree, until
 from versions_story import moment
@@ -290,7 +290,7 @@ def over_http(site):
     serve(site, server={"root_api_key": "a root key"})
     put(client(site), "s3://.uploads/1")
     site.write("s3://pics/a", "text")
-    user, admin = ({"X-API-Key": site.knarr("key", "ann", *more, name="knarr-gateway").strip()} for more in ((), ("--admin",)))
+    user, admin = ({"X-API-Key": user_key(site, "ann", *more)} for more in ((), ("--admin",)))
 
     def get(path, uri):
         return ask(site, "GET", "/api/v1/" + path, query={"uri": uri}, headers=user)

@@ -46,10 +46,6 @@ def http_key(site, *words):
     return site.knarr("access", "add", *words).strip()
 
 
-def derived_key(site, *words):
-    return site.knarr("key", *words, name="knarr-gateway").strip()
-
-
 def s3_key(site, s3, name, *words):
     output = dict(line.split("=") for line in site.knarr("access", "add", name, "--bucket", "photos", *words).split())
     return Client(s3.url, {"access_key": output["AWS_ACCESS_KEY_ID"], "secret_key": output["AWS_SECRET_ACCESS_KEY"]})
@@ -135,12 +131,11 @@ def all_keys_of_a_user(site):
     os.makedirs(site.path("data/viking/default/_system"))
     replace(site.path("data/viking/default/_system/users.json"), json.dumps({"users": {"ann": {"key": registered}}}))
     serve(site)
-    keys = [derived_key(site, "ann"), derived_key(site, "ann", "--admin"), registered,
-            http_key(site, "phone", "--user", "ann"), derived_key(site, "bob")]
-    same([status(site, key) for key in keys], [200] * 5)
+    keys = [registered, http_key(site, "phone", "--user", "ann"), http_key(site, "bob")]
+    same([status(site, key) for key in keys], [200] * 3)
     has(site.refused("access", "revoke", "ann"), "knarr access revoke --user ann")
     site.knarr("access", "revoke", "--user", "ann")
-    same([status(site, key) for key in keys], [401] * 4 + [200])
+    same([status(site, key) for key in keys], [401, 401, 200])
     same(listed(site)["-"][-2:], ["revoked", "default/ann"])
     same([status(site, key) for key in (http_key(site, "ann"), keys[0])], [200, 401])
 
@@ -200,7 +195,7 @@ def requests_under_way(site):
 def a_reload_takes_keys_away(site):
     replace(site.path("secret"), ALL["secret_key"])
     from_file = {"keys": [{"access_key": "all", "secret_key_file": site.path("secret"), "buckets": ["*"]}]}
-    s3, key = serve(site, from_file), derived_key(site, "ann")
+    s3, key = serve(site, from_file), http_key(site, "ann")
     unfinished = begin_requests(site, key, s3)
     unfinished += begin_requests(site, key, both_after(site, lambda: site.knarr("config", "reload")))
     replace(site.path("secret"), "another secret")
@@ -208,7 +203,7 @@ def a_reload_takes_keys_away(site):
     site.knarr("config", "reload")
     same({finish()[9:12] for finish in unfinished} - {b"", b"401", b"403"}, set())
     same([site.knarr("cat", uri) for uri in ("a", "s3://photos/a")], ["private"] * 2)
-    same(status(site, derived_key(site, "ann")), 200)
+    same(status(site, http_key(site, "ann2", "--user", "ann")), 200)
 
 
 def add_only(site):
@@ -264,7 +259,7 @@ def restart_and_restore(site):
     replace(site.path("master.key"), os.urandom(32).hex())
     os.chmod(site.path("master.key"), 0o600)
     s3 = serve(site, top={"encryption": {"enabled": True, "provider": "local", "local": {"key_file": site.path("master.key")}}})
-    keys, client = [http_key(site, "ann"), http_key(site, "bob"), derived_key(site, "bob")], s3_key(site, s3, "app")
+    keys, client = [http_key(site, "ann"), http_key(site, "bob"), http_key(site, "phone", "--user", "bob")], s3_key(site, s3, "app")
     site.knarr("access", "revoke", "--user", "bob")
     for is_lost in False, True:
         site.in_sync()
@@ -290,7 +285,7 @@ def restore_of_a_time(site):
 
     has(site.knarr("restore", "--all", *then), "restored 1 file ", "keys and bucket settings stay")
     page = ask(site, "POST", "/api/v1/fs/restore", {"uri": "viking://resources/keys", "backup": "b1", "since_ns": "1"},
-               headers={"X-API-Key": derived_key(site, "eve", "--admin", *OWN)})
+               headers={"X-API-Key": http_key(site, "eve", "--admin", *OWN)})
     same((page.status, status(site, key), site.knarr("read", "a")), (403, 401, "private"))
     s3.ask("GET", "/photos", query={"policy": ""}).fails(404, "NoSuchBucketPolicy")
 
@@ -314,7 +309,7 @@ def a_forged_list(site):
         same(Client(s3.url, {**client.key, "access_key": name}).ask("GET", "/photos/a").status, 403)
     assert "odd" in listed(site)
     site.write("keys", "{", *OWN)
-    until(lambda: status(site, derived_key(site, "bob")) == 503, "a damaged list admits no user")
+    until(lambda: status(site, key) == 503, "a damaged list admits no user")
     has(site.refused("access", "list"), "knarr --account knarr.gateway rm keys")
     site.knarr(*OWN, "rm", "keys")
     same(status(site, http_key(site, "ann")), 200)
@@ -322,7 +317,7 @@ def a_forged_list(site):
 
 def no_gateway_serves_the_list(site):
     serve(site)
-    key = derived_key(site, "eve", "--admin", *OWN)
+    key = http_key(site, "eve", "--admin", *OWN)
     same([status(site, key, "/webdav/resources/keys", "PUT"), status(site, key, "/api/v1/pack/backup", "POST")], [403, 403])
     configure_both(site, {"keys": [{**ALL, "account": OWN[1]}]})
     has(site.refused("access", "list", code=2), "knarr's own")
@@ -367,7 +362,7 @@ def weak_secrets(site):
 stories = [
     ("an HTTP key has its user and role, until it is revoked", keys_for_http),
     ("a read-only HTTP key changes nothing through any route", read_only_for_http),
-    ("revoke --user also ends the keys of knarr-gateway and of OpenViking", all_keys_of_a_user),
+    ("revoke --user also ends the keys of OpenViking", all_keys_of_a_user),
     ("an S3 key has its buckets and rights, and its links end with the key", keys_for_s3),
     ("a key ends at its time", a_key_ends),
     ("requests under way end with their key, also in a gateway that drains", requests_under_way),

@@ -15,7 +15,7 @@ import tempfile
 
 import paths  # noqa: F401
 import registries
-from http_support import serve
+from http_support import serve, user_key
 from support import TIMEOUT_SECONDS, content_of, flaky, has, main, same, until
 
 R = "viking://resources"
@@ -192,7 +192,7 @@ def not_served(site):
 
 def with_a_key(site):
     serve(site, server={"root_api_key": "root"})
-    ov = CommandLine(site, api_key=site.knarr("key", "ann", "--admin", name="knarr-gateway").strip())
+    ov = CommandLine(site, api_key=user_key(site, "ann", "--admin"))
     has(ov.run("health"), "ann", "admin")
     ov.run("write", A, "--content", "a")
     ov.run("system", "backend", "sync-status", R)

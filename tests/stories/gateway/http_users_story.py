@@ -11,7 +11,7 @@ import subprocess
 import zipfile
 
 import paths  # noqa: F401
-from http_support import addresses, ask, gateway_of, on_primary, serve
+from http_support import addresses, ask, gateway_of, on_primary, serve, user_key
 from ovpack_story import package, upload
 from services import free_ports
 from support import flaky, has, main, needs_root, same, tree, until
@@ -20,10 +20,6 @@ ROOT = "a root key"
 A = "viking://resources/a"
 READ = "/api/v1/content/read"
 STATUS = "/api/v1/system/backend/sync-status"
-
-
-def key(site, *words):
-    return site.knarr("key", *words, name="knarr-gateway").strip()
 
 
 def write(site, content, **headers):
@@ -37,7 +33,7 @@ def read(site, **headers):
 def keys(site):
     """A user's key names the user; the root key has no files."""
     serve(site, server={"root_api_key": ROOT})
-    ann, bob, admin = key(site, "ann"), key(site, "bob", "--account", "other"), key(site, "ann", "--admin")
+    ann, bob, admin = user_key(site, "ann"), user_key(site, "bob", "--account", "other"), user_key(site, "ann", "--admin")
     same(write(site, "ann's", **{"X-API-Key": ann}).status, 200)
     same(read(site, Authorization="Bearer " + admin).result(), "ann's")
     same(read(site, **{"X-API-Key": bob, "X-OpenViking-Account": "default"}).status, 404)
@@ -45,7 +41,7 @@ def keys(site):
     same(read(site, Authorization="Basic " + basic).result(), "ann's")
     for wrong in (None, ROOT + "x", "x", "a.b.c", ann[:-1] + ("A" if ann[-1] != "A" else "B"), bob.split(".")[0] + ann[ann.index("."):]):
         read(site, **({"X-API-Key": wrong} if wrong else {})).error(401, "UNAUTHENTICATED")
-    has(read(site, **{"X-API-Key": ROOT}).error(403, "PERMISSION_DENIED")["message"], "knarr-gateway key USER")
+    has(read(site, **{"X-API-Key": ROOT}).error(403, "PERMISSION_DENIED")["message"], "knarr access add USER")
     same([ask(site, "POST", STATUS, {"uri": "viking://resources"}, headers={"X-API-Key": one}).status
           for one in (ROOT, admin, ann)], [200, 200, 403])
     same([ask(site, "POST", "/api/v1/pack/backup", headers={"X-API-Key": one}).status for one in (ROOT, admin, ann)], [200, 200, 403])
@@ -172,7 +168,7 @@ def unset_variable(site):
         same(gateway_of(site), None)
         has(site.logged(), "names a variable that is not set")
         site.write(A, "other clients are served")
-        has(site.run("key", "ann", name="knarr-gateway").stderr.decode(), "names a variable that is not set")
+        has(site.refused("access", "add", "ann"), "names a variable that is not set")
         same(site.stop(), 0)
     serve(site, server={"root_api_key": "pass$word"})
     same(ask(site, "POST", STATUS, {"uri": A}, headers={"X-API-Key": "pass$word"}).status, 200)
@@ -255,7 +251,7 @@ def closed_directories(site):
     """The name of the user bo is the beginning of the name bob."""
     two_users(site)
     before = tree(site.path("data/viking/default"))
-    for who in (key(site, "bo"), key(site, "bo", "--admin")):
+    for who in (user_key(site, "bo"), user_key(site, "bo", "--admin")):
         def uploaded(*words, **more):
             return upload(site, package(*words, **more), **{"X-API-Key": who})
 
@@ -285,21 +281,21 @@ def closed_directories(site):
 
 def filtered_listings(site):
     two_users(site)
-    bo = key(site, "bo")
+    bo = user_key(site, "bo")
     for uri in (USERS, "viking://"):
         for method, route, more in (("GET", "fs/ls", {"recursive": "true"}), ("GET", "fs/tree", {}),
                                     ("POST", "search/glob", {"pattern": "**/*"}),
                                     ("POST", "search/grep", {"pattern": "secret"})):
             found = json.dumps(api(site, bo, method, route, uri=uri, **more).result())
             same(("user/bo/mine" in found, "bob" in found), (True, False), found)
-    same(api(site, key(site, "bob"), "POST", "search/grep", uri=USERS, pattern="secret", node_limit=1).result()["matches"][0]["uri"], PRIVATE)
+    same(api(site, user_key(site, "bob"), "POST", "search/grep", uri=USERS, pattern="secret", node_limit=1).result()["matches"][0]["uri"], PRIVATE)
     same(api(site, bo, "GET", "fs/stat", uri=USERS).result()["count"], 1)
     same(api(site, bo, "GET", "content/download", uri="viking://~/mine").body, b"secret of bo")
     found = ask(site, "PROPFIND", "/webdav/user/", headers={"X-API-Key": bo}).body
     same((b"user/bo/" in found, b"bob" in found), (True, False), found)
     api(site, bo, "POST", "fs/cp", from_uri=USERS, to_uri="viking://resources/copy", recursive=True).result()
     same(set(on_primary(site, "copy")), {b"bo", b"bo/mine"})
-    for who, route, body, has_bob in ((bo, "pack/export", {"uri": USERS}, False), (key(site, "bo", "--admin"), "pack/backup", {}, True)):
+    for who, route, body, has_bob in ((bo, "pack/export", {"uri": USERS}, False), (user_key(site, "bo", "--admin"), "pack/backup", {}, True)):
         names = " ".join(zipfile.ZipFile(io.BytesIO(api(site, who, "POST", route, **body).body)).namelist())
         same(("bo/mine" in names, "bob" in names), (True, has_bob), names)
 
@@ -311,7 +307,7 @@ def closed_files_have_no_effect(site):
     site.write(BOB + "/" + "a" * 200, "a")
     site.write("s3://.uploads/part", "secret")
     searches = [("search/grep", "(?=^secret of bob)(?:|){30}(?!)"), ("search/glob", "**/" + "*a" * 12 + "[bc]")]
-    bo, bob = key(site, "bo"), key(site, "bob")
+    bo, bob = user_key(site, "bo"), user_key(site, "bob")
     for route, pattern in searches:
         has(api(site, bob, "POST", route, uri=USERS, pattern=pattern).error(400, "INVALID_ARGUMENT")["message"], "takes too long")
         for uri in (USERS, "viking://"):
@@ -330,7 +326,7 @@ def costly_patterns(site):
     serve(site, server={"root_api_key": ROOT})
     site.knarr("--account", "other", "write", A, "-", stdin=(b"a" * 65000 + b"\n") * 100)
     site.write(A, "a")
-    ann, eve = key(site, "ann"), key(site, "eve", "--account", "other")
+    ann, eve = user_key(site, "ann"), user_key(site, "eve", "--account", "other")
     with concurrent.futures.ThreadPoolExecutor(3) as clients:
         costly = [clients.submit(api, site, eve, "POST", "search/grep", uri=A, pattern=pattern)
                   for pattern in (r"(?=[a-z]*+$)[a-z]\b\B", r"(*NO_JIT)a*+\d", r"(?=a{30000})\b\B")]
@@ -345,7 +341,7 @@ def no_users_yet(site):
     serve(site, server={"root_api_key": ROOT})
     site.write(A + "/bob/planted", "x")
     for route in ("fs/mv", "fs/cp"):
-        same(api(site, key(site, "bo"), "POST", route, from_uri=A, to_uri=USERS, recursive=True).status in (400, 409), True, route)
+        same(api(site, user_key(site, "bo"), "POST", route, from_uri=A, to_uri=USERS, recursive=True).status in (400, 409), True, route)
 
 
 def other_accounts(site):
@@ -354,7 +350,7 @@ def other_accounts(site):
         return [backup["oldest_uri"] for backup in api(site, who, "GET", "observer/backups").result()["backups"]]
 
     serve(site, server={"root_api_key": ROOT}, items=[flaky("b1", site.path("b1"), site.steer("control", "change down"))])
-    ann, eve = key(site, "ann"), key(site, "eve", "--account", "other")
+    ann, eve = user_key(site, "ann"), user_key(site, "eve", "--account", "other")
     site.write(A, "a")
     until(lambda: any(oldest(ROOT)), "the root key sees the pending file")
     same(oldest(eve), [""])

@@ -14,7 +14,7 @@ import urllib.parse
 
 import paths  # noqa: F401
 import s3_api_support
-from http_support import ask, await_gateway
+from http_support import ask, await_gateway, user_key
 from s3_api_support import ALL, Client, quote
 from support import TIMEOUT_SECONDS, backup, content_of, has, main, same, until
 
@@ -50,7 +50,7 @@ def tls(site):
     certify(site, 3)
     s3 = serve(site, {"tls_certificate_file": "crt", "tls_key_file": "key"})
     assert both_serve()
-    key = site.knarr("key", "ann", name="knarr-gateway").strip()
+    key = user_key(site, "ann")
     same(status(site.url, "PUT", "/webdav/resources/a", {"X-API-Key": key}), 201)
     has(site.run("doctor").stdout.decode(), "HTTP TLS", "expires within two weeks")
 
@@ -104,7 +104,7 @@ def access_log(site):
     s3.do("PUT", "/photos")
     link = s3.link("GET", "/photos/a")
     send(s3.url, "127.0.0.7", link, {"X-Forwarded-For": "192.0.2.1"})
-    key = site.knarr("key", "ann", name="knarr-gateway").strip()
+    key = user_key(site, "ann")
     ask(site, "POST", "/api/v1/content/write", {"uri": "viking://resources/a", "content": "x"}, headers={"X-API-Key": key})
     until(lambda: site.logged().count("_request ") == 3, "each request has a line")
     has(site.logged(), "s3_request address=127.0.0.7 status=404", 'user="all" method="GET" path="/photos/a"', '"192.0.2.1"',

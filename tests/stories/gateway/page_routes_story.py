@@ -9,7 +9,7 @@ import urllib.parse
 
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
-from http_support import addresses, ask, await_gateway, serve
+from http_support import addresses, ask, await_gateway, serve, user_key
 from support import backup, has, main, same, tree, until
 
 R, ROOT = "viking://resources/", "a root key for this story"
@@ -31,7 +31,7 @@ def state(site, key=""):
 def with_keys(site, **more):
     """The keys of a user, of an administrator, and of an administrator of another account."""
     serve(site, server={"root_api_key": ROOT}, **more)
-    return [site.knarr("key", *words, name="knarr-gateway").strip()
+    return [user_key(site, *words)
             for words in (["ann"], ["boss", "--admin"], ["ann", "--admin", "--account", "other"])]
 
 
@@ -72,7 +72,7 @@ def operating(site):
         same([post(site, route, key, backup="b1").status for key in ("", ann)], [401, 403])
     same(*[get(site, "observer/findings/" + name).error(401, "UNAUTHENTICATED") for name in ("b1", "none")])
     same(("admin" in state(site, ann), state(site, boss)["admin"]["addresses"]["b1"]), (False, site.path("b1")))
-    tenant = {"X-API-Key": site.knarr("key", "eve", "--admin", "--account", "tenant", name="knarr-gateway").strip()}
+    tenant = {"X-API-Key": user_key(site, "eve", "--admin", "--account", "tenant")}
     ask(site, "POST", "/api/v1/system/backend/pause", {"backup": "b1"}, headers=tenant).error(403, "PERMISSION_DENIED")
     post(site, "system/backend/pause", boss, backup="b1").result()
     same(site.status("b1")["state"], "paused")
@@ -183,7 +183,7 @@ def links(site):
     uri = "viking://user/ann/a&b ä+.html"
     site.write(uri, "<b>")
     site.write(R + "other", "other")
-    listed, derived, short = link(phone, seconds=7 * 86400), link(ann), link(ann, seconds=1)
+    listed, other, short = link(phone, seconds=7 * 86400), link(ann), link(ann, seconds=1)
     answer = ask(site, "GET", listed)
     same((answer.body, answer.headers["Content-Type"], answer.headers["Cache-Control"]), (b"<b>", "application/octet-stream", "no-store"))
     same([post(site, "fs/share", ann, uri=uri, seconds=seconds).status for seconds in (0, 7 * 86400 + 1)], [400, 400])
@@ -193,7 +193,7 @@ def links(site):
     until(lambda: ask(site, "GET", short).status == 401, "the link ends")
     for words, wanted in ((["revoke", "phone"], 200), (["add", "phone", "--user", "ann"], 200), (["revoke", "--user", "ann"], 401)):
         site.knarr("access", *words)
-        same([ask(site, "GET", one).status for one in (listed, derived)], [401, wanted])
+        same([ask(site, "GET", one).status for one in (listed, other)], [401, wanted])
     assert listed.split("signature=")[1] not in site.logged()
 
 

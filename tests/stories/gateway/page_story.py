@@ -19,7 +19,7 @@ except ImportError:
 import paths  # noqa: F401
 from buckets_story import with_s3
 from health_support import verdict
-from http_support import addresses, ask, await_gateway, serve
+from http_support import addresses, ask, await_gateway, serve, user_key
 from monitoring_story import metrics
 from support import backup, content_of, flaky, has, main, same, tree, until
 
@@ -161,7 +161,7 @@ def restores(site):
     site.knarr("rm", uri, "--wait")
     with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")
-        press(tab, site.knarr("key", "ann", name="knarr-gateway"))
+        press(tab, user_key(site, "ann") + "\n")
         shows(tab, "#backups", "7 days")
         same((text(tab, "#scan"), text(tab, "#backup-rows button")), ("", ""))
         click(tab, "#deleted")
@@ -313,7 +313,7 @@ def buckets(site):
 
 def key(site):
     serve(site, server={"root_api_key": "a root key"})
-    mine = site.knarr("key", "ann", name="knarr-gateway").strip()
+    mine = user_key(site, "ann")
     site.write("viking://resources/a.txt", "a")
     with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")

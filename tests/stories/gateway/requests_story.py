@@ -17,7 +17,7 @@ import warnings
 
 import paths
 import s3_api_support
-from http_support import ask, serve
+from http_support import ask, serve, user_key
 from ovpack_story import backup, manifest_of, package
 from support import content_of, main, same
 
@@ -176,7 +176,7 @@ def http_requests(site):
         ask(site, method, pattern.replace("*", urllib.parse.quote(encoded(mutator.text(rest)))), body, query, headers)
 
     serve(site, server={"root_api_key": ROOT})
-    keys = [site.knarr("key", "ann", *more, name="knarr-gateway").strip() for more in ((), ("--admin",))]
+    keys = [user_key(site, "ann", *more) for more in ((), ("--admin",))]
     keys = [keys[0], *[keys[1]] * 8, ROOT]
     rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
     with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav", row[2])]

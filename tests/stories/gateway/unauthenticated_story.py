@@ -16,7 +16,7 @@ import urllib.parse
 
 import paths  # noqa: F401
 import s3_api_support
-from http_support import ask, connect, await_gateway, gateway_of, serve
+from http_support import ask, await_gateway, connect, gateway_of, serve, user_key
 from support import TIMEOUT_SECONDS, content_of, main, same, until
 
 ROOT = "a root key"
@@ -78,7 +78,7 @@ def drips_end(site):
         return connection
 
     s3 = both_gateways(site, has_tls=True)
-    key = site.knarr("key", "ann", name="knarr-gateway").strip()
+    key = user_key(site, "ann")
     upload = dial(site.url, b"PUT /webdav/resources/a HTTP/1.1\r\nX-API-Key: %s\r\nTransfer-Encoding: chunked\r\n\r\n" % key.encode())
     idle, reused = after(STATUS, {"X-API-Key": key}), [after("/health", {}), after(STATUS, {"X-API-Key": key})]
     reused[1].sock.sendall(b"GET /health HTTP/1.1\r\nX: ")

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 
 import paths  # noqa: F401
-from http_support import dav, on_primary, serve
+from http_support import dav, on_primary, serve, user_key
 from support import TIMEOUT_SECONDS, content_of, main, same, tree
 
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
@@ -127,7 +127,7 @@ def by_davfs2(site):
     files, mount, conf, secrets = make_files(site, "files"), *map(site.path, ("mount", "davfs2.conf", "secrets"))
     os.mkdir(mount)
     with open(secrets, "w") as out:
-        out.write("%s/webdav ann %s\n" % (site.url, site.knarr("key", "ann", name="knarr-gateway").strip()))
+        out.write("%s/webdav ann %s\n" % (site.url, user_key(site, "ann")))
     os.chmod(secrets, 0o600)
     with open(conf, "w") as out:  # Linux 6.16 asks for more than 16 KiB of a directory at once
         out.write("secrets %s\nask_auth 0\nuse_locks 1\ndelay_upload 0\nbuf_size 256\n" % secrets)
