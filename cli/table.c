@@ -99,6 +99,11 @@ static const struct command setup_commands[] = {
     { "folder watch", "DIR", "Watch a folder that was added with --external",
         "knarr folder watch ~/Photos", CONNECTS, 1, 1, .run = run_folder_watch,
         .options = folder_watch_options, .details = "It runs with your rights until you stop it." },
+    { "config get", "SETTING", "Print a setting of ov.conf, or its default",
+        "knarr config get backup.usb.keep_days\n"
+        "knarr config get server --json",
+        0, 1, 1, .run = run_config_get, .options = json_option,
+        .details = "It prints secrets too, and does not expand variables." },
     { "config set", "SETTING VALUE [SETTING VALUE]...", "Change settings in ov.conf, and reload it",
         "knarr config set backup.usb.keep_days 90\n"
         "knarr config set knarr.notify_url -",

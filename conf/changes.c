@@ -13,7 +13,7 @@
 static void
 note(struct conf_changes *changes, char *path, char *from, char *to, bool needs_restart)
 {
-    if (strcmp(from, to) == 0) {
+    if (strcmp(from, to) == 0 && !(changes->wanted && strcmp(path, changes->wanted) == 0)) {
         free(path);
         free(from);
         free(to);
@@ -345,10 +345,9 @@ compare_clusters(struct conf_changes *changes, const struct conf_cluster *was,
         true);
 }
 
-void
-conf_compare(const struct conf *was, const struct conf *is, struct conf_changes *changes)
+static void
+compare_all(struct conf_changes *changes, const struct conf *was, const struct conf *is)
 {
-    *changes = (struct conf_changes){ 0 };
     compare_top(changes, was, is);
     compare_http(changes, was, is);
     compare_s3_lists(changes, &was->s3, &is->s3);
@@ -376,6 +375,25 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     note(changes, memory_print("storage.agfs.knarr.folders"), folders_text(was), folders_text(is),
         false);
     compare_clusters(changes, &was->cluster, &is->cluster);
+}
+
+void
+conf_compare(const struct conf *was, const struct conf *is, struct conf_changes *changes)
+{
+    *changes = (struct conf_changes){ 0 };
+    compare_all(changes, was, is);
+}
+
+char *
+conf_show_setting(const struct conf *conf, const char *path)
+{
+    struct conf_changes found = { .wanted = path };
+    char *value;
+
+    compare_all(&found, conf, conf);
+    value = found.count > 0 && *found.at->to ? memory_print("%s", found.at->to) : NULL;
+    conf_changes_free(&found);
+    return value;
 }
 
 bool

@@ -153,7 +153,7 @@ static bool
 changes_a_setting(const struct revision *self)
 {
     struct conf_problems problems = { 0 };
-    struct conf_changes changes = { NULL, 0 };
+    struct conf_changes changes = { 0 };
     struct conf *old;
     bool differs;
 

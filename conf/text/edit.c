@@ -216,6 +216,34 @@ read_step(const char *key, struct step *step)
     return end == key ? NULL : end + (*end == '.' && end[1]);
 }
 
+static const char *
+find_root(const char *text)
+{
+    return skip_blanks(text + strspn(text, "\xef\xbb\xbf"));
+}
+
+char *
+edit_get(const char *text, const char *key)
+{
+    struct member member = { .value = find_root(text) };
+    struct bytes value = { NULL, 0, 0 };
+    struct step step;
+
+    do {
+        const char *parent = member.value;
+
+        key = read_step(key, &step);
+        if (!key || (*parent != '{' && *parent != '[') || !find(parent, step, &member))
+            return NULL;
+    } while (*key);
+    for (const char *at = member.value, *end; at < member.end; at = skip_blanks(end)) {
+        end = skip_token(at);
+        if (*at != ',' || !strchr("]}", *skip_blanks(end))) /* JSON has no trailing commas */
+            bytes_add(&value, (struct view){ at, (size_t) (end - at) });
+    }
+    return bytes_text(&value);
+}
+
 static void
 replace(char **text, char *take_next)
 {
@@ -241,7 +269,7 @@ add(char **text, size_t offset, struct step step, const char *value, struct memb
 enum outcome
 edit_text(char **text, const char *key, const char *value, struct report *report)
 {
-    size_t offset = (size_t) (skip_blanks(*text + strspn(*text, "\xef\xbb\xbf")) - *text);
+    size_t offset = (size_t) (find_root(*text) - *text);
     const char *rest = key;
     struct member member;
     struct step step;

@@ -1,5 +1,5 @@
 /*
- * edit - changes one value in the text of a configuration, and keeps all other bytes.
+ * edit - reads or changes one value in the text of a configuration, and keeps all other bytes.
  *
  * Comments, layout and $VARIABLES stay, and plain JSON stays plain JSON.  A key is a path:
  *
@@ -22,6 +22,12 @@
  * valid result.
  */
 enum outcome edit_text(char **text, const char *key, const char *value, struct report *);
+
+/*
+ * Return the value of a key as it is written, with its variables but without comments and blanks.
+ * The caller frees it. NULL: the text has no such key.
+ */
+char *edit_get(const char *text, const char *key);
 
 /*
  * Serialise like json_dumps() with each '$' escaped, so that no text is taken for a variable.  NULL

@@ -9,6 +9,7 @@
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 #include "conf/changes.h"
+#include "conf/text/edit.h"
 
 #include <stdlib.h>
 
@@ -70,6 +71,45 @@ full_key(const struct conf *conf, const char *key)
             length = strlen(known);
     }
     return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
+}
+
+/* Print a value so that `config set` would take it back: a text as it is, anything else as JSON. */
+static void
+print_value(const char *text)
+{
+    json_t *parsed = json_loads(text, JSON_DECODE_ANY, NULL);
+    json_t *value = parsed ? parsed : json_string_nocheck(text);
+
+    if (json_is_string(value) && !options.json)
+        text_line(stdout, "%s", json_string_value(value));
+    else if (json_dumpf(value, stdout, JSON_ENCODE_ANY | (options.json ? 0 : JSON_INDENT(2))) == 0)
+        putchar('\n');
+    json_decref(value);
+}
+
+/* Variables stay as they are written, because the server may have other values than our shell. */
+enum exit_code
+run_config_get(struct call *call)
+{
+    struct conf *conf = call_conf(true);
+    enum exit_code code = EXIT_DONE;
+    char *key, *value;
+
+    if (!conf)
+        return EXIT_USAGE;
+    key = full_key(conf, call->arguments[0]);
+    value = edit_get(conf->text, key);
+    if (!value)
+        value = conf_show_setting(conf, key);
+    if (value)
+        print_value(value);
+    else
+        code = call_failed("%s is not set in %s; ov.conf(5) lists the settings", call->arguments[0],
+            conf->file);
+    free(value);
+    free(key);
+    conf_free(&conf);
+    return code;
 }
 
 /*

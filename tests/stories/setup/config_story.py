@@ -129,6 +129,19 @@ def settings(site):
     same(site.knarr("complete", "knarr backup remove a."), "a.b\n")
 
 
+def reading(site):
+    def get(*words):
+        return site.knarr("config", "get", *words).strip()
+
+    site.write_conf("""{"server": {"port": 0, "root_api_key": "$KEY"}, "storage": {"workspace": "data", "agfs": {"backups": {"items": [
+        {"name": "a.b", "backend": "local", "keep_days": 7, "local": {"local_dir": "a b", /* a comment */}}]}}}}""")
+    same([get(key) for key in ("backup.a.b.keep_days", "backup.a.b.local.local_dir", "server.root_api_key")], ["7", "a b", "$KEY"])
+    same([get(key) for key in ("backup.a.b.away_days", "knarr.log_level", "encryption.enabled")], ["0", "info", "false"])
+    same([json.loads(get(key, "--json")) for key in ("backup.a.b.local", "knarr.log_level")], [{"local_dir": "a b"}, "info"])
+    for key in "knarr.notify_url", "knarr.log_levl", "backup.c.keep_days", "server.port.x", "a..b":
+        has(site.refused("config", "get", key), key + " is not set")
+
+
 def advice(site):
     site.configure()
     site.start()
@@ -275,6 +288,7 @@ stories = [
     ("sudo makes the directory for the server's user", with_sudo),
     ("commands at the same time lose no change", at_once),
     ("settings are set and unset, or refused", settings),
+    ("config get prints a setting as it is written, or its default", reading),
     ("new rules, a readable secret, an old pause and an unused file are pointed out", advice),
     ("a worker gets a port, keys and an invitation", invited_worker),
     ("the only holder of a file stays until the file has moved", only_holder),
