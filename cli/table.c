@@ -42,11 +42,11 @@ static const struct command setup_commands[] = {
         "knarr backup rename usb attic", 0, 2, 2, WITH_SERVER(run_backup_rename, NULL),
         .details = "Stop the server and edit ov.conf first." },
     { "backup pause", "NAME", "Pause a backup, so that you can unplug its disk",
-        "knarr backup pause usb", CONNECTS, 1, 1, .run = run_backup_pause,
+        "knarr backup pause usb", CONNECTS, 1, 1, .run = run_backup_pause, .options = json_option,
         .details =
             "The pause ends with 'knarr backup resume', or when a disk with away_days returns." },
     { "backup resume", "NAME", "Let a paused backup catch up", "knarr backup resume usb", CONNECTS,
-        1, 1, .run = run_backup_resume },
+        1, 1, .run = run_backup_resume, .options = json_option },
     { "backup limit", "NAME [RATE|off]", "Limit the bytes per second that go to a backup",
         "knarr backup limit cloud 2M --between 08:00-18:00\n"
         "knarr backup limit cloud off",
@@ -137,7 +137,7 @@ static const struct command setup_commands[] = {
         "knarr access add camera --bucket photos --add-only",
         CONNECTS | HAS_ACCOUNT, 1, 1, .run = run_access_add, .options = access_add_options },
     { "access list", "", "List the keys for HTTP and S3, without their secrets",
-        "knarr access list", CONNECTS | HAS_ACCOUNT, 0, 0, .run = run_access_list },
+        "knarr access list", CONNECTS, 0, 0, .run = run_access_list, .options = json_option },
     { "access revoke", "[ID]", "Revoke a key, or with --user all HTTP keys of a user",
         "knarr access revoke camera", CONNECTS | HAS_ACCOUNT, 0, 1, .run = run_access_revoke },
     { "access keygen", "FILE", "Create a key pair for encrypted ZeroMQ connections",

@@ -13,6 +13,7 @@ enum limit_action {
     LIMIT_RESUME,
     LIMIT_RATE,
     LIMIT_TIMED_RATE,
+    LIMIT_DESCRIBE_JSON,
     LIMIT_ACTIONS
 };
 

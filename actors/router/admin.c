@@ -195,7 +195,7 @@ on_limit(void *arg, struct envelope *envelope)
         return;
     if (m->action >= LIMIT_ACTIONS || !are_minutes_valid || !is_rate_valid) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "LIMIT: action is 0 to 4, a minute is 0 to 1439, and rate is 0 or 2^10 to 2^40");
+            "LIMIT: action is 0 to 5, a minute is 0 to 1439, and rate is 0 or 2^10 to 2^40");
         request_answer(r, REFUSED, &report);
         return;
     }

@@ -10,6 +10,7 @@
 #include "cli/commands/commands.h"
 #include "cli/line/client_keys.h"
 #include "cli/line/options.h"
+#include "cli/output/json.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 #include "conf/conf.h"
@@ -204,6 +205,24 @@ insert_key(struct access_command *self, json_t *list)
     return EXIT_DONE;
 }
 
+static void
+print_secret(const char *name, const char *secret)
+{
+    struct json json = { stdout, false };
+
+    if (options.json) {
+        json_open(&json, NULL, '{');
+        json_text(&json, "name", name);
+        json_text(&json, "secret", secret);
+        json_close(&json, '}');
+        json_end(&json);
+    } else if (buckets) {
+        printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", name, secret);
+    } else {
+        puts(secret);
+    }
+}
+
 static enum exit_code
 add_for_http(struct access_command *self, const struct listed_key *key)
 {
@@ -223,7 +242,7 @@ add_for_http(struct access_command *self, const struct listed_key *key)
     if (change_list(self, insert_key) != EXIT_DONE)
         return EXIT_FAILED;
     text = listed_key_for_http(key, http->root_key);
-    puts(text);
+    print_secret(self->name, text);
     free(text);
     return EXIT_DONE;
 }
@@ -247,7 +266,7 @@ add_for_s3(struct access_command *self, const struct listed_key *key)
     free(parent_secret);
     if (change_list(self, insert_key) != EXIT_DONE)
         return EXIT_FAILED;
-    printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", self->name, secret);
+    print_secret(self->name, secret);
     return EXIT_DONE;
 }
 
@@ -397,12 +416,35 @@ revoke_keys(struct access_command *self)
 #define COLUMNS "%-16s %-4s %-10s %-10s %-16s %-9s %s"
 
 static void
-print_key(const struct listed_key *key, const char *state)
+print_key_json(struct json *json, const struct listed_key *key, const char *state)
+{
+    json_open(json, NULL, '{');
+    json_text(json, "name", key->name);
+    json_text(json, "api", key->user ? "http" : "s3");
+    json_text(json, "role", key->role);
+    json_text(json, "account", key->account);
+    if (key->end_s)
+        json_number(json, "expires", (uint64_t) key->end_s);
+    json_text(json, "state", state);
+    if (key->user) {
+        json_text(json, "user", key->user);
+    } else {
+        json_open(json, "buckets", '[');
+        for (char *const *at = key->s3.buckets; *at; at++)
+            json_text(json, NULL, *at);
+        json_close(json, ']');
+    }
+    json_close(json, '}');
+}
+
+static void
+print_key_line(struct json *json, const struct listed_key *key, const char *state)
 {
     struct bytes scope = { NULL, 0, 0 };
     char end[32] = "never";
     struct tm time;
 
+    (void) json;
     if (key->end_s && localtime_r(&(time_t){ key->end_s }, &time))
         strftime(end, sizeof end, "%FT%R", &time);
     bytes_add_text(&scope, key->user ? key->user : "");
@@ -415,9 +457,27 @@ print_key(const struct listed_key *key, const char *state)
     bytes_free(&scope);
 }
 
+/* The entry is "ACCOUNT/USER". */
+static void
+print_revoked_user(struct json *json, const char *entry)
+{
+    if (!options.json) {
+        text_line(stdout, COLUMNS, "-", "http", "-", "-", "-", "revoked", entry);
+        return;
+    }
+    json_open(json, NULL, '{');
+    json_text(json, "name", entry);
+    json_text(json, "api", "http");
+    json_text(json, "state", "revoked");
+    json_close(json, '}');
+}
+
 static enum exit_code
 list_keys(struct access_command *self)
 {
+    void (*const print_key)(struct json *, const struct listed_key *, const char *) =
+        options.json ? print_key_json : print_key_line;
+    struct json json = { stdout, false };
     const struct conf_s3 *s3 = &self->conf->s3;
     json_t *list = access_read(self->call, &(uint64_t){ 0 }), *record;
     struct listed_key key;
@@ -425,26 +485,31 @@ list_keys(struct access_command *self)
 
     if (!list)
         return EXIT_FAILED;
-    text_line(stdout, COLUMNS, "NAME", "API", "ROLE", "ACCOUNT", "ENDS", "STATE",
-        "USER OR BUCKETS");
+    if (options.json)
+        json_open(&json, NULL, '[');
+    else
+        text_line(stdout, COLUMNS, "NAME", "API", "ROLE", "ACCOUNT", "ENDS", "STATE",
+            "USER OR BUCKETS");
     for (size_t i = 0; i < s3->key_count; i++) {
         const struct conf_s3_key *own = &s3->keys[i];
         const char *role = own->is_read_only ? "read-only"
             : own->is_add_only               ? "add-only"
                                              : "read-write";
 
-        print_key(&(struct listed_key){ own->access_key, role, own->account, .s3 = *own },
+        print_key(&json, &(struct listed_key){ own->access_key, role, own->account, .s3 = *own },
             "ov.conf");
     }
     json_object_foreach(list, name, record)
     {
         if (!listed_key_read(&key, name, record))
-            text_line(stdout, COLUMNS, "-", "http", "-", "-", "-", "revoked", name);
+            print_revoked_user(&json, name);
         else if (key.parent && !listed_key_parent(&key, s3))
-            print_key(&key, "no-parent");
+            print_key(&json, &key, "no-parent");
         else
-            print_key(&key, listed_key_has_ended(&key) ? "ended" : "active");
+            print_key(&json, &key, listed_key_has_ended(&key) ? "ended" : "active");
     }
+    if (options.json)
+        puts("]");
     json_decref(list);
     return EXIT_DONE;
 }
@@ -466,6 +531,8 @@ run_access_list(struct call *call)
 enum exit_code
 run_access_revoke(struct call *call)
 {
+    if (call->count > 0 && options.account)
+        return call_usage(call, "--account needs --user; a key is found by its name alone");
     return run_with_conf(call, revoke_keys);
 }
 
@@ -476,6 +543,7 @@ const struct poptOption access_add_options[] = {
     { "add-only", 0, POPT_ARG_NONE, &is_add_only, 0, "S3: may neither replace nor remove", NULL },
     { "for", 0, POPT_ARG_STRING, &duration, 0, "the key ends after 12h, 90d, ...", "DURATION" },
     { "until", 0, POPT_ARG_STRING, &until, 0, "the key ends at YYYY-MM-DD [HH:MM]", "TIME" },
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };
 

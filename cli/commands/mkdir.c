@@ -23,7 +23,7 @@ run_mkdir(struct call *call)
     if (options.parents && strcmp(result.cause, "already_exists") == 0 &&
         several_is_directory(call, uri)) {
         knarr_result_clear(&result);
-        return EXIT_DONE;
+        result = (struct knarr_result){ .outcome = KNARR_DONE };
     }
     return receipt_end(uri, &result);
 }

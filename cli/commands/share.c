@@ -13,6 +13,7 @@
 #include "cli/commands/access.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
+#include "cli/output/json.h"
 #include "conf/conf.h"
 
 #include <ctype.h>
@@ -125,12 +126,29 @@ host_of(const char *url)
     return host;
 }
 
+static void
+print_json(const char *link, const char *signer, uint64_t expires_s)
+{
+    struct json json = { stdout, false };
+
+    json_open(&json, NULL, '{');
+    json_text(&json, "url", link);
+    json_text(&json, "access_key", signer);
+    json_number(&json, "expires", expires_s);
+    json_close(&json, '}');
+    json_end(&json);
+}
+
 static enum exit_code
 print_link(const struct sharing *self, const char *url, uint64_t seconds)
 {
+    const char *signer = access_key ? access_key : self->key->access_key;
+    const char *address = strstr(url, "://") + strlen("://");
+    const uint64_t now_s = clock_wall_ns() / 1000000000;
     struct report report;
     struct bytes link = { NULL, 0, 0 };
-    char *secret = conf_s3_secret(self->key, &report), *host, derived[KEY_SECRET_DIGITS + 1];
+    char *secret = conf_s3_secret(self->key, &report), *host, *whole,
+         derived[KEY_SECRET_DIGITS + 1];
 
     if (!secret)
         return call_failed("%s", report.text);
@@ -138,15 +156,19 @@ print_link(const struct sharing *self, const char *url, uint64_t seconds)
         listed_key_secret(&self->listed, secret, derived);
     host = host_of(url);
     sigv4_add_link(&link,
-        &(struct sigv4_link){ access_key ? access_key : self->key->access_key,
-            self->listed.record ? derived : secret, view_of(host), bytes_view(&self->object),
-            clock_wall_ns() / 1000000000, seconds });
-    printf("%.*s%s%s%s\n", (int) (strstr(url, "://") + strlen("://") - url), url, host,
-        strchrnul(strstr(url, "://") + strlen("://"), '/'), bytes_text(&link));
+        &(struct sigv4_link){ signer, self->listed.record ? derived : secret, view_of(host),
+            bytes_view(&self->object), now_s, seconds });
+    whole = memory_print("%.*s%s%s%s", (int) (address - url), url, host, strchrnul(address, '/'),
+        bytes_text(&link));
+    if (options.json)
+        print_json(whole, signer, now_s + seconds);
+    else
+        puts(whole);
     if (!self->conf->s3.public_url && host_is_loopback(self->conf->s3.host))
         call_failed("the link works only on this machine; see listen and public_url in s3_api");
     OPENSSL_cleanse(secret, strlen(secret));
     free(secret);
+    free(whole);
     free(host);
     bytes_free(&link);
     return EXIT_DONE;
@@ -256,5 +278,6 @@ const struct poptOption share_options[] = {
         "DURATION" },
     { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
         "the S3 key that signs; default: a key of ov.conf, a read-only key first", "ID" },
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -332,6 +332,21 @@ describe(const struct journal *self, unsigned backup, struct report *report)
 }
 
 static void
+describe_as_json(const struct journal *self, unsigned backup, struct report *report)
+{
+    const uint64_t *numbers = self->feeds->at[backup].limits;
+    const int from = (int) numbers[LIMIT_FROM], to = (int) numbers[LIMIT_TO];
+    char hours[96] = "null";
+
+    if (from != to)
+        snprintf(hours, sizeof hours,
+            "{\"from\":\"%02d:%02d\",\"to\":\"%02d:%02d\",\"rate\":%" PRIu64 "}", from / 60,
+            from % 60, to / 60, to % 60, numbers[LIMIT_TIMED_BYTES]);
+    report_set(report, DONE, CAUSE_NONE, "{\"is_paused\":%s,\"rate\":%" PRIu64 ",\"between\":%s}",
+        numbers[LIMIT_IS_PAUSED] ? "true" : "false", numbers[LIMIT_BYTES], hours);
+}
+
+static void
 send_response(struct journal *self, uint64_t request, enum outcome outcome,
     const struct report *report)
 {
@@ -354,15 +369,6 @@ find_backup(struct journal *self, uint64_t request, struct view name, unsigned *
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "there is no backup '%.*s'", VIEW(name));
     send_response(self, request, REFUSED, &report);
     return false;
-}
-
-static void
-answer(struct journal *self, uint64_t request, unsigned backup)
-{
-    struct report report;
-
-    describe(self, backup, &report);
-    send_response(self, request, DONE, &report);
 }
 
 static void
@@ -390,8 +396,9 @@ limits_take_request(struct journal *self, const struct message_limit *m)
 
     if (!find_backup(self, m->id, m->backup, &backup))
         return false;
-    if (m->action == LIMIT_DESCRIBE) {
-        answer(self, m->id, backup);
+    if (m->action == LIMIT_DESCRIBE || m->action == LIMIT_DESCRIBE_JSON) {
+        (m->action == LIMIT_DESCRIBE ? describe : describe_as_json)(self, backup, &report);
+        send_response(self, m->id, DONE, &report);
         return false;
     }
     change(self->feeds->at[backup].limits, m);

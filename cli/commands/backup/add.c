@@ -179,7 +179,7 @@ static const struct poptOption worker_options[] = {
         "keep the backup on another machine, and print an invitation for it", NULL },
     { "port", 0, POPT_ARG_INT, &port, 0,
         "the port on which the server starts to listen for workers (default: 1935)", "PORT" },
-    INCLUDE_OPTIONS(backup_invite_options),
+    INCLUDE_OPTIONS(invitation_options),
     POPT_TABLEEND,
 };
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
+#include "cli/output/json.h"
 #include "cli/output/text.h"
 #include "conf/invitation.h"
 
@@ -18,13 +19,19 @@ enum { VALID_MAX_MS = 24 * 3600 * 1000 };
 
 static char *given_host, *given_valid;
 
-const struct poptOption backup_invite_options[] = {
+const struct poptOption invitation_options[] = {
     { "host", 0, POPT_ARG_STRING, &given_host, 0,
         "the address of this server, as the worker reaches it; default: the host name. In a "
         "cluster, a list with commas, before the hosts of all nodes",
         "HOST[:PORT]" },
     { "valid", 0, POPT_ARG_STRING, &given_valid, 0,
         "the time until the line expires; default: 15m, at most 24h", "TIME" },
+    POPT_TABLEEND,
+};
+
+const struct poptOption backup_invite_options[] = {
+    INCLUDE_OPTIONS(invitation_options),
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };
 
@@ -172,6 +179,21 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     free(line);
 }
 
+static void
+print_json(const struct invitation *invitation, uint64_t expires_s)
+{
+    char *line = invitation_print(invitation);
+    struct json json = { stdout, false };
+
+    json_open(&json, NULL, '{');
+    json_text(&json, "backup", invitation->backup);
+    json_text(&json, "invitation", line);
+    json_number(&json, "expires", expires_s);
+    json_close(&json, '}');
+    json_end(&json);
+    free(line);
+}
+
 static enum exit_code
 prepare(const struct call *call, const struct conf *conf, struct invitation *invitation,
     uint64_t *valid_ms)
@@ -238,7 +260,7 @@ run_backup_invite(struct call *call)
     if (code == EXIT_DONE)
         code = workers_share(conf, false);
     if (code == EXIT_DONE)
-        print_line(&invitation, expires_s);
+        (options.json ? print_json : print_line)(&invitation, expires_s);
     conf_free(&conf);
     return code;
 }

@@ -4,6 +4,7 @@
 
 #include "transport/limit.h"
 #include "cli/commands/commands.h"
+#include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "client/pages.h"
 
@@ -21,8 +22,13 @@ send_limit(struct call *call, struct message_limit limit)
     if (!call_connect(call))
         return call->status;
     limit.backup = view_of(call->arguments[0]);
-    if (pages_ask(call->knarr, &(struct message){ .tag = LIMIT, .limit = limit }, &result) ==
-        KNARR_DONE)
+    pages_ask(call->knarr, &(struct message){ .tag = LIMIT, .limit = limit }, &result);
+    if (result.outcome == KNARR_DONE && options.json) {
+        knarr_result_clear(&result);
+        limit.action = LIMIT_DESCRIBE_JSON;
+        pages_ask(call->knarr, &(struct message){ .tag = LIMIT, .limit = limit }, &result);
+    }
+    if (result.outcome == KNARR_DONE)
         text_advice(stdout, "%s", result.reason);
     return call_end(&result);
 }
@@ -116,5 +122,6 @@ const struct poptOption backup_limit_options[] = {
     { "between", 0, POPT_ARG_STRING, &between, 0,
         "use this rate only in these hours of the server's day; 'never' removes the hours",
         "HH:MM-HH:MM" },
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -154,7 +154,11 @@ remove_extras(struct call *call, const char *name)
         return call_failed("%" PRIu64 " of %" PRIu64
                            " files are still on '%s'. The server's log has the reason",
             left, files, name);
-    printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file is" : "files are", name);
+    if (options.json)
+        printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
+    else
+        printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file is" : "files are",
+            name);
     return EXIT_DONE;
 }
 
@@ -188,7 +192,7 @@ run_backup_prune(struct call *call)
     if (options.versions_before)
         return prune_versions(call, call->arguments[0]);
     if (call->count > 1)
-        return call_usage(call, "a URI needs --versions-before");
+        return call_usage(call, "a PATH needs --versions-before");
     if (!call_connect(call))
         return call->status;
     return options.yes ? remove_extras(call, call->arguments[0])

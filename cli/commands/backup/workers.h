@@ -21,6 +21,8 @@ enum outcome workers_check_own_keys(const struct conf *, struct report *);
 enum exit_code workers_share(const struct conf *, bool is_revocation);
 zsock_t *workers_reach_hub(const struct conf *); /* of the server on this machine; or NULL */
 
+extern const struct poptOption invitation_options[];
+
 /* Check the words of an invitation, and make the directory and the server's key if necessary. */
 enum exit_code invite_prepare(const struct call *, const struct conf *);
 /* Print the workers of one backup, or with NULL those of all backups. */

@@ -304,19 +304,52 @@ print_losses(const struct folder *folder)
     }
 }
 
+static void
+print_lines_json(struct json *json, const char *key, const char *lines)
+{
+    json_open(json, key, '[');
+    for (const char *end; (end = strchr(lines, '\n')); lines = end + 1) {
+        char *line = memory_copy(lines, (size_t) (end - lines));
+
+        json_text(json, NULL, line);
+        free(line);
+    }
+    json_close(json, ']');
+}
+
+/* The two lists may be incomplete, but the counts never are. */
+static void
+print_losses_json(const struct folder *folder)
+{
+    struct json json = { stdout, false };
+
+    json_open(&json, NULL, '{');
+    json_text(&json, "directory", folder->directory);
+    json_text(&json, "uri", folder->uri);
+    json_number(&json, "held", folder->state.held);
+    print_lines_json(&json, "held_paths", folder->held_paths);
+    json_number(&json, "lost", folder->state.lost);
+    print_lines_json(&json, "lost_in", folder->lost_in);
+    json_close(&json, '}');
+    json_end(&json);
+}
+
 static enum exit_code
 accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirmed)
 {
+    void (*const print)(const struct folder *) = options.json ? print_losses_json : print_losses;
+    FILE *notes = options.json ? stderr : stdout;
     struct folders accepted = { NULL, 0 };
     struct knarr_result result;
 
     if (folder->state.held == 0 && folder->state.lost == 0) {
-        text_line(stdout, "%s has no loss to accept%s.", folder->directory,
+        print(folder);
+        text_line(notes, "%s has no loss to accept%s.", folder->directory,
             folder->code == HEALTH_FOLDER_COMPARING ? " so far; the comparison is under way" : "");
         return EXIT_DONE;
     }
     if (!is_confirmed) {
-        print_losses(folder);
+        print(folder);
         fflush(stdout);
         return call_failed(
             "nothing was accepted. To save the server's files first: knarr get -r %s "
@@ -325,8 +358,9 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
     }
     if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
         accepted.count > 0) {
-        print_losses(accepted.at);
-        puts("Accepted. Backups with keep_days keep the earlier versions for their term.");
+        print(accepted.at);
+        text_line(notes,
+            "Accepted. Backups with keep_days keep the earlier versions for their term.");
     }
     folders_fini(&accepted);
     return call_end(&result);
@@ -364,5 +398,6 @@ run_folder_accept(struct call *call)
 const struct poptOption folder_accept_options[] = {
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the listed files from the copy, too",
         NULL },
+    INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };
