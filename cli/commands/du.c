@@ -76,7 +76,11 @@ run_du(struct call *call)
 {
     struct sum sum = { .has_failed = false };
 
-    if (!option_number(call, "--depth", options.is_summary ? NULL : options.depth, 0, &sum.depth))
+    if (options.is_summary && options.depth)
+        return call_usage(call, "give either --summarize or --depth");
+    if (options.is_human && options.json)
+        return call_usage(call, "--json always has sizes in bytes, so leave out -h");
+    if (!option_number(call, "--depth", options.depth, 0, &sum.depth))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;

@@ -53,6 +53,10 @@ run_ls(struct call *call)
     struct listing listing = { .json = { stdout, false } };
     struct knarr_result result;
 
+    if (options.json && (options.is_long || options.is_human))
+        return call_usage(call, "--json always has all details, so leave out -l and -h");
+    if (options.is_human && !options.is_long)
+        return call_usage(call, "-h needs -l. For help, use --help");
     if (options.deleted)
         return versions_list_deleted(call, uri);
     if (!past_connect(call, uri))

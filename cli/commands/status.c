@@ -92,9 +92,13 @@ print_status(struct call *call)
 enum exit_code
 run_status(struct call *call)
 {
-    if (options.check || options.max_lag)
-        return run_check(call);
-    return print_status(call);
+    if (options.max_lag && !options.check)
+        return call_usage(call, "--max-lag needs --check");
+    if (options.check && call->count > 0)
+        return call_usage(call, "--check judges the whole server, so it takes no PATH");
+    if (!options_account_has_path(call, call->count > 0))
+        return EXIT_USAGE;
+    return options.check ? run_check(call) : print_status(call);
 }
 
 const struct poptOption status_options[] = {

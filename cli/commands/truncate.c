@@ -14,6 +14,8 @@ run_truncate(struct call *call)
 
     if (!text)
         return call_usage(call, "missing argument SIZE");
+    if (options.size && call->count > 1)
+        return call_usage(call, "give either SIZE or --size");
     if (!option_number(call, "SIZE", text, 0, &size) || !options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))

@@ -407,6 +407,8 @@ run_verify(struct call *call)
 {
     const enum verify_work remedy = repairs ? VERIFY_REPAIR : adopts ? VERIFY_ADOPT : VERIFY_REPORT;
 
+    if (!options_account_has_path(call, call->count > 0))
+        return EXIT_USAGE;
     if (adopts && (repairs || reads_content))
         return call_usage(call, "--adopt goes with neither --repair nor --content");
     return verify_places(call, reads_content || repairs ? VERIFY_CONTENT : VERIFY_ENTRIES, remedy,

@@ -40,7 +40,8 @@ run_wait(struct call *call)
     enum exit_code flushed, code;
     struct knarr_result result;
 
-    if ((is_seq && !option_number(call, "SEQ", what, 0, &seq)) ||
+    if (!options_account_has_path(call, what && !is_seq) ||
+        (is_seq && !option_number(call, "SEQ", what, 0, &seq)) ||
         !option_seconds(call, "--timeout", options.timeout, &timeout_ms))
         return EXIT_USAGE;
     if (is_seq && seq == 0)

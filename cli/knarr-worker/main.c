@@ -245,48 +245,73 @@ run_join(const char *line, const char *config, const char *directory)
     return EXIT_FAILED;
 }
 
+static struct {
+    char *config, *directory, *before;
+    int yes, wants_version;
+} given;
+
+static const struct poptOption table[] = {
+    { "config", 'c', POPT_ARG_STRING, &given.config, 0,
+        "the worker's configuration, which 'join' creates", "FILE" },
+    { "dir", 0, POPT_ARG_STRING, &given.directory, 0,
+        "with 'join': the directory in which the backup stores its files", "DIR" },
+    { "versions-before", 0, POPT_ARG_STRING, &given.before, 0,
+        "instead of serving, add up the versions that were replaced before this time", "TIME" },
+    { "yes", 0, POPT_ARG_NONE, &given.yes, 0, "with --versions-before: delete these versions",
+        NULL },
+    { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
+    POPT_AUTOHELP POPT_TABLEEND,
+};
+
+#define USAGE                                                                   \
+    "--config FILE\n"                                                           \
+    "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes]\n" \
+    "       knarr-worker join LINE [--dir DIR] [--config FILE]"
+
+static int
+run(const char **words)
+{
+    const bool joins = words && streq(words[0], "join") && words[1] && !words[2];
+    const bool has_stray_word = words && (!given.before || words[1]);
+    struct conf *conf;
+    int status;
+
+    if (joins && !given.before && !given.yes)
+        return run_join(words[1], given.config, given.directory);
+    if (has_stray_word || !given.config || given.directory || (given.yes && !given.before)) {
+        fputs("usage: knarr-worker " USAGE "\n", stderr);
+        return EXIT_USAGE;
+    }
+    conf = load(given.config);
+    if (!conf)
+        return EXIT_USAGE;
+    status = given.before ? prune(conf->backups, words ? words[0] : NULL, given.before, given.yes)
+                          : serve(conf);
+    conf_free(&conf);
+    zsys_shutdown();
+    return status;
+}
+
 int
 main(int argc, char **argv)
 {
-    char *named = NULL, *directory = NULL, *before = NULL;
-    int wants_version = 0, yes = 0, status = EXIT_USAGE, got;
-    const struct poptOption table[] = {
-        { "config", 'c', POPT_ARG_STRING, &named, 0, "the configuration; join writes it", "FILE" },
-        { "dir", 0, POPT_ARG_STRING, &directory, 0, "for join: the directory for the files",
-            "DIR" },
-        { "versions-before", 0, POPT_ARG_STRING, &before, 0,
-            "measure the versions that ended before this time or age", "TIME" },
-        { "yes", 0, POPT_ARG_NONE, &yes, 0, "remove these versions", NULL },
-        { "version", 0, POPT_ARG_NONE, &wants_version, 0, "print the version", NULL },
-        POPT_AUTOHELP POPT_TABLEEND,
-    };
-    poptContext words = poptGetContext(NULL, argc, (const char **) argv, table, 0);
-    const char **rest;
-    struct conf *conf;
+    poptContext context = poptGetContext(NULL, argc, (const char **) argv, table, 0);
+    int status = EXIT_USAGE, problem;
 
-    poptSetOtherOptionHelp(words, "--config FILE | join LINE [--dir DIR] [--config FILE]");
-    got = poptGetNextOpt(words);
-    rest = poptGetArgs(words);
+    poptSetOtherOptionHelp(context, USAGE);
+    problem = poptGetNextOpt(context);
     fault_install();
-    if (got < -1) {
-        fprintf(stderr, "%s: %s\n", poptBadOption(words, 0), poptStrerror(got));
-    } else if (wants_version) {
+    if (problem < -1) {
+        fprintf(stderr, "%s: %s\n", poptBadOption(context, 0), poptStrerror(problem));
+    } else if (given.wants_version) {
         puts("knarr-worker " KNARR_VERSION);
         status = EXIT_DONE;
-    } else if (rest && streq(rest[0], "join") && rest[1] && !rest[2]) {
-        status = run_join(rest[1], named, directory);
-    } else if ((rest && (!before || rest[1])) || !named || directory) {
-        fprintf(stderr,
-            "usage: knarr-worker --config FILE\n"
-            "       knarr-worker join LINE [--dir DIR] [--config FILE]\n");
-    } else if ((conf = load(named))) {
-        status = before ? prune(conf->backups, rest ? rest[0] : NULL, before, yes) : serve(conf);
-        conf_free(&conf);
-        zsys_shutdown();
+    } else {
+        status = run(poptGetArgs(context));
     }
-    poptFreeContext(words);
-    free(named);
-    free(directory);
-    free(before);
+    poptFreeContext(context);
+    free(given.config);
+    free(given.directory);
+    free(given.before);
     return status;
 }

@@ -116,6 +116,20 @@ options_refuse(const struct call *call, const struct poptOption *table, const ch
     return !given;
 }
 
+bool
+options_account_has_path(const struct call *call, bool has_path)
+{
+    return has_path ||
+        options_refuse(call, account_options,
+            "needs a PATH; without one, the command covers all accounts");
+}
+
+bool
+options_refuse_connection(const struct call *call, const char *reason)
+{
+    return options_refuse(call, connection_options, reason);
+}
+
 static bool
 parse(const char *text, int base, uint64_t *value)
 {
@@ -179,6 +193,14 @@ options_for_write(const struct call *call, struct knarr_write_options *write_opt
     *write_options = (struct knarr_write_options){ .wait = options.wait };
     if (!option_number(call, "--acks", options.acks, KNARR_ACKS_CONFIGURED, &write_options->acks))
         return false;
+    if (options.acks && options.wait) {
+        call_usage(call, "give either --wait or --acks");
+        return false;
+    }
+    if (options.acks && write_options->acks == 0 && options.timeout) {
+        call_usage(call, "--acks 0 waits for no backup, so leave out --timeout");
+        return false;
+    }
     if (options.acks && write_options->acks == 0)
         write_options->acks = KNARR_ACKS_NONE;
     return option_seconds(call, "--timeout", options.timeout, &write_options->timeout_ms);
@@ -198,6 +220,10 @@ options_for_read(const struct call *call, struct knarr_read_options *read_option
     const char *text = options.consistency;
 
     *read_options = (struct knarr_read_options){ .consistency = KNARR_CONFIGURED };
+    if (options.at && (text || options.min_seq)) {
+        call_usage(call, "--consistency and --min-seq are for present files, and not for --at");
+        return false;
+    }
     if (!option_number(call, "--min-seq", options.min_seq, 0, &read_options->min_seq))
         return false;
     for (size_t i = 0; text && i < sizeof names / sizeof *names; i++)

@@ -55,6 +55,11 @@ void options_shared(const struct command *, struct poptOption table[SHARED_OPTIO
 /* Refuse options that would have no effect. False: "--NAME `reason`" is printed for the first one. */
 bool options_refuse(const struct call *, const struct poptOption *table, const char *reason);
 
+/* Refuse --account and --user if the command, for lack of a PATH, concerns all accounts. */
+bool options_account_has_path(const struct call *, bool has_path);
+/* Refuse the options for another machine's server. */
+bool options_refuse_connection(const struct call *, const char *reason);
+
 /* Parse a number; take `otherwise` if `text` is NULL.  False: the mistake is printed. */
 bool option_number(const struct call *, const char *name, const char *text, uint64_t otherwise,
     uint64_t *value);

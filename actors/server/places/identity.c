@@ -359,7 +359,7 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFLICT,
         "redirected files are where '%s' was, and nowhere else: %" PRIu64
-        ", such as %s. Bring that place back, or give them up with --force",
+        ", such as %s. Bring that place back, or give them up with --yes",
         row->name, sole.count, log_quote(sole.path));
 }
 
@@ -437,7 +437,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     if (self->is_own_place && places->has_left_cluster && !self->is_forced)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "this server has left a cluster, and the other nodes may need '%s'. If no other node "
-            "will serve again: knarr backup accept %s --force",
+            "will serve again: knarr backup accept %s --yes",
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     if (self->is_own_place)

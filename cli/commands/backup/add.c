@@ -138,6 +138,16 @@ listen_for_workers(struct revision *revision)
     free(beside);
 }
 
+static void
+check_port(struct revision *revision)
+{
+    const char *endpoint = revision->conf->worker_endpoint;
+
+    if (port && atoi(strrchr(endpoint, ':') + 1) != port)
+        revision->code = call_failed(
+            "the server already listens for workers at %s, so leave out --port", endpoint);
+}
+
 static enum exit_code
 add_worker(struct call *call)
 {
@@ -145,9 +155,8 @@ add_worker(struct call *call)
     struct revision revision;
     struct report report;
 
-    if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")) &&
-        !revision.conf->worker_endpoint)
-        listen_for_workers(&revision);
+    if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")))
+        (revision.conf->worker_endpoint ? check_port : listen_for_workers)(&revision);
     if (revision_check(&revision))
         revision.code = invite_prepare(call, revision.conf);
     if (!revision_apply(&revision))

@@ -13,8 +13,6 @@
 
 #include <string.h>
 
-static int is_forced;
-
 static enum outcome
 accept_in_workspace(struct conf *conf, const struct call *call, struct report *report)
 {
@@ -32,7 +30,7 @@ accept_in_workspace(struct conf *conf, const struct call *call, struct report *r
     if (outcome == DONE && !is_primary)
         outcome = workers_open_and_wait(&workers, conf, false, report);
     if (outcome == DONE && !is_primary)
-        outcome = identity_accept(conf, workspace.directory, name, is_forced, report);
+        outcome = identity_accept(conf, workspace.directory, name, options.yes, report);
     bucket_lease_free(&lease);
     workers_close(&workers);
     workspace_close(&workspace);
@@ -49,21 +47,26 @@ run_backup_accept(struct call *call)
     const bool is_primary = strcmp(name, "primary") == 0;
     struct knarr_result result;
 
-    if (is_primary && options.endpoint)
-        return call_usage(call, "accept the primary on the server's machine, without --endpoint");
+    if (is_primary && options.yes)
+        return call_usage(call,
+            "--yes is only for a backup; accepting the primary deletes nothing");
+    if (is_primary &&
+        !options_refuse_connection(call,
+            "cannot be used: accept the primary on the server's machine"))
+        return EXIT_USAGE;
     if (is_primary || !call_has_server())
         return admin_run(call, AS_SERVER_USER, accept_in_workspace);
     if (!call_connect(call))
         return call->status;
-    if (knarr_accept(call->knarr, name, is_forced, &result) == KNARR_DONE)
+    if (knarr_accept(call->knarr, name, options.yes, &result) == KNARR_DONE)
         text_advice(stdout,
             "Accepted '%s'. The backup now gets the files that it lacks; see knarr status", name);
     return call_end(&result);
 }
 
 const struct poptOption backup_accept_options[] = {
-    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
-        "give up the redirected files that only the old disk or bucket has", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "go on even if the command has named files or nodes that still need the old backup", NULL },
     POPT_TABLEEND,
 };
 

@@ -189,6 +189,8 @@ prune_versions(struct call *call, const char *name)
 enum exit_code
 run_backup_prune(struct call *call)
 {
+    if (!options_account_has_path(call, call->count > 1))
+        return EXIT_USAGE;
     if (options.versions_before)
         return prune_versions(call, call->arguments[0]);
     if (call->count > 1)

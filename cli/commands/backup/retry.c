@@ -59,6 +59,8 @@ run_backup_retry(struct call *call)
 {
     struct knarr_result result;
 
+    if (!options_account_has_path(call, call->count > 0))
+        return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
     if (knarr_sync_retry(call->knarr, call->arguments[0], &result) == KNARR_DONE) {

@@ -444,10 +444,14 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
     char key[sizeof KEY_FOLDERS + 32];
     struct stat top;
 
-    if (!stat_top(directory, &top)) {
+    if (is_external && !before->is_external)
+        revision->code =
+            call_failed("%s has no external watcher. To change that, first run knarr folder remove",
+                before->uri);
+    else if (!stat_top(directory, &top))
         revision->code = EXIT_FAILED;
+    if (revision->code != EXIT_DONE)
         return;
-    }
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
     revision_set(revision, key, json_string(directory));
     if (!revision_apply(revision))

@@ -249,7 +249,7 @@ run(struct move *self, const struct move_options *options)
     if (!options->goes_back && !service_has_free_port(self))
         return false;
     if (settings_are_moved(self))
-        return settings_for_knarr(self, NULL) && servers_start_knarr(self) &&
+        return settings_for_knarr(self, options->directory) && servers_start_knarr(self) &&
             recover(self, options->allows_new_index) && (!options->goes_back || go_back(self));
     if (options->goes_back && self->service.unit) /* a failed command has left the unit */
         return service_remove(self);
@@ -275,7 +275,7 @@ static bool
 print_if_failed(const struct move *self, bool is_done)
 {
     if (!is_done)
-        text_advice(stderr, "knarr init: %s", self->report.text);
+        text_advice(stderr, "knarr: %s", self->report.text);
     return is_done;
 }
 

@@ -233,6 +233,19 @@ create(struct move *self, const char *directory)
     return is_saved;
 }
 
+/* You may repeat the command with the same --dir, but it never moves knarr's files. */
+static bool
+check_directory(struct move *self, const char *directory)
+{
+    char *absolute = places_absolute(directory);
+    const bool is_same = absolute && strcmp(absolute, self->own->workspace) == 0;
+
+    free(absolute);
+    return is_same ||
+        MOVE_FAIL(self, "knarr already stores the files in %s, so leave out --dir",
+            self->own->workspace);
+}
+
 bool
 settings_for_knarr(struct move *self, const char *directory)
 {
@@ -240,6 +253,8 @@ settings_for_knarr(struct move *self, const char *directory)
     const struct conf *own;
 
     if ((is_new && !create(self, directory)) || !load(self, self->knarr_file, &self->own))
+        return false;
+    if (!is_new && directory && !check_directory(self, directory))
         return false;
     own = self->own;
     printf("%s %s.\n", is_new ? "Wrote" : "Using the settings in", self->knarr_file);

@@ -620,7 +620,7 @@ def lost_content(site):
     with stopped(site):
         shutil.rmtree(site.path("b2"))
         os.mkdir(site.path("b2"))
-    site.knarr("backup", "accept", "b2", "--force")
+    site.knarr("backup", "accept", "b2", "--yes")
     await_ok(site)
     site.in_sync()
     for place in "primary", "b1":

@@ -75,7 +75,7 @@ def renumber_marker(place):
     replace(place + "/.knarr-place", text.replace("\nformat 1\n", "\nformat 2\n"))
 
 
-OFFLINE = ("doctor", "recover", "recover --from b1", "backup accept primary", "backup accept primary --force", "openviking export")
+OFFLINE = ("doctor", "recover", "recover --from b1", "backup accept primary", "openviking export")
 
 
 def catalog(site):
@@ -108,7 +108,7 @@ def backup_stays_down(site, *parts):
     site.start()
     site.write("a", "three")
     await_down(site, "b1", *parts, ADVICE)
-    for command in "backup accept b1 --force", "backup prune b1 --yes", "verify --repair":
+    for command in "backup accept b1 --yes", "backup prune b1 --yes", "verify --repair":
         site.run(*command.split())
     await_down(site, "b1", *parts, ADVICE)
     same(site.stop(), 0)

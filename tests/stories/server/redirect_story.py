@@ -214,7 +214,7 @@ def accept(site, name, *more):
 
 
 def accept_of_the_only_holder(site):
-    """No --force is needed while another target holds the content. A new disk becomes a holder by itself."""
+    """No --yes is needed while another target holds the content. A new disk becomes a holder by itself."""
     redirecting(site, ZIP)
     put(site, "a.zip", 3)
     await_released(site, "a.zip")
@@ -227,8 +227,8 @@ def accept_of_the_only_holder(site):
     lose(site, "two")
     same(accept(site, "two"), "")
     os.rename(site.path("one"), site.path("one.lost"))
-    has(accept(site, "one"), "redirected files are where 'one' was, and nowhere else: 1, such as", "--force")
-    same(accept(site, "one", "--force"), "")
+    has(accept(site, "one"), "redirected files are where 'one' was, and nowhere else: 1, such as", "--yes")
+    same(accept(site, "one", "--yes"), "")
     site.start()
     same(files(site), {"a.zip": 3})
 
@@ -491,7 +491,7 @@ stories = [
     ("a dead target makes one file unreadable, and no listing wrong",
      only_holder_is_down),
     ("a failed read names a holder that is no longer configured", a_target_that_is_not_configured_any_more),
-    ("accept needs --force to give up the only holder of a file",
+    ("accept needs --yes to give up the only holder of a file",
      accept_of_the_only_holder),
     ("targets are asked in the order given", asked_in_the_order_given),
     ("a file is released when it grows past a limit, and recalled when it shrinks", across_a_limit),
