@@ -51,14 +51,16 @@ static const struct command setup_commands[] = {
         "knarr backup limit cloud 2M --between 08:00-18:00\n"
         "knarr backup limit cloud off",
         CONNECTS, 1, 2, .run = run_backup_limit, .options = backup_limit_options,
-        .details = "Without a rate, it prints the current limits." },
+        .details =
+            "Without a rate, it prints the current limits. In JSON, the rate 0 means no limit." },
     { "backup retry", "[PATH]", "Try failed copies again now", "knarr backup retry --wait",
         TAKES_PATHS, 0, 1, .run = run_backup_retry, .options = backup_retry_options },
     { "backup accept", "NAME|primary", "Go on with a disk or bucket that was replaced or changed",
         "knarr backup accept usb", CONNECTS, 1, 1,
         WITH_SERVER(run_backup_accept, backup_accept_options),
         .details = "knarr stops writing to a disk or bucket that it does not recognise, and\n"
-                   "'knarr status' says so. Accept it if you replaced it on purpose." },
+                   "'knarr status' says so. Accept it if you replaced it on purpose. No file is\n"
+                   "deleted. To accept the primary, stop the server first." },
     { "backup prune", "NAME|primary [PATH]", "Delete leftover files or old versions from a backup",
         "knarr backup prune usb\n"
         "knarr backup prune usb --versions-before 7d --yes",
@@ -117,7 +119,8 @@ static const struct command setup_commands[] = {
         "knarr config plan new.conf", 0, 1, 1, WITH_SERVER(run_config_plan, json_option) },
     { "config apply", "", "Apply new redirects and excludes to the existing files",
         "knarr config apply --wait", CONNECTS, 0, 0, .run = run_config_apply,
-        .options = config_apply_options },
+        .options = config_apply_options,
+        .details = "The server moves the files in the background, and goes on after a restart." },
     { "config explain", "PATH", "Show which backups get a file, and why others do not",
         "knarr config explain videos/a.mp4", TAKES_PATHS, 1, 1, .run = run_config_explain,
         .options = config_explain_options },
@@ -186,7 +189,7 @@ static const struct command check_commands[] = {
                    "with the number SEQ from a receipt." },
     { "doctor", "", "Check the configuration, the disks and the buckets", "knarr doctor", 0, 0, 0,
         WITH_SERVER(run_doctor, doctor_options),
-        .details = "It changes nothing, and works with or without a running server." },
+        .details = "It only writes test files, and works with or without a running server." },
     { "verify", "[PATH]", "Look for missing or damaged copies, and repair them",
         "knarr verify\n"
         "knarr verify photos --repair",

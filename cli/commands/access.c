@@ -537,12 +537,18 @@ run_access_revoke(struct call *call)
 }
 
 const struct poptOption access_add_options[] = {
-    { "admin", 0, POPT_ARG_NONE, &is_admin, 0, "HTTP: may also back up and restore", NULL },
-    { "bucket", 0, POPT_ARG_ARGV, &buckets, 0, "make an S3 key; repeat, or '*' for all", "BUCKET" },
-    { "read-only", 0, POPT_ARG_NONE, &is_read_only, 0, "may change nothing", NULL },
-    { "add-only", 0, POPT_ARG_NONE, &is_add_only, 0, "S3: may neither replace nor remove", NULL },
-    { "for", 0, POPT_ARG_STRING, &duration, 0, "the key ends after 12h, 90d, ...", "DURATION" },
-    { "until", 0, POPT_ARG_STRING, &until, 0, "the key ends at YYYY-MM-DD [HH:MM]", "TIME" },
+    { "admin", 0, POPT_ARG_NONE, &is_admin, 0,
+        "for HTTP: the user may also manage the backups, and export or import the account", NULL },
+    { "bucket", 0, POPT_ARG_ARGV, &buckets, 0,
+        "create an S3 key for this bucket; repeat it for more, or give '*' for all", "BUCKET" },
+    { "read-only", 0, POPT_ARG_NONE, &is_read_only, 0,
+        "the key can read, but can't change anything", NULL },
+    { "add-only", 0, POPT_ARG_NONE, &is_add_only, 0,
+        "for S3: the key can read and add objects, but can't replace or delete them", NULL },
+    { "for", 0, POPT_ARG_STRING, &duration, 0,
+        "how long the key is valid, such as 12h or 90d (default: for ever)", "DURATION" },
+    { "until", 0, POPT_ARG_STRING, &until, 0, "when the key expires, as YYYY-MM-DD [HH:MM]",
+        "TIME" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -159,8 +159,8 @@ run_cp(struct call *call)
 }
 
 const struct poptOption cp_options[] = {
-    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also directories with their content",
-        NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0,
+        "copy directories with everything in them", NULL },
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,
 };

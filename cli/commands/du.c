@@ -90,11 +90,12 @@ run_du(struct call *call)
 }
 
 const struct poptOption du_options[] = {
-    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "sizes in KiB, MiB, GiB", NULL },
-    { "depth", 'd', POPT_ARG_STRING, &options.depth, 0, "also the directories down to this level",
-        "COUNT" },
-    { "summarize", 's', POPT_ARG_NONE, &options.is_summary, 0, "only the total; the default",
+    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "print sizes in KiB, MiB or GiB",
         NULL },
+    { "depth", 'd', POPT_ARG_STRING, &options.depth, 0,
+        "also print the subdirectories, down to this level", "COUNT" },
+    { "summarize", 's', POPT_ARG_NONE, &options.is_summary, 0,
+        "print only the total, as without --depth", NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

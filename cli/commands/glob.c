@@ -42,8 +42,9 @@ run_glob(struct call *call)
 }
 
 const struct poptOption glob_options[] = {
-    { "uri", 'u', POPT_ARG_STRING, &options.uri, 0, "where to begin", "PATH" },
-    { "limit", 'n', POPT_ARG_STRING, &options.limit, 0, "paths at most", "COUNT" },
+    { "uri", 'u', POPT_ARG_STRING, &options.uri, 0,
+        "search below this directory (default: everywhere)", "PATH" },
+    { "limit", 'n', POPT_ARG_STRING, &options.limit, 0, "stop after this many paths", "COUNT" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

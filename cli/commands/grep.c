@@ -44,11 +44,13 @@ run_grep(struct call *call)
 }
 
 const struct poptOption grep_options[] = {
-    { "uri", 'u', POPT_ARG_STRING, &options.uri, 0, "a file, or where to begin", "PATH" },
-    { "ignore-case", 'i', POPT_ARG_NONE, &options.ignore_case, 0, "letters match in either case",
+    { "uri", 'u', POPT_ARG_STRING, &options.uri, 0,
+        "search this file or directory (default: everywhere)", "PATH" },
+    { "ignore-case", 'i', POPT_ARG_NONE, &options.ignore_case, 0, "ignore upper and lower case",
         NULL },
-    { "limit", 'n', POPT_ARG_STRING, &options.limit, 0, "matches at most", "COUNT" },
-    { "depth", 'L', POPT_ARG_STRING, &options.depth, 0, "levels below the URI", "COUNT" },
+    { "limit", 'n', POPT_ARG_STRING, &options.limit, 0, "stop after this many matches", "COUNT" },
+    { "depth", 'L', POPT_ARG_STRING, &options.depth, 0, "go at most this many levels deep",
+        "COUNT" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

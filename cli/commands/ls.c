@@ -78,13 +78,14 @@ run_ls(struct call *call)
 }
 
 const struct poptOption ls_options[] = {
-    { "long", 'l', POPT_ARG_NONE, &options.is_long, 0, "mode, size and time too", NULL },
-    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0, "sizes in KiB, MiB, GiB", NULL },
-    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
-    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also list all subdirectories",
+    { "long", 'l', POPT_ARG_NONE, &options.is_long, 0, "also print the mode, size and time", NULL },
+    { "human-readable", 'h', POPT_ARG_NONE, &options.is_human, 0,
+        "with -l: print sizes in KiB, MiB or GiB", NULL },
+    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "include names that begin with a dot", NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also list the subdirectories",
         NULL },
     { "deleted", 0, POPT_ARG_NONE, &options.deleted, 0,
-        "the deleted files instead; -l adds the time for --at", NULL },
+        "list the deleted files instead; -l shows the time that you can give to --at", NULL },
     INCLUDE_OPTIONS(json_option),
     INCLUDE_OPTIONS(past_options),
     POPT_TABLEEND,

@@ -29,9 +29,10 @@ run_mkdir(struct call *call)
 }
 
 const struct poptOption mkdir_options[] = {
-    { "parents", 'p', POPT_ARG_NONE, &options.parents, 0, "no error if the directory exists",
+    { "parents", 'p', POPT_ARG_NONE, &options.parents, 0, "don't fail if the directory exists",
         NULL },
-    { "mode", 'm', POPT_ARG_STRING, &options.mode, 0, "permission bits, in octal", "MODE" },
+    { "mode", 'm', POPT_ARG_STRING, &options.mode, 0, "the permissions, in octal (default: 755)",
+        "MODE" },
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,
 };

@@ -35,7 +35,7 @@ run_read(struct call *call)
 }
 
 const struct poptOption read_command_options[] = {
-    { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "begin here", "BYTES" },
+    { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "skip this many bytes", "BYTES" },
     { "limit", 0, POPT_ARG_STRING, &options.limit, 0, "print at most this many bytes", "BYTES" },
     INCLUDE_OPTIONS(consistency_options),
     INCLUDE_OPTIONS(past_options),

@@ -19,8 +19,8 @@ run_rm(struct call *call)
 }
 
 const struct poptOption rm_options[] = {
-    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also a directory and all below it",
-        NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0,
+        "remove directories with everything in them", NULL },
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,
 };

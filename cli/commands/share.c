@@ -274,10 +274,12 @@ run_share(struct call *call)
 }
 
 const struct poptOption share_options[] = {
-    { "for", 0, POPT_ARG_STRING, &duration, 0, "such as 30m or 12h; default 1d, at most 7d",
-        "DURATION" },
+    { "for", 0, POPT_ARG_STRING, &duration, 0,
+        "how long the link works, such as 30m or 12h, at most 7d (default: 1d)", "DURATION" },
     { "access-key", 0, POPT_ARG_STRING, &access_key, 0,
-        "the S3 key that signs; default: a key of ov.conf, a read-only key first", "ID" },
+        "sign the link with this S3 key, so that you can revoke it (default: a key from ov.conf, a "
+        "read-only one if possible)",
+        "ID" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

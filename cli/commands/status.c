@@ -103,9 +103,12 @@ run_status(struct call *call)
 
 const struct poptOption status_options[] = {
     { "check", 0, POPT_ARG_NONE, &options.check, 0,
-        "for monitors: one line; exit status 0 healthy, 1 unhealthy, 2 no answer", NULL },
+        "for monitoring: print one line, and exit with 0 if all is healthy, 1 if not, and 2 if the "
+        "server does not answer",
+        NULL },
     { "max-lag", 0, POPT_ARG_STRING, &options.max_lag, 0,
-        "with --check: the allowed lag of a backup; default: the setting max_lag_s", "SECONDS" },
+        "with --check: how far a backup may lag behind (default: the setting max_lag_s)",
+        "SECONDS" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

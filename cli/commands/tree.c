@@ -30,8 +30,9 @@ run_tree(struct call *call)
 }
 
 const struct poptOption tree_options[] = {
-    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "also names that begin with a dot", NULL },
-    { "depth", 'L', POPT_ARG_STRING, &options.depth, 0, "levels at most", "COUNT" },
+    { "all", 'a', POPT_ARG_NONE, &options.all, 0, "include names that begin with a dot", NULL },
+    { "depth", 'L', POPT_ARG_STRING, &options.depth, 0, "go at most this many levels deep",
+        "COUNT" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

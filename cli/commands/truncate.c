@@ -25,7 +25,8 @@ run_truncate(struct call *call)
 }
 
 const struct poptOption truncate_options[] = {
-    { "size", 's', POPT_ARG_STRING, &options.size, 0, "the new size", "BYTES" },
+    { "size", 's', POPT_ARG_STRING, &options.size, 0, "the new size, if you leave out SIZE",
+        "BYTES" },
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,
 };

@@ -148,9 +148,9 @@ run_versions(struct call *call)
 
 const struct poptOption versions_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0,
-        "all files below a directory: what was added, changed and removed", NULL },
+        "list what was added, changed and removed below a directory", NULL },
     { "since", 0, POPT_ARG_STRING, &options.since, 0,
-        "only the changes from this time on: " MOMENT_EXAMPLES, "TIME" },
+        "list only the changes since this time, such as " MOMENT_EXAMPLES, "TIME" },
     INCLUDE_OPTIONS(past_options + 2),
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,

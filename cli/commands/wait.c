@@ -63,8 +63,10 @@ run_wait(struct call *call)
 
 const struct poptOption wait_options[] = {
     { "on", 0, POPT_ARG_STRING, &options.on, 0, "wait only for this backup", "NAME" },
-    { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0, "default: no limit", "SECONDS" },
-    { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0, "print what each backup has", NULL },
+    { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
+        "give up after this time (default: never)", "SECONDS" },
+    { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0, "print the state of each backup afterwards",
+        NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

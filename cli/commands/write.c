@@ -82,12 +82,14 @@ run_write(struct call *call)
 }
 
 const struct poptOption write_command_options[] = {
-    { "content", 0, POPT_ARG_STRING, &options.content, 0, "the bytes", "TEXT" },
-    { "from-file", 0, POPT_ARG_STRING, &options.from_file, 0, "take the bytes from a file",
-        "FILE" },
+    { "content", 0, POPT_ARG_STRING, &options.content, 0, "write this text", "TEXT" },
+    { "from-file", 0, POPT_ARG_STRING, &options.from_file, 0,
+        "write the content of this local file", "FILE" },
     { "append", 0, POPT_ARG_NONE, &options.append, 0, "add to the end of the file", NULL },
     { "mode", 0, POPT_ARG_STRING, &options.mode, 0,
-        "create (only a new file), replace (the default) or append", "MODE" },
+        "'replace' the file, 'append' to it, or 'create' it and fail if it exists (default: "
+        "replace)",
+        "MODE" },
     { "offset", 0, POPT_ARG_STRING, &options.offset, 0, "overwrite the file from this byte on",
         "BYTES" },
     INCLUDE_OPTIONS(change_options),

@@ -62,27 +62,30 @@ const struct poptOption json_option[] = {
 };
 
 const struct poptOption change_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all of its backups have the change",
-        NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "wait until all backups have the change", NULL },
     { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
-        "for backups; default: as configured, or no limit with --wait", "SECONDS" },
+        "stop waiting for the backups after this time; the change is not undone (default: as in "
+        "ov.conf; with --wait, never)",
+        "SECONDS" },
     { "acks", 0, POPT_ARG_STRING, &options.acks, 0,
-        "backups that must have the change; default: as configured", "COUNT" },
+        "wait until this many backups have the change (default: as in ov.conf)", "COUNT" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
-        "print the change's number, size and hash, and the state of each backup", NULL },
+        "print a receipt: the change's number, size and hash, and the state of each backup", NULL },
     { "json", 0, POPT_ARG_NONE, &options.json, 0, "print the receipt as JSON", NULL },
     POPT_TABLEEND,
 };
 
 const struct poptOption consistency_options[] = {
     { "consistency", 0, POPT_ARG_STRING, &options.consistency, 0,
-        "the source of the answer: fresh, any, primary, or backups that lack no change older than "
-        "so many milliseconds; default: as configured",
+        "where to read: 'primary', any 'fresh' copy, 'any' copy even if it is old, or a copy that "
+        "lags at most this many milliseconds (default: as in ov.conf)",
         "WHICH" },
     { "min-seq", 0, POPT_ARG_STRING, &options.min_seq, 0,
-        "the answer contains this change, by the number in its receipt", "SEQ" },
+        "read a version that includes the change with this number from a receipt", "SEQ" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0,
-        "print the source of the answer, and its possible age", NULL },
+        "print a receipt: which copy was read, and how old it may be; if the file goes to standard "
+        "output, the receipt goes to standard error",
+        NULL },
     { "json", 0, POPT_ARG_NONE, &options.json, 0, "print the receipt as JSON", NULL },
     POPT_TABLEEND,
 };

@@ -439,10 +439,12 @@ past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
 }
 
 const struct poptOption past_options[] = {
-    { "at", 0, POPT_ARG_STRING, &options.at, 0, "the files of this time or age: " MOMENT_EXAMPLES,
-        "TIME" },
+    { "at", 0, POPT_ARG_STRING, &options.at, 0,
+        "use the files as they were at this time, such as " MOMENT_EXAMPLES, "TIME" },
     { "consistent", 0, POPT_ARG_NONE, &options.consistent, 0,
-        "with --at: the last recovery point before that time", NULL },
-    { "from", 0, POPT_ARG_STRING, &options.from, 0, "only the versions of this backup", "BACKUP" },
+        "with --at: use the last recovery point before that time, at which all files fit together",
+        NULL },
+    { "from", 0, POPT_ARG_STRING, &options.from, 0, "use only the versions in this backup",
+        "BACKUP" },
     POPT_TABLEEND,
 };

@@ -21,11 +21,11 @@ static char *given_host, *given_valid;
 
 const struct poptOption invitation_options[] = {
     { "host", 0, POPT_ARG_STRING, &given_host, 0,
-        "the address of this server, as the worker reaches it; default: the host name. In a "
-        "cluster, a list with commas, before the hosts of all nodes",
+        "the address at which the worker reaches this server; in a cluster, you can list several "
+        "with commas (default: the host name)",
         "HOST[:PORT]" },
     { "valid", 0, POPT_ARG_STRING, &given_valid, 0,
-        "the time until the line expires; default: 15m, at most 24h", "TIME" },
+        "how long the invitation is valid, at most 24h (default: 15m)", "DURATION" },
     POPT_TABLEEND,
 };
 

@@ -120,7 +120,8 @@ run_backup_limit(struct call *call)
 
 const struct poptOption backup_limit_options[] = {
     { "between", 0, POPT_ARG_STRING, &between, 0,
-        "use this rate only in these hours of the server's day; 'never' removes the hours",
+        "use this rate only during these hours, in the server's time zone; 'never' removes them "
+        "again",
         "HH:MM-HH:MM" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,

@@ -203,9 +203,9 @@ run_backup_prune(struct call *call)
 
 const struct poptOption backup_prune_options[] = {
     { "versions-before", 0, POPT_ARG_STRING, &options.versions_before, 0,
-        "instead, the versions that ended before this time or age", "TIME" },
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the files that are held or set aside",
-        NULL },
+        "instead of leftovers, take the versions that were replaced or deleted before this time",
+        "TIME" },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "really delete them", NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

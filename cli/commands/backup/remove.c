@@ -74,9 +74,9 @@ run_backup_remove(struct call *call)
 }
 
 const struct poptOption backup_remove_options[] = {
-    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
-        "also if all other backups exclude some files of this backup", NULL },
+    { "force", 0, POPT_ARG_NONE, &is_forced, 0, "remove it even if some files then have no backup",
+        NULL },
     { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
-        "give up the redirected files that only this backup has", NULL },
+        "the backup is lost: remove it even if it has the only copy of redirected files", NULL },
     POPT_TABLEEND,
 };

@@ -75,8 +75,7 @@ run_backup_retry(struct call *call)
 }
 
 const struct poptOption backup_retry_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when the backups have the changes",
-        NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "wait until the backups have these files", NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

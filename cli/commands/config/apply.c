@@ -52,7 +52,8 @@ run_config_apply(struct call *call)
 }
 
 const struct poptOption config_apply_options[] = {
-    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "return when all files are moved", NULL },
+    { "wait", 0, POPT_ARG_NONE, &options.wait, 0, "wait until all files are where they belong",
+        NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -177,7 +177,7 @@ run_config_unset(struct call *call)
 }
 
 const struct poptOption config_set_options[] = {
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let newly excluded files leave a folder's copy",
-        NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "confirm that newly excluded files are removed from a folder's copy", NULL },
     POPT_TABLEEND,
 };

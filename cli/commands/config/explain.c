@@ -106,8 +106,8 @@ run_config_explain(struct call *call)
 }
 
 const struct poptOption config_explain_options[] = {
-    { "size", 0, POPT_ARG_STRING, &options.size, 0, "assume this size; default: the present size",
-        "BYTES" },
+    { "size", 0, POPT_ARG_STRING, &options.size, 0,
+        "assume that the file has this size (default: its real size)", "BYTES" },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

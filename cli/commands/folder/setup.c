@@ -42,8 +42,9 @@ static int is_external; /* the option */
 const struct poptOption folder_add_options[] = {
     INCLUDE_OPTIONS(exclude_options),
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
-        "the server does not read the folder; you run knarr folder watch", NULL },
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "let the excluded files leave the copy", NULL },
+        "don't let the server read the folder; you run 'knarr folder watch' yourself", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "confirm that newly excluded files are removed from the copy", NULL },
     POPT_TABLEEND,
 };
 

@@ -40,7 +40,9 @@ const struct poptOption openviking_detach_options[] = {
 
 const struct poptOption openviking_attach_options[] = {
     { "dir", 0, POPT_ARG_STRING, &directory, 0,
-        "a new or empty directory in which knarr stores the files", "DIR" },
+        "a new or empty directory in which knarr stores the files (default: 'knarr' in "
+        "OpenViking's workspace)",
+        "DIR" },
     INCLUDE_OPTIONS(openviking_detach_options),
     POPT_TABLEEND,
 };
