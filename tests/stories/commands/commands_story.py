@@ -2,6 +2,7 @@
 """Run each command with right and wrong arguments, and check the exit status. With the address sanitizer, a leak
 changes that status. So this story also finds leaks, even on error paths."""
 
+import json
 import os
 import signal
 
@@ -166,6 +167,37 @@ def server_words(site):
     check_statuses(site, SERVER, "knarrd")
 
 
+def ignored_options(site):
+    """Without a server, any line that got as far as connecting would exit with 1."""
+    prepare(site)
+    for line in ("du -s -d 1", "du -h --json", "ls -h", "ls -l --json", "truncate a 1 --size 2", "status --max-lag 5", "status a --check",
+                 "status --account x", "wait 5 --user x", "verify --account x", "backup retry --account x", "backup prune b1 --account x",
+                 "access list --user x", "access revoke key --account x", "rm a --acks 0 --timeout 1", "cat a --at 1h --min-seq 1",
+                 "backup accept primary --yes", "backup accept primary --client-key k", "backup add w --worker --json"):
+        site.refused(*line.split(), code=2)
+    for line in "--config ov.conf --yes", "join LINE --versions-before 1h":
+        has(site.run(*line.split(), name="knarr-worker").stderr.decode(), "usage:")
+
+
+def reports_as_json(site):
+    def report(line):
+        return json.loads(site.knarr(*line.split(), "--json"))
+
+    prepare(site)
+    site.start()
+    site.write(A, "a", "--wait")
+    same(report("backup limit b1 1M --between 8:00-18:30"),
+         {"is_paused": False, "rate": 0, "between": {"from": "08:00", "to": "18:30", "rate": 1 << 20}})
+    same([report("backup %s b1" % verb)["is_paused"] for verb in ("pause", "resume")], [True, False])
+    same(report("backup prune b1 --yes"), {"files": 0, "removed": True})
+    same([report("mkdir -p d")["outcome"] for _ in range(2)], ["done"] * 2)
+    has(report("share " + A)["url"], "X-Amz-Signature")
+    same(sorted(report("access add app --bucket photos --for 1d")), ["name", "secret"])
+    site.knarr("access", "revoke", "--user", "ann")
+    same([(key["state"], key.get("buckets"), "expires" in key) for key in report("access list")],
+         [("ov.conf", ["*"], False), ("active", ["photos"], True), ("revoked", None, False)])
+
+
 def server_is_killed(site):
     """The start replays the journal, and a client still waits at the stop."""
     prepare(site)
@@ -184,6 +216,8 @@ stories = [
     ("every client command has the expected exit status", serving),
     ("commands without a server have the expected exit status", alone),
     ("every command of knarrd has the expected exit status", server_words),
+    ("an option that would have no effect is an error", ignored_options),
+    ("a command with --json prints one JSON value", reports_as_json),
     ("a restarted server with a waiting client stops cleanly", server_is_killed),
 ]
 

@@ -406,6 +406,8 @@ def first_comparison(site):
     assert all(content_of(on(site, "primary", name)) == stored[name] for name in ("data", "large", "kind/x", "only"))
     listed = site.knarr("folder", "accept", "source", code=1)
     same(sorted(line.strip() for line in listed.splitlines()[1:]), ["data", "kind", "large", "only"])
+    for path in json.loads(site.run("folder", "accept", URI, "--json").stdout)["held_paths"]:
+        has(listed, path)
     has(site.knarr("folder", "accept", URI, "--yes"), listed, "Accepted")
     mirrored(site)
     await_ok(site)

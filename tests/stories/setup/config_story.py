@@ -168,6 +168,8 @@ def invited_worker(site):
     has(unchanged(site, *words, "--host", "a b", code=2), "address")
     line = site.knarr(*words, "--host", "localhost").strip()
     has(site.knarr("backup", "add", "us", "--worker", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
+    has(unchanged(site, "backup", "add", "asia", "--worker", "--port", "1"), "already listens")
+    has(json.loads(site.knarr("backup", "invite", "us", "--json"))["invitation"], "knarr1:us@")
     assert line.startswith("knarr1:eu@") and "\n" not in line, line
 
 
