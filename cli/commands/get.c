@@ -166,6 +166,8 @@ get_found(struct call *call, const struct knarr_entry *found,
         return get_file(call, found, file, read_options);
     if (!options.recursive)
         return call_failed("%s is a directory; get it with -r", found->uri);
+    if (options.receipt)
+        return call_usage(call, "--receipt is only for single files, and not for a directory");
     if (options.has_several && local_is_alias(file))
         return call_failed(LOCAL_ALIAS, found->uri, file);
     if (options.has_several && local_is_link(file))
@@ -198,8 +200,8 @@ run_get(struct call *call)
 }
 
 const struct poptOption get_options[] = {
-    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
-        NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0,
+        "download a directory with everything in it", NULL },
     INCLUDE_OPTIONS(transfer_tree_options),
     INCLUDE_OPTIONS(consistency_options),
     INCLUDE_OPTIONS(past_options),

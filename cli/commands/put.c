@@ -83,8 +83,8 @@ run_put(struct call *call)
 }
 
 const struct poptOption put_options[] = {
-    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "a directory and all below it",
-        NULL },
+    { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0,
+        "upload a directory with everything in it", NULL },
     INCLUDE_OPTIONS(transfer_tree_options),
     INCLUDE_OPTIONS(change_options),
     POPT_TABLEEND,

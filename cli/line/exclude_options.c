@@ -16,9 +16,10 @@ static char **patterns, **files;
 
 const struct poptOption exclude_options[] = {
     { "exclude", 0, POPT_ARG_ARGV, &patterns, 0,
-        "leave out matching files and directories; may be repeated", "PATTERN" },
+        "leave out the files and directories that match; you can give it several times",
+        "PATTERN" },
     { "exclude-from", 0, POPT_ARG_ARGV, &files, 0,
-        "read such patterns, one on each line; - is standard input", "FILE" },
+        "read such patterns from a file, one on each line; '-' is standard input", "FILE" },
     POPT_TABLEEND,
 };
 

@@ -53,8 +53,8 @@ static int is_dry_run, ignores_existing;
 const struct poptOption transfer_tree_options[] = {
     INCLUDE_OPTIONS(exclude_options),
     { "ignore-existing", 0, POPT_ARG_NONE, &ignores_existing, 0,
-        "copy only the files that the target lacks", NULL },
-    { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "list the files to copy, and change nothing",
+        "don't replace files that the target already has", NULL },
+    { "dry-run", 'n', POPT_ARG_NONE, &is_dry_run, 0, "only list the files that would be copied",
         NULL },
     POPT_TABLEEND,
 };
@@ -142,6 +142,22 @@ print_counts(const struct copy_plan *plan)
     fputc('\n', out);
 }
 
+/* An upload prints a receipt for each file, and a dry run its list. A download has only this. */
+static void
+print_fetched_json(const struct copy_plan *plan)
+{
+    struct json json = { stdout, false };
+
+    json_open(&json, NULL, '{');
+    json_text(&json, "uri", plan->uri);
+    json_number(&json, "files", plan->files);
+    json_number(&json, "fetched", plan->copied);
+    json_number(&json, "skipped", plan->skipped);
+    json_number(&json, "failed", plan->files - plan->files_there - plan->copied);
+    json_close(&json, '}');
+    json_end(&json);
+}
+
 static enum exit_code
 run(struct tree_transfer self)
 {
@@ -163,6 +179,8 @@ run(struct tree_transfer self)
             print_plan(plan);
         else
             copy_all(&self);
+        if (options.json && !plan->is_upload && !is_dry_run)
+            print_fetched_json(plan);
         print_counts(plan);
     }
     copy_plan_fini(plan);

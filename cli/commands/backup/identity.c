@@ -66,7 +66,9 @@ run_backup_accept(struct call *call)
 
 const struct poptOption backup_accept_options[] = {
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
-        "go on even if the command has named files or nodes that still need the old backup", NULL },
+        "confirm that you give up what the command has listed, such as redirected files that only "
+        "the old disk has",
+        NULL },
     POPT_TABLEEND,
 };
 

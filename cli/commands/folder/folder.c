@@ -396,8 +396,8 @@ run_folder_accept(struct call *call)
 }
 
 const struct poptOption folder_accept_options[] = {
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "remove the listed files from the copy, too",
-        NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "accept the loss: the copy follows the folder, and old versions expire again", NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -41,6 +41,7 @@ TRANSFERS = [
     (0, "get", A, "got"),
     (0, "get", A, "-"),
     (0, "get", "-r", D, "tree"),
+    (2, "get", "-r", D, "tree", "--receipt"),
     (1, "get", NOWHERE, "nothing"),
     (1, "get", A, "no/such/directory"),
 ]
@@ -191,6 +192,7 @@ def reports_as_json(site):
     same([report("backup %s b1" % verb)["is_paused"] for verb in ("pause", "resume")], [True, False])
     same(report("backup prune b1 --yes"), {"files": 0, "removed": True})
     same([report("mkdir -p d")["outcome"] for _ in range(2)], ["done"] * 2)
+    same([report("get -r . got")["fetched"] for _ in range(2)], [1, 0])
     has(report("share " + A)["url"], "X-Amz-Signature")
     same(sorted(report("access add app --bucket photos --for 1d")), ["name", "secret"])
     site.knarr("access", "revoke", "--user", "ann")
