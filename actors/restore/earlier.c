@@ -211,8 +211,9 @@ refuse_forged(const struct earlier *self, const struct restore_source *source,
     if (check_key(self, report) != DONE)
         return REFUSED;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "the versions of '%s' have no right MAC. They are forged, older than the encryption, or "
-        "from a removed key. If you trust this backup, add --unverified",
+        "the versions of '%s' are not signed with your root key. They are forged, older than the "
+        "encryption, or signed with a key that you have removed. If you trust this backup, add "
+        "--unverified",
         source->name);
 }
 

@@ -73,7 +73,7 @@ is_believed(const struct transfer *self)
 static enum outcome
 refuse(const struct transfer *self, struct report *report)
 {
-    return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: the copy has other bytes",
+    return report_set(report, REFUSED, CAUSE_DAMAGED, "%s: the content of the copy is wrong",
         self->source->name);
 }
 

@@ -177,8 +177,8 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
     }
     if (action == FORK_REFUSE)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
-            "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Name the backup that "
-            "counts, for example: knarr %s %s",
+            "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Choose the one to "
+            "follow, for example: knarr %s %s",
             line->name, line->marker.used_by, source->name, source->marker.used_by,
             self->destination ? "recover --from" : "drill", line->name);
     source->limit = shared_seq(line, source);
@@ -310,7 +310,8 @@ check_sources(const struct restore_run *self, struct report *report)
             "%.64s --force. Once no backup is left, a start takes the primary's files as they are",
             json_string_value(first), self->sources[SOURCE_BACKUPS].name);
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
-        first ? json_string_value(first) : "the configuration has no lasting backup",
+        first ? json_string_value(first)
+              : "the configuration has no backup on a disk, in a bucket or at a worker",
         is_seen && !self->is_beside_server
             ? ". To take the files as they are: knarr recover --unlisted"
             : "");
@@ -334,8 +335,8 @@ warn_of_filling(struct restore_run *self)
     }
     if (filling)
         summary_warn(self,
-            "'%s' has not finished its first copy or comparison, so an unknown number of files may "
-            "lack",
+            "'%s' has not finished its first copy or comparison, so any number of files may be "
+            "missing",
             filling->name);
 }
 

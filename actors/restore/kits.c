@@ -65,7 +65,8 @@ read_as_new_machine(const struct backend_args *args, struct keys *keys, struct r
     enum outcome outcome = place_inspect(bucket.kind, args, &place, report);
 
     if (outcome == DONE && !place.marker.id[0])
-        return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has no marker", args->place);
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is not a knarr backup",
+            args->place);
     if (outcome == DONE)
         outcome = bucket.kind->open(&bucket.backend, args, report);
     if (outcome == DONE)

@@ -176,8 +176,9 @@ refuse_empty(const struct restore_run *self, struct report *report)
 
     if (self->summary.counts[NOTE_FORGED] > 0)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "nothing can be restored: no row has a right MAC%s%.300s. The rows are forged, from "
-            "another root key, or from before the encryption. If you trust the backups: "
+            "nothing can be restored: no file is signed with your root key%s%.250s. The files are "
+            "forged, belong to another key, or are older than the encryption. If you trust the "
+            "backups: "
             "knarr recover --unverified",
             unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,

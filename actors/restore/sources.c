@@ -562,7 +562,7 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
     summary_warn(self, "the last changes of '%s' may be only in its log " INTAKE_NAME ": %s",
         source->name,
         unread.cause == CAUSE_UNSUPPORTED ? unread.text
-                                          : "make the place writable, and repeat the command");
+                                          : "make the backup writable, and repeat the command");
 }
 
 /* Check the guard: with a wrong key, every file would look damaged. earlier.c has its own check. */

@@ -230,7 +230,8 @@ print_summary(struct restore *self, const char *uri)
     if (options.json)
         end_json(self);
     else if (self->skipped_access)
-        puts("Access keys and bucket settings stay as they are now. See restore in knarr(1)");
+        puts("Access keys and bucket settings stay as they are now, unless you name them. See "
+             "restore in knarr(1)");
     text_moment(self->rollback.time.at_ns, time);
     if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
         return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",

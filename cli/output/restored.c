@@ -78,7 +78,7 @@ print_result(const struct restored *self, const json_t *result)
         printf(", a recovery point");
     putchar('\n');
     if (!self->workspace)
-        printf("expected time: about %s, and the time to write the new primary\n",
+        printf("expected time: about %s, plus the time to write the new primary\n",
             text_duration(number(result, "expected_ms") + 999, text));
     if (json_is_true(json_object_get(result, "key_copy")))
         puts("your copy of the root key is right");
@@ -110,7 +110,7 @@ const char *
 restored_failure(const struct restored *self)
 {
     return self->has_all_files ? "a restore on a new machine would fail"
-                               : "a restore may lack files";
+                               : "a recovery could miss files";
 }
 
 bool

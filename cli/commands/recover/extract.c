@@ -258,7 +258,7 @@ restore_files(struct recovery *self, struct extraction *extraction, struct resto
     free(copy);
     progress_end(&restored->progress);
     if (options.has_hung) {
-        fputs("knarr recover: the backup hangs. Repeat the command.\n", stderr);
+        fputs("knarr recover: the backup does not answer. Repeat the command.\n", stderr);
         fflush(NULL);
         _exit(EXIT_FAILURE);
     }
@@ -322,7 +322,7 @@ resolve_path(struct recovery *self, const struct conf *old, char path[PATH_BYTES
     }
     if (snprintf(path, PATH_BYTES_MAX + 1, "%s%.*s", top, VIEW(word)) > PATH_BYTES_MAX ||
         path_flaw(view_of(path)))
-        return recovery_refuse(self, "%.200s is no path of a backup", self->only);
+        return recovery_refuse(self, "%.200s is not a valid path", self->only);
     return DONE;
 }
 

@@ -68,8 +68,8 @@ refuse_unmarked(struct recovery *self)
 
         free(marker);
         if (exists)
-            return recovery_refuse(self, "%.200s is not a knarr backup. Did you mean %.200s/%s?", where,
-                where, *name);
+            return recovery_refuse(self, "%.200s is not a knarr backup. Did you mean %.200s/%s?",
+                where, where, *name);
     }
     return recovery_refuse(self, "%.200s is not a knarr backup. %s", where,
         self->draft.disk ? "Is the disk mounted?" : "Is the prefix right?");
@@ -416,7 +416,7 @@ origin_check_kit(struct recovery *self, const struct conf *conf)
         return recovery_refuse(self,
             "the backup's settings allow plain files, so no file can be verified. If knarr key "
             "encrypt "
-            "had finished, this backup is outdated or forged: name another backup. Else add "
+            "had finished, this backup is outdated or forged: name another backup. Otherwise add "
             "--unverified");
     if (self->kit.settings ? self->kit.encrypts : self->draft.encrypts)
         return DONE;

@@ -12,7 +12,7 @@
 static void
 on_interrupt(int number)
 {
-    static const char text[] = "\nInterrupted: the same command goes on from here.\n";
+    static const char text[] = "\nInterrupted. Run the same command again to continue.\n";
 
     _exit(write(STDERR_FILENO, text, sizeof text - 1) < 0 ? EXIT_FAILED : 128 + number);
 }

@@ -181,7 +181,8 @@ examine_file(struct recovery *self)
         outcome = keep_file(self, present);
     else if (install_may_exist(self->file) && !self->replaces_package)
         outcome = recovery_refuse(self,
-            "%.200s has other settings, and stays. Move that file away, or name a new file with "
+            "%.200s has other settings, and will not be replaced. Move it away, or name a new file "
+            "with "
             "--config%s",
             self->file, recovery_hint(self));
     conf_free(&package);

@@ -27,7 +27,7 @@ suspect_save(struct recovery *self)
     enum outcome outcome = DONE;
 
     if (self->suspect_text && places_exists(path))
-        recovery_say(self, "%s exists already, and stays as it is.", path);
+        recovery_say(self, "%s already exists, and stays as it is.", path);
     else if (self->suspect_text)
         outcome = invitation_save(path, self->suspect_text, 0600,
             self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);

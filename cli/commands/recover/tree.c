@@ -388,7 +388,7 @@ name_if_surplus(void *tree, const struct catalog_row *record)
         return;
     spot = spot_open(self, record->path, false);
     if (spot.parent >= 0 && disk->statat(spot.parent, spot.name, &found) == 0)
-        warn(self, &spot, "stays from an earlier run, but is no part of this result", 0);
+        warn(self, &spot, "is left over from an earlier run, and is not part of this result", 0);
     spot_close(&spot);
 }
 

@@ -701,7 +701,7 @@ def encrypted(site):
     shutil.copytree(site.path("lost"), site.path("keys"))
     replace(site.path("keys/master.key"), "ab" * 32)
     os.chmod(site.path("keys/master.key"), 0o600)
-    has(site.refused("drill"), "encrypted with another root key", "no row has a right MAC")
+    has(site.refused("drill"), "encrypted with another root key", "no file is signed with your root key")
 
 
 def redirected(site):

@@ -41,7 +41,7 @@ def names_a_paused_new_disk(life, text):
 
 def misses_only_pending_files(life, text):
     """A pause may come between a row and its content. A restore must then name that file, and end with 1."""
-    missing = re.findall(r"^    viking://resources/(\S+)$", text.partition("no backup that was seen has a right copy")[2], re.M)
+    missing = re.findall(r"^    viking://resources/(\S+)$", text.partition("none of the backups that were read has an intact copy")[2], re.M)
     faults = FAILING_NOTES.intersection(re.findall(r"^(\w+) \([\d,]+\): ", text, re.M))
     return missing and faults == {"missing"} and life.model.backups <= life.paused and all(
         any(files.get(path) != life.model.files.get(path) for files in life.recent) for path in missing)

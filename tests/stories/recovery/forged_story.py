@@ -217,7 +217,7 @@ def forged_marker(site):
     seq = head_of(site.path("c"))["recovery_seq"]
     marker = re.sub(r"(life \w+ \d+)\n$", r"\1 %d\nlife 1234567812345678 %d\n" % (seq + 1, 5 << 32), marker)
     replace(site.path("c/.knarr-place"), re.sub(r"seq \d+", "seq %d" % ((5 << 32) + 9), marker))
-    has(site.refused("recover"), "Name the backup that counts, for example: knarr recover --from a")
+    has(site.refused("recover"), "Choose the one to follow, for example: knarr recover --from a")
     has(site.knarr("recover", "--from", "a", code=1), "'c' has changes of another server")
     ends_with(site, {**FILES, "one": "newer"})
 
@@ -259,7 +259,7 @@ def removed_key(site):
     lose_primary(site)
     replace(site.path("keys/master.key"), "ab" * 32)
     os.chmod(site.path("keys/master.key"), 0o600)
-    has(site.refused("recover"), "no row has a right MAC", "--unverified")
+    has(site.refused("recover"), "no file is signed with your root key", "--unverified")
     site.knarr("recover", "--unverified")
     ends_with(site, {"one": "one"})
 

@@ -194,7 +194,7 @@ def refusals(site):
     os.mkdir(site.path("machine"))
     site.write_conf(json.dumps({"storage": {"workspace": site.path("mine")}}))
     edited = content_of(site.conf)
-    has(recover(site, "--key", key, code=1), "has other settings, and stays")
+    has(recover(site, "--key", key, code=1), "has other settings, and will not be replaced")
     same(content_of(site.conf), edited)
     shutil.copy(os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../../packaging/ov.conf"), site.conf)
     recover(site, "--key", key)
