@@ -137,8 +137,8 @@ story(damage quick)
 story(catalog quick)
 story(foreign quick)
 story(limits quick)
-story(restore quick)
-story(restore_others quick)
+story(recover quick)
+story(recover_others quick)
 story(explained quick)
 story(old_server quick)
 story(one_meaning quick)
@@ -235,8 +235,8 @@ function(worker_stories part)
   endforeach()
 endfunction()
 worker_stories(workers append attributes catalog clock cursor damage disk encryption file_system idle limits config_apply
-               outage pause places policy read redirect redirect_map reload findings repair replica restore
-               restore_others explained snapshot times versions recovery_point neighbours)
+               outage pause places policy read redirect redirect_map reload findings repair replica recover
+               recover_others explained snapshot times versions recovery_point neighbours)
 
 # The quick stories again, with random delays in knarr's programs, to find races in the stories.
 add_library(delays MODULE EXCLUDE_FROM_ALL tests/services/delays.c)
@@ -246,7 +246,7 @@ busy_story(delayed delays env -u KNARR_SEED LD_PRELOAD=$<TARGET_FILE:delays> ${C
 
 # The longest quick stories begin early, so no story runs alone at the end.
 foreach(name access catalog cluster config encryption findings folders health life move new_machine notify places redirect
-             reload replica restore restore_others s3_api start)
+             reload replica recover recover_others s3_api start)
   set_tests_properties(${KNARR_TEST_PREFIX}stories/${name} PROPERTIES COST 200)
 endforeach()
 

@@ -71,7 +71,7 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
         backup_post(self,
-            envelope_message(access->envelope)->access.for_restore ? "restore" : "verifier",
+            envelope_message(access->envelope)->access.for_recovery ? "recovery" : "verifier",
             message, &body);
     } while (m->continues);
 }
@@ -361,9 +361,9 @@ on_access(void *arg, struct envelope *envelope)
     access->path = view_dup(m->path);
     access->to = view_dup(m->to);
     access->after = view_dup(m->after);
-    if (m->for_restore && view_begins(m->path, MANIFEST_DIRECTORY))
+    if (m->for_recovery && view_begins(m->path, MANIFEST_DIRECTORY))
         self->manifest.read_until_ms = clock_ms() + BOOKMARK_MS;
-    if (m->for_restore && view_is(m->path, MANIFEST_DIRECTORY) && self->phase == FOLLOWING) {
+    if (m->for_recovery && view_is(m->path, MANIFEST_DIRECTORY) && self->phase == FOLLOWING) {
         access->session = self->session;
         access->round = self->rounds.sealed + 2; /* a flush, and then the segment */
     }

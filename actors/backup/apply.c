@@ -4,7 +4,7 @@
  *     look the path up ──▶ identify the file there ──▶ dispose of that file ──▶ write or remove
  *
  * inspect.c takes the first two steps, and decide.h has the rules. A directory goes only when it is
- * empty. If a file needs the directory's path, copies from before a restore are set aside first.
+ * empty. If a file needs the directory's path, copies from before a recovery are set aside first.
  *
  * In a bucket, the index replaces the lookup for a client's change. The PUT of a new file is
  * conditional, so a foreign object at the path is noticed and set aside.
@@ -110,7 +110,7 @@ remove_path(struct job *job, bool is_file, struct report *report)
         name, path_excerpt(job->item.path).text, name);
 }
 
-/* Set a copy from before a restore aside, and remove its directories if they are empty. */
+/* Set a copy from before a recovery aside, and remove its directories if they are empty. */
 static enum outcome
 set_leftover_aside(struct job *job, struct item *leftover, struct report *report)
 {
@@ -140,7 +140,7 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
 }
 
 /*
- * Remove a directory, because a file needs the path. Copies from before a restore may be in the way,
+ * Remove a directory, because a file needs the path. Copies from before a recovery may be in the way,
  * and cannot wait for the next recovery point, which needs that file.
  */
 static enum outcome
@@ -542,7 +542,7 @@ change_path(struct job *job, struct report *report)
 }
 
 /*
- * Handle a row whose announcement did not fit into the place. A restore believes only the manifest,
+ * Handle a row whose announcement did not fit into the place. A recovery believes only the manifest,
  * so such a row must neither write a file nor be acknowledged. Otherwise:
  *
  *     1. The disk is nearly full, so the segment does not fit, but the small file does.
@@ -550,7 +550,7 @@ change_path(struct job *job, struct report *report)
  *     3. The primary dies. No manifest knows the new bytes, and the old bytes are gone.
  *
  * A removal goes ahead, because it may free the very space that the segment needs. But it only
- * counts once the segment is written, or a restore could bring the removed file back.
+ * counts once the segment is written, or a recovery could bring the removed file back.
  */
 static enum outcome
 apply_unannounced(struct job *job, struct report *report)

@@ -45,7 +45,7 @@ struct backup_args {
     uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */
     size_t piece_bytes;    /* of content in one answer */
     size_t small_pulls;    /* a disk pulls this many small files at once; 0: no limit */
-    bool is_read_only;     /* for a restore that must not even apply the intake log */
+    bool is_read_only;     /* for a recovery that must not even apply the intake log */
 };
 
 enum { NEAR_PULLS = 32 }; /* small_pulls, if the content comes from the same process */

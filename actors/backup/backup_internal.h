@@ -349,7 +349,7 @@ enum outcome claim_check_path(struct backup *, struct report *); /* leads to the
 bool claim_is_at_path(const struct backup *, struct backend *);  /* false without a directory */
 const char *claim_refusal(const struct backup *); /* of the marker or the manifest; or "" */
 /*
- * Write the marker if the place was too full for it. No segment may come first: a restore would take
+ * Write the marker if the place was too full for it. No segment may come first: a recovery would take
  * changes of a run that the marker lacks for those of another server.
  */
 enum outcome claim_add_run(struct backup *, struct blocking, struct report *);

@@ -32,7 +32,7 @@ is_rewriting_manifest(struct backup *self)
     return self->manifest.has_gap;
 }
 
-/* Check the manifest, and wait for its repair after damage. A restore needs the manifest. */
+/* Check the manifest, and wait for its repair after damage. A recovery needs the manifest. */
 static enum outcome
 await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 {

@@ -187,7 +187,7 @@ is_recorded_copy(const struct row_facts *f, const struct occupant *here)
 
 /*
  * Return true if the file is the recorded copy, and a client has changed the path since. After a
- * restore, a higher seq alone does not show that.
+ * recovery, a higher seq alone does not show that.
  */
 static bool
 is_own_older_copy(const struct row_facts *f, const struct occupant *here)
@@ -240,14 +240,14 @@ is_explained_file(const struct row_facts *f, const struct occupant *here)
     return item_is_explained(f->old, f->head) && (is_recorded_copy(f, here) || may_be_upload);
 }
 
-/* Return true if a restore has gone back to a version from before this file. */
+/* Return true if a recovery has gone back to a version from before this file. */
 static bool
 is_rolled_back(const struct row_facts *f)
 {
     return item_is_explained(f->old, f->head) && f->row->seq > 0 && f->row->seq < f->old->copy.seq;
 }
 
-/* The row is a tombstone, or the catalog has none. A tombstone from before a restore retires the file. */
+/* The row is a tombstone, or the catalog has none. A tombstone from before a recovery retires the file. */
 static enum disposal
 decide_removal(const struct row_facts *f, const struct occupant *here)
 {
@@ -365,7 +365,7 @@ enum disposal
 decide_prior_disposal(const struct prior_facts *f)
 {
     const bool must_free_space = f->is_place_full && !f->is_moved;
-    const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a restore */
+    const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a recovery */
 
     if (f->is_wanted || !(f->is_passed || must_free_space))
         return DISPOSAL_NONE;

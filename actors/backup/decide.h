@@ -17,7 +17,7 @@
  *     excluded         goes when the primary's     is removed               is set aside
  *                        file is verified
  *
- * A restore brings back few tombstones or none, and may go back to an earlier state. But the server
+ * A recovery brings back few tombstones or none, and may go back to an earlier state. But the server
  * tells a new series up to which change it can account for the past. An older copy is *explained*:
  * if the catalog has no file for it, or an older one, the copy is retired without an alarm. It stays
  * as a version, or is set aside if the term is zero. Any other file without a row is held.

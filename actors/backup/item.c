@@ -237,7 +237,7 @@ item_is_past(const struct item *self, const struct message_segment *head)
 }
 
 /*
- * A file that an earlier comparison has held stays unexplained, whatever a later restore knows. A
+ * A file that an earlier comparison has held stays unexplained, whatever a later recovery knows. A
  * scan's rows have the seq 0, and count as the first change.
  */
 bool

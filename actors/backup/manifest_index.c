@@ -115,7 +115,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
 
 /*
  * Return true if the announced row `old` is newer than `next`. Positions are comparable only within
- * a series: a restore or a snapshot may lower them.
+ * a series: a recovery or a snapshot may lower them.
  */
 static bool
 is_announced_later(const struct manifest *self, const struct message_item *old,

@@ -15,7 +15,7 @@
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
  *
  * A place gives its recovery point up in three cases: the place is full, a bucket refuses a COPY,
- * or the rows show another past, as after a restore. The next recovery point needs no earlier
+ * or the rows show another past, as after a recovery. The next recovery point needs no earlier
  * point.
  */
 #include "actors/backup/backup_internal.h"
@@ -338,7 +338,7 @@ point_has_unconfirmed(const struct backup *self, const struct message_item *row)
 /*
  * Give the recovery point up if a row from before that point does not fit the point. The point
  * promises no copy of an excluded file, so it survives if the server gives that file up after a
- * restore.
+ * recovery.
  */
 void
 point_note_row(struct backup *self, const struct item *old, const struct item *new)

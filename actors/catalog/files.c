@@ -134,7 +134,7 @@ leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
         is_broken ? "see the log" : sqlite3_errstr(error));
 }
 
-/* Fill the entry from a row. False: a tombstone, or a row whose file a restore has lost. */
+/* Fill the entry from a row. False: a tombstone, or a row whose file a recovery has lost. */
 static bool
 read_entry(const struct catalog *self, sqlite3_stmt *row, struct entry *entry)
 {

@@ -11,7 +11,7 @@
  *     the set's digest = XOR of all shares                 the catalog keeps this up to date
  *     the point's MAC  = HMAC(seq, time, digest)
  *
- * A MAC has 64 bits, because a forger cannot test a guess: only a restore checks a MAC, and then
+ * A MAC has 64 bits, because a forger cannot test a guess: only a recovery checks a MAC, and then
  * names the backup. No MAC is 0. docs/reference/manifest.md has the exact bytes.
  */
 #include "transport/message.h"

@@ -104,7 +104,7 @@ struct journal_args {
 };
 
 /*
- * For a restore, without the actor: bring the rows up to the end of the log, without a commit.
+ * For a recovery, without the actor: bring the rows up to the end of the log, without a commit.
  * `each` gets every file that a record has written: a stage on the primary, or else the plain
  * content.
  */
@@ -113,27 +113,27 @@ typedef void journal_content(void *context, const struct catalog_row *, const ch
 enum outcome journal_salvage(const struct conf *, const char *directory, struct catalog *,
     journal_content *each, void *context, struct report *);
 /*
- * After a restore, the next start scans the primary, and compares all backups. Until then, the
- * catalog keeps `passed_seq` of actors/restore/restore.h, and then 0. The caller commits.
+ * After a recovery, the next start scans the primary, and compares all backups. Until then, the
+ * catalog keeps `passed_seq` of actors/recovery/recovery.h, and then 0. The caller commits.
  */
-enum outcome journal_expect_restored(struct catalog *, uint64_t passed_seq, struct report *);
+enum outcome journal_expect_recovered(struct catalog *, uint64_t passed_seq, struct report *);
 uint64_t journal_passed_seq(struct catalog *);
 /*
- * After a restore of the whole primary, a backup may have files of clients that the catalog does
- * not know. Unless the restore explains them, they count as lost, and no prune removes them, until the
+ * After a recovery of the whole primary, a backup may have files of clients that the catalog does
+ * not know. Unless the recovery explains them, they count as lost, and no prune removes them, until the
  * operator accepts the backup. The caller commits.
  */
-void journal_note_restore(struct catalog *);
+void journal_note_recovery(struct catalog *);
 /* Learn from a backup's marker since when rows need a MAC, if the marker proves that. */
 void journal_take_plain_time(struct catalog *, const struct conf *, const struct marker *);
 /* Let the next start pause the backup. */
 void journal_note_paused(struct catalog *, const char *backup);
-/* The restore has read all rows of this place, and has left out its other files on purpose. */
+/* The recovery has read all rows of this place, and has left out its other files on purpose. */
 void journal_note_seen(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);
 /*
- * Record whether the restore has reported missing files, and could not look for them on this backup.
- * The server leaves such a backup untouched until the next restore, or until the operator accepts it.
+ * Record whether the recovery has reported missing files, and could not look for them on this backup.
+ * The server leaves such a backup untouched until the next recovery, or until the operator accepts it.
  */
 void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
 bool journal_may_have_missing(struct catalog *, const char *backup);

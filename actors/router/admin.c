@@ -5,7 +5,7 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/backup/backup.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/runtime/sender.h"
 #include "base/health/health.h"
 #include "base/log.h"

@@ -72,7 +72,7 @@ preflight_check(const struct conf *conf, struct report *report)
     if (outcome == DONE)
         outcome = keyring_check(conf, report);
     if (outcome == DONE)
-        outcome = workspace_check_restored(workspace.directory, report);
+        outcome = workspace_check_recovered(workspace.directory, report);
     if (outcome == DONE)
         outcome = bucket_lease_check(conf, &workspace, report);
     if (outcome == DONE)

@@ -227,8 +227,8 @@ replication_follow(struct server *s, struct report *report)
     for (size_t i = 0; i < count; i++)
         stop_one(s, &s->backups[ending[i]->serial % BACKUPS_MAX], ending[i]->name, by_ms);
     replication_await_late(s, 0);
-    if (s->restore)
-        inbox_post(s->inbox, "restore", &(struct message){ .tag = RECONFIGURE }, NULL);
+    if (s->recovery)
+        inbox_post(s->inbox, "recovery", &(struct message){ .tag = RECONFIGURE }, NULL);
     conf_follow(&s->conf);
     return replication_start_backups(s, report);
 }

@@ -310,7 +310,7 @@ start(struct server *s, struct report *report)
     if (outcome != DONE)
         return outcome;
     workspace_free_reserve(&s->workspace);
-    outcome = workspace_check_restored(s->workspace.directory, report);
+    outcome = workspace_check_recovered(s->workspace.directory, report);
     if (outcome == DONE)
         outcome = worker_keys_prepare(s->conf, report);
     if (outcome == DONE && s->conf->cluster.role != AS_SINGLE)
@@ -368,7 +368,7 @@ stop(struct server *s)
     gateways_begin_stop(s->gateways);
     gateways_stop(s->gateways, clock_ms() + REQUESTS_MS);
     actors_stop_by(by_ms);
-    actor_stop_by(&s->restore, 0);
+    actor_stop_by(&s->recovery, 0);
     actor_stop(&s->router);
     node_stop_link(s);
     if (s->conf->cluster.role == AS_LEADER) /* the successor need not wait for the checkpoint */
@@ -379,7 +379,7 @@ stop(struct server *s)
     if (has_served)
         await_finish(s);
     actor_stop(&s->journal);
-    actor_stop(&s->restore);
+    actor_stop(&s->recovery);
     actor_stop(&s->reader);
     actor_stop(&s->verifier);
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */

@@ -25,15 +25,15 @@ struct serve_options {
  */
 enum outcome serve(struct conf **conf, struct serve_options, struct report *);
 
-/* A restore or a drill, while no server runs. */
-struct restore_options {
+/* A recovery or a drill, while no server runs. */
+struct recovery_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
     uint64_t key_copy; /* as in DRILL */
     bool is_consistent, takes_unlisted;
     bool fences; /* takes `backup` from its server first, and pauses the other backups */
-    struct extraction *extraction;                 /* as in struct restore_destination */
-    const char *redone_directory;                  /* as in struct restore_destination */
+    struct extraction *extraction;                 /* as in struct recovery_destination */
+    const char *redone_directory;                  /* as in struct recovery_destination */
     uint64_t at_ns;                                /* an earlier time; or 0 */
     bool overwrites;                               /* a primary with files may go back */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
@@ -43,6 +43,6 @@ struct restore_options {
 };
 
 /* Run a server that has no clients, and whose backups only answer reads. */
-enum outcome serve_restore(struct conf *, struct restore_options *, struct report *);
+enum outcome serve_recovery(struct conf *, struct recovery_options *, struct report *);
 
 #endif

@@ -8,7 +8,7 @@
  *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
  *     restart.c       the change to the next process
- *     restore.c       restores and drills
+ *     recovery.c       recoveries and drills
  *     node.c          the role in a cluster
  *
  * Only the supervisor uses this structure, in the program's first thread.
@@ -48,7 +48,7 @@ struct server {
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
-    struct actor *reader, *verifier, *journal, *encryption, *policy, *router, *restore;
+    struct actor *reader, *verifier, *journal, *encryption, *policy, *router, *recovery;
     struct router_args router_args; /* the router reads them again after a reload */
 
     /* node.c */
@@ -117,7 +117,7 @@ void node_pass_role(const struct server *); /* to the next process */
 enum outcome restart_check(const struct server *, struct conf *next, struct report *);
 _Noreturn void restart_execute(const struct server *); /* after the stop */
 
-/* restore.c: pass a DRILL on. The first drill starts the actor. */
+/* recovery.c: pass a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, struct envelope *);
 
 /* replication.c */

@@ -156,7 +156,7 @@ send_call(struct backend *self, struct call *call)
     message.access.backup = self->route ? self->route->backup : 0;
     message.access.name = view_of(self->name);
     message.access.by_command = !self->route || self->route->is_unassigned;
-    message.access.for_restore = self->route && self->route->for_restore;
+    message.access.for_recovery = self->route && self->route->for_recovery;
     body_take(&body, &call->body);
     if (self->route)
         host_post(self->route->host, self->route->mailbox, &message, &body);
@@ -388,7 +388,7 @@ proxy_open(struct backend **backend, const struct backend_args *args, struct rep
     self->route = args->route;
     self->own_pool = args->pool ? NULL : pool_new();
     self->ticket =
-        self->route && self->route->for_restore ? clock_ns() : 0; /* above an earlier run */
+        self->route && self->route->for_recovery ? clock_ns() : 0; /* above an earlier run */
     self->pool = args->pool ? args->pool : self->own_pool;
     self->ahead = (struct read_ahead){ .fetch = fetch,
         .backend = self,

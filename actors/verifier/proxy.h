@@ -21,7 +21,7 @@ struct proxy_route {
     struct host *host;
     char mailbox[MAILBOX_NAME_BYTES];
     uint64_t backup;    /* serial number */
-    bool for_restore;   /* the actor is `restore`, not the verifier */
+    bool for_recovery;  /* the actor is `recovery`, not the verifier */
     bool is_unassigned; /* no journal runs, so the caller checks the place */
     bool is_far;        /* the backup is behind a network, so the proxy reads ahead; needs a pool */
     uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */

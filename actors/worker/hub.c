@@ -148,7 +148,7 @@ thread_main(zsock_t *pipe, void *arg)
     outlet_open(&self->journal, "journal");
     outlet_open(&self->reader, "reader");
     outlet_open(&self->verifier, "verifier");
-    outlet_open(&self->restore, "restore");
+    outlet_open(&self->recovery, "recovery");
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN) || take_order(self, pipe)) {
         zmq_poll(items, 4, send_more(self));
@@ -163,7 +163,7 @@ thread_main(zsock_t *pipe, void *arg)
     outlet_close(&self->journal);
     outlet_close(&self->reader);
     outlet_close(&self->verifier);
-    outlet_close(&self->restore);
+    outlet_close(&self->recovery);
     OPENSSL_thread_stop(); /* czmq does not wait for the end of the thread */
 }
 

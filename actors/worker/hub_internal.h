@@ -43,7 +43,7 @@ struct vacancy {
 struct hub {
     zactor_t *thread;
     zsock_t *workers, *proxies, *mailbox;
-    struct outlet journal, reader, verifier, restore; /* unconnected if no server runs */
+    struct outlet journal, reader, verifier, recovery; /* unconnected if no server runs */
     zactor_t *guard;
     struct connection_limit *limit;
     struct conf *leader; /* held; or NULL */

@@ -74,7 +74,7 @@ answer(struct hub *self, struct forwarded *access, struct message_accessed m, st
 {
     const struct view peer = envelope_peer(access->envelope);
     const struct outlet *asker =
-        envelope_message(access->envelope)->access.for_restore ? &self->restore : &self->verifier;
+        envelope_message(access->envelope)->access.for_recovery ? &self->recovery : &self->verifier;
 
     m.backup = envelope_message(access->envelope)->access.backup;
     m.ticket = envelope_message(access->envelope)->access.ticket;

@@ -6,7 +6,7 @@
  * Before knarr replaces a file by its own decision, the file gets a second name:
  *
  *     a newer version on a backup    PATH.aside-TIME          `recover --unlisted` brings the file
- *     any other wrong copy           /.knarr-aside/ID/PATH    no client and no restore sees it
+ *     any other wrong copy           /.knarr-aside/ID/PATH    no client and no recovery sees it
  *
  * TIME and ID follow from the file, so a repetition makes no further name. Both kinds of name stay
  * until `knarr backup prune` (actors/journal/scans/extra_files.c).

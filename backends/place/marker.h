@@ -14,18 +14,18 @@
  *     promoted 1766430000                     the last fence of `knarr recover`; only grows
  *     encrypted 1766420000000000000 9f3c5a7e1b2d4c61  in a backup: see mac_of_plain_time()
  *     life 8a1f0c2299d3b5e7 120                     oldest first
- *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a restore
+ *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a recovery
  *
  * A `life` line records one run of the server: a random id, and the last change before that run.
  * The run is added to the primary's marker before the first change of the run. After this marker is
  * durable, a backup's marker gets a copy of the list when the place is opened. A comparison of two
- * markers shows which place is ahead. A restore cuts each run off at the first change that did not
- * come back. So a backup that the restore could not read is ahead if it has later changes.
+ * markers shows which place is ahead. A recovery cuts each run off at the first change that did not
+ * come back. So a backup that the recovery could not read is ahead if it has later changes.
  *
  * The last number of such a line stands in for the tombstones that were lost with the catalog. A
- * restore starts from a complete state of the primary, here the one after change 4708. If an older
+ * recovery starts from a complete state of the primary, here the one after change 4708. If an older
  * file is not part of that state, a client has removed it, and a backup that still has the file
- * needs to raise no alarm. The markers carry this number from one restore to the next.
+ * needs to raise no alarm. The markers carry this number from one recovery to the next.
  *
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
@@ -51,7 +51,7 @@ enum {
 struct server_run {
     uint64_t id;
     uint64_t since; /* the last change before this run */
-    uint64_t until; /* the first change that a restore did not bring back; 0: no restore */
+    uint64_t until; /* the first change that a recovery did not bring back; 0: no recovery */
     /* The catalog after this run accounts only for the changes before this one; 0: it lost none. */
     uint64_t explained_until;
 };

@@ -102,9 +102,9 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     return PLACE_NEW;
 }
 
-/* Return true if no server has used the place since the last restore. */
+/* Return true if no server has used the place since the last recovery. */
 static bool
-is_from_before_restore(const struct candidate *self)
+is_from_before_recovery(const struct candidate *self)
 {
     const struct server_run *last = marker_last_run(self->found);
     const struct server_run *known = last ? marker_find_run(&self->known->primary, last->id) : NULL;
@@ -126,9 +126,9 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
 
     switch (compare(&self->known->primary, found)) {
     case SAME_HISTORY:
-        if (!self->backup->may_have_missing || !is_from_before_restore(self))
+        if (!self->backup->may_have_missing || !is_from_before_recovery(self))
             return if_same;
-        UNUSABLE("'%s' may have the files that the last restore reported as missing. To get them, "
+        UNUSABLE("'%s' may have the files that the last recovery reported as missing. To get them, "
                  "stop the server, run knarr recover, and start the server. To give them up: knarr "
                  "backup accept %s",
             name, name);

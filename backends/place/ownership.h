@@ -24,7 +24,7 @@ struct known_places {
         char name[MARKER_NAME_BYTES];
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
         bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
-        bool may_have_missing;   /* the last restore did not read it, and reported missing files */
+        bool may_have_missing;   /* the last recovery did not read it, and reported missing files */
     } backups[BACKUPS_MAX];
     bool has_left_cluster; /* other nodes may still use the places */
 };

@@ -48,7 +48,7 @@ struct bucket {
     _Atomic(char *) found_escaped;         /* from the place's marker; or NULL */
     atomic_uint holders;
     _Atomic uint64_t
-        as_of_ns; /* only for a restore: all reads see the bucket of this time; 0: the present */
+        as_of_ns; /* only for a recovery: all reads see the bucket of this time; 0: the present */
 };
 
 /* An empty bucket with one holder. Set the fields before another thread holds the bucket. */
@@ -65,7 +65,7 @@ const char *bucket_escaped(const struct bucket *);
 void bucket_adopt_escaping(struct bucket *, const char *escaped);
 
 /*
- * Return the command that restores a lost server from this place. `bucket` is NULL for a directory.
+ * Return the command that recovers a lost server from this place. `bucket` is NULL for a directory.
  * The caller frees the text.
  */
 char *bucket_way_back(const struct bucket *, const char *place);

@@ -420,7 +420,7 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
     if (place->manifest_refusal && *place->manifest_refusal)
         add(health, HEALTH_MANIFEST_UNREADABLE, name, NULL,
-            "a restore cannot use the manifest of %s", place->manifest_refusal);
+            "a recovery cannot use the manifest of %s", place->manifest_refusal);
 }
 
 /* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */

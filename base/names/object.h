@@ -23,7 +23,7 @@
 
 /*
  * The snapshot of OpenViking's state (cli/commands/openviking/state.h). Its files are useful only
- * together, and change every few seconds. So a restore takes these files from one recovery point,
+ * together, and change every few seconds. So a recovery takes these files from one recovery point,
  * and a backup keeps old files only for its hourly and daily points.
  */
 #define SNAPSHOT_BUCKET "openviking-state"

@@ -9,7 +9,7 @@
 #include "cli/commands/recover/run.h"
 #include "cli/commands/verify.h"
 #include "cli/line/options.h"
-#include "cli/output/restored.h"
+#include "cli/output/recovered.h"
 #include "cli/setup/admin.h"
 #include "client/backups/lag.h"
 #include "conf/key_copy.h"
@@ -45,9 +45,9 @@ warn_if_stuck(void *context, const struct knarr_backup_status *status)
  * found" means that no backup could be used.
  */
 static enum exit_code
-end_drill(struct call *call, const struct restored *restored, struct knarr_result *result)
+end_drill(struct call *call, const struct recovered *recovered, struct knarr_result *result)
 {
-    const bool needs_scan = restored->has_seen_damage || strcmp(result->cause, "not_found") == 0;
+    const bool needs_scan = recovered->has_seen_damage || strcmp(result->cause, "not_found") == 0;
     const enum exit_code code = call_end(result);
 
     if (needs_scan) {
@@ -56,7 +56,7 @@ end_drill(struct call *call, const struct restored *restored, struct knarr_resul
     }
     if (code != EXIT_DONE)
         return EXIT_FAILED;
-    return restored->is_ok ? EXIT_DONE : call_failed("%s", restored_failure(restored));
+    return recovered->is_ok ? EXIT_DONE : call_failed("%s", recovered_failure(recovered));
 }
 
 /* Read the id of --key. The key itself stays in this process. False: the mistake is printed. */
@@ -77,7 +77,7 @@ read_key_copy(uint64_t *id)
 static enum exit_code
 drill_without_server(struct call *call)
 {
-    struct restore_options how = { .backup = call->count > 0 ? call->arguments[0] : "",
+    struct recovery_options how = { .backup = call->count > 0 ? call->arguments[0] : "",
         .is_drill = true,
         .reads_all = options.all };
     struct conf *conf = admin_conf(call, AS_SERVER_USER_OR_ROOT);
@@ -89,7 +89,7 @@ drill_without_server(struct call *call)
     if (options.key_copy && key_copy_read(conf, options.key_copy, &how.key_copy, &report) != DONE)
         code = admin_end(REFUSED, &report);
     else
-        code = recovery_run(conf, &how);
+        code = recover_or_drill(conf, &how);
     conf_free(&conf);
     return code;
 }
@@ -97,7 +97,7 @@ drill_without_server(struct call *call)
 enum exit_code
 run_drill(struct call *call)
 {
-    struct restored restored = { .wants_json = options.json };
+    struct recovered recovered = { .wants_json = options.json };
     struct drilled_backups backups = { false, false };
     uint64_t key_id = 0;
     enum exit_code flushed;
@@ -113,11 +113,11 @@ run_drill(struct call *call)
     knarr_status(call->knarr, NULL, NULL, warn_if_stuck, NULL, &backups, &result);
     if (call_end(&result) != EXIT_DONE)
         return EXIT_FAILED;
-    restored.lacks_changes = (backups.has_stuck && !backups.has_working) || flushed != EXIT_DONE;
-    knarr_drill(call->knarr, call->arguments[0], options.all, key_id, restored_show, &restored,
+    recovered.lacks_changes = (backups.has_stuck && !backups.has_working) || flushed != EXIT_DONE;
+    knarr_drill(call->knarr, call->arguments[0], options.all, key_id, recovered_show, &recovered,
         &result);
-    progress_end(&restored.progress);
-    return end_drill(call, &restored, &result);
+    progress_end(&recovered.progress);
+    return end_drill(call, &recovered, &result);
 }
 
 const struct poptOption drill_options[] = {

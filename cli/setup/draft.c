@@ -24,7 +24,7 @@
 
 /* Refuse a used place, with the command that brings a lost server back. `bucket` may be NULL. */
 static enum outcome
-advise_restore(const char *place, const struct bucket *bucket, struct report *report)
+advise_recovery(const char *place, const struct bucket *bucket, struct report *report)
 {
     const struct report cause = *report;
     char *command = bucket_way_back(bucket, place);
@@ -54,7 +54,7 @@ check_empty(const char *path, struct report *report)
                 "%.150s has files, such as '%.60s', and init imports no files. Choose a new or "
                 "empty directory, such as %.150s/knarr",
                 path, name, path);
-            outcome = advise_restore(path, NULL, report);
+            outcome = advise_recovery(path, NULL, report);
         }
     if (more < 0)
         outcome = report_errno_at(report, errno, path, "cannot list %s", path);
@@ -111,7 +111,7 @@ check_lifecycle(const struct conf *conf, const struct conf_backend *backup, stru
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s. Remove the rule, or choose a prefix that the rule does not cover", rules.expiry);
     if (rules.archiving[0])
-        fprintf(stderr, "knarr: warning: %s, so a restore may need a retrieval first\n",
+        fprintf(stderr, "knarr: warning: %s, so a recovery may need a retrieval first\n",
             rules.archiving);
     return DONE;
 }
@@ -133,7 +133,7 @@ check_bucket(const struct conf *conf, const struct conf_backend *backup, struct 
         "%.200s has files, and init imports no files. Choose a new prefix, such as "
         "%.100s/knarr",
         backup->place, backup->bucket->name);
-    return advise_restore(backup->place, backup->bucket, report);
+    return advise_recovery(backup->place, backup->bucket, report);
 }
 
 static enum outcome
@@ -191,7 +191,7 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
         return DONE;
     report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has the files of another server: %.200s",
         backup->place, place.marker.used_by);
-    return advise_restore(backup->place, backup->bucket, report);
+    return advise_recovery(backup->place, backup->bucket, report);
 }
 
 static enum outcome

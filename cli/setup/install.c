@@ -57,7 +57,7 @@ install_owner(const struct conf *conf)
 {
     const struct passwd *user = install_is_service(conf->file) ? getpwnam(SERVICE_USER) : NULL;
 
-    return user ? user->pw_uid : owner_after_restore(conf);
+    return user ? user->pw_uid : owner_after_recovery(conf);
 }
 
 enum outcome

@@ -59,9 +59,9 @@ find_by_configuration(const struct conf *conf, struct stat *owner)
     return owner->st_uid != 0;
 }
 
-/* Find the server's user for a restore. False: root. */
+/* Find the server's user for a recovery. False: root. */
 static bool
-find_for_restore(const struct conf *conf, struct stat *owner)
+find_for_recovery(const struct conf *conf, struct stat *owner)
 {
     char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
     bool is_found;
@@ -77,11 +77,11 @@ find_for_restore(const struct conf *conf, struct stat *owner)
 }
 
 uid_t
-owner_after_restore(const struct conf *conf)
+owner_after_recovery(const struct conf *conf)
 {
     struct stat owner;
 
-    return geteuid() == 0 && find_for_restore(conf, &owner) ? owner.st_uid : geteuid();
+    return geteuid() == 0 && find_for_recovery(conf, &owner) ? owner.st_uid : geteuid();
 }
 
 enum outcome
@@ -92,7 +92,7 @@ owner_become(const struct conf *conf, bool may_be_new, struct report *report)
 
     if (geteuid() != 0)
         return DONE;
-    if (may_be_new ? !find_for_restore(conf, &owner) : !find_owner(conf->workspace, &owner))
+    if (may_be_new ? !find_for_recovery(conf, &owner) : !find_owner(conf->workspace, &owner))
         return DONE;
     if (may_be_new) {
         disk->mkdirat(AT_FDCWD, conf->workspace, 0755);

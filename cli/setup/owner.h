@@ -21,7 +21,7 @@
 enum outcome owner_become(const struct conf *, bool may_be_new, struct report *);
 
 /* Return the user of this process after owner_become() with `may_be_new`. */
-uid_t owner_after_restore(const struct conf *);
+uid_t owner_after_recovery(const struct conf *);
 
 /*
  * Create a directory for the server's user, as root.  The caller checks the result: exFAT has no

@@ -8,7 +8,7 @@
  *     other     the next segment
  *
  * The fuzzer adds the checksums, and links the segments, as a hostile backup would. It then redoes
- * the log, opens the manifest, and asks what a restore asks, about the present and about the past.
+ * the log, opens the manifest, and asks what a recovery asks, about the present and about the past.
  */
 
 #include "actors/backup/intake/intake_internal.h"

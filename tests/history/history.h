@@ -16,7 +16,7 @@
  *                                           file; -: the file was absent. The result must
  *                                           contain change MIN; 0: must match the primary
  *     m NS start|kill|cut|stop              the server started, or had ended at that time
- *     m NS loss                             a restore has ended, which may have lost changes
+ *     m NS loss                             a recovery has ended, which may have lost changes
  *     s NS primary|BACKUP FILE              a snapshot, with no operation in progress
  *     p NS BACKUP FILE                      a snapshot right after a power cut: unacknowledged
  *                                           changes may be torn until the next start

@@ -64,7 +64,7 @@ struct node {
     const struct op *acked_by[BACKUPS_MAX + 1]; /* the first operation with that answer */
     struct floors made, read;                   /* from changes; from the results of reads */
     uint32_t seen[BACKUPS_MAX]; /* the oldest version that fits a backup's last snapshot */
-    bool was_missing; /* in a restore; its row may stay without content until a client writes it */
+    bool was_missing; /* in a recovery; its row may stay without content until a client writes it */
 };
 
 struct path_tree {

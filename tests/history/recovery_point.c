@@ -59,7 +59,7 @@ read_redone(const struct point_source *place, struct message_segment *head, stru
     bytes_free(&file);
 }
 
-/* Return true if the announced row is newer than the item. A restore may lower the positions. */
+/* Return true if the announced row is newer than the item. A recovery may lower the positions. */
 static bool
 is_announced_later(const struct message_item *row, const struct message_item *item, uint64_t series)
 {

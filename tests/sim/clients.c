@@ -75,7 +75,7 @@ clients_start(void)
         clients[i] = (struct client){ .state = DISCONNECTED, .due_ns = UINT64_MAX };
         snprintf(clients[i].name, sizeof clients[i].name, "c%u", i);
         if (i < count || i == OPERATOR)
-            clients[i].due_ns = losses_need_restore() ? UINT64_MAX : sim_now_ns();
+            clients[i].due_ns = losses_need_recovery() ? UINT64_MAX : sim_now_ns();
     }
     strcpy(clients[OPERATOR].name, "op");
 }
@@ -314,7 +314,7 @@ are_all_done(void)
     return true;
 }
 
-/* Let a client replace the files that a restore has missed. A restart repeats that. */
+/* Let a client replace the files that a recovery has missed. A restart repeats that. */
 static void
 settle(void)
 {

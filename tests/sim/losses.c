@@ -1,7 +1,7 @@
 #include "tests/sim/losses.h"
 
 #include "actors/catalog/catalog.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/server/serve.h"
 #include "tests/history/recovery_point.h"
 #include "tests/history/replay/loss.h"
@@ -32,11 +32,11 @@ static struct {
     bool is_planned;
     uint64_t chance;
     unsigned leaving;           /* a bit for each disk that is unplugged after this run */
-    struct noted_loss *pending; /* until its restore has ended */
-    char logs[64 << 10];        /* of all attempts of that restore */
+    struct noted_loss *pending; /* until its recovery has ended */
+    char logs[64 << 10];        /* of all attempts of that recovery */
     unsigned count;
-    uint64_t restored_seq; /* of the state that the last restore has made; or 0 */
-    unsigned excused;      /* a bit for each backup */
+    uint64_t recovered_seq; /* of the state that the last recovery has made; or 0 */
+    unsigned excused;       /* a bit for each backup */
     struct absence {
         uint64_t since_ns;  /* 0: the backup is there */
         uint64_t later_seq; /* a change that began after that time; or 0 */
@@ -148,7 +148,7 @@ coverage(const struct loss *loss, const char *path)
     return settings->excludes || settings->redirects ? COVERED_BY_SOME : COVERED_BY_ALL;
 }
 
-/* Find the backups that the restore will see, and their newest recovery point. */
+/* Find the backups that the recovery will see, and their newest recovery point. */
 static void
 survey_backups(struct noted_loss *noted)
 {
@@ -182,7 +182,7 @@ choose_kind(struct noted_loss *noted, enum end end)
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
 
-/* A backup that has not caught up since the last restore still has what that restore has left out. */
+/* A backup that has not caught up since the last recovery still has what that recovery has left out. */
 static bool
 may_be_ahead(unsigned backup, uint64_t point_seq)
 {
@@ -215,7 +215,7 @@ lose(enum end end)
     *noted = (struct noted_loss){ { .coverage = coverage }, world->settings,
         .have_rules_changed = world->needs_config_apply };
     survey_backups(noted);
-    if (noted->loss.point_seq <= self->restored_seq)
+    if (noted->loss.point_seq <= self->recovered_seq)
         return; /* there is no backup to speak of */
     choose_kind(noted, end);
     /* A new catalog cannot know that the empty directory of a later backup is a mount point. */
@@ -237,10 +237,10 @@ lose(enum end end)
     world->is_openviking_next = false;
 }
 
-/* ---- the restore ---------------------------------------------------------------------------- */
+/* ---- the recovery ---------------------------------------------------------------------------- */
 
 bool
-losses_need_restore(void)
+losses_need_recovery(void)
 {
     return self->pending;
 }
@@ -253,17 +253,17 @@ on_summary(void *context, const char *text)
 
     (void) context;
     if (notes)
-        sim_trace("the restore says %s", text);
+        sim_trace("the recovery says %s", text);
     if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
         self->excused |= ~self->pending->seen; /* an unread backup may have these files */
     if (json_object_get(notes, "forged"))
-        world_fail("forged", "the restore says %s", text);
+        world_fail("forged", "the recovery says %s", text);
     json_decref(summary);
     return true;
 }
 
 static uint64_t
-read_restored_seq(void)
+read_recovered_seq(void)
 {
     struct catalog *catalog = NULL;
     struct report report;
@@ -276,17 +276,17 @@ read_restored_seq(void)
 }
 
 void
-losses_restore(struct conf *conf)
+losses_recover(struct conf *conf)
 {
-    struct restore_options options = { .backup = "",
+    struct recovery_options options = { .backup = "",
         .is_consistent = self->pending->loss.is_consistent,
         .show = on_summary };
     struct report report;
 
-    if (serve_restore(conf, &options, &report) != DONE)
-        world_fail("restore", "%s", report.text);
+    if (serve_recovery(conf, &options, &report) != DONE)
+        world_fail("recovery", "%s", report.text);
     sim_disk_at_change = NULL;
-    self->restored_seq = read_restored_seq();
+    self->recovered_seq = read_recovered_seq();
     run_end(*world->rule ? END_BROKEN : END_STOP);
 }
 
@@ -296,12 +296,12 @@ losses_before_cut(void)
     const size_t length = strlen(self->logs);
     struct bytes log = { 0 };
 
-    if (self->pending && sim_disk_read(STATE "/" RESTORE_LOG, &log) && log.length > 0)
+    if (self->pending && sim_disk_read(STATE "/" RECOVERY_LOG, &log) && log.length > 0)
         snprintf(self->logs + length, sizeof self->logs - length, "%.*s\n", VIEW(bytes_view(&log)));
     bytes_free(&log);
 }
 
-/* Collect the paths of one kind of line in the restore's log. */
+/* Collect the paths of one kind of line in the recovery's log. */
 static void
 read_named(const char *start, struct snapshot *kept)
 {
@@ -318,17 +318,17 @@ read_named(const char *start, struct snapshot *kept)
 }
 
 static void
-end_restore(void)
+end_recovery(void)
 {
     struct loss *loss = &self->pending->loss;
     struct snapshot restored = { 0 };
 
     read_named("returned\tviking:/", &loss->returned);
     read_named("missing\tviking:/", &loss->missing);
-    inspect_snapshot(0, &restored);
-    world_keep(&loss->restored, &restored);
+    inspect_snapshot(0, &recovered);
+    world_keep(&loss->recovered, &recovered);
     loss->at_ns = sim_now_ns();
-    loss->next_seq = self->restored_seq;
+    loss->next_seq = self->recovered_seq;
     world_capture_loss(loss);
     world_record("m %" PRIu64 " loss\n", loss->at_ns);
     self->pending = NULL;
@@ -359,7 +359,7 @@ losses_after_run(enum end end)
 {
     if (self->pending) {
         if (end == END_STOP)
-            end_restore();
+            end_recovery();
         return;
     }
     note_absences();

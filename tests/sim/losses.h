@@ -4,7 +4,7 @@
 /*
  * losses - the primary's disk or its catalog is lost, and the operator runs `knarr recover`.
  *
- *     server ──crash──▶ loss ──▶ restore ──▶ server
+ *     server ──crash──▶ loss ──▶ recovery ──▶ server
  *                                 ▲   │ a crash: the same command again
  *                                 └───┘
  *
@@ -23,16 +23,16 @@ void losses_plan_unplug(unsigned backup);
 
 void losses_before_cut(void);    /* after each run, before a power cut changes the disks */
 void losses_after_run(enum end); /* may lose the primary */
-bool losses_need_restore(void);
-noreturn void losses_restore(struct conf *); /* a run, instead of the server */
+bool losses_need_recovery(void);
+noreturn void losses_recover(struct conf *); /* a run, instead of the server */
 void losses_plug_in(void);                   /* all disks */
 
 /* Note a client's change. A recovery point with it shows that an absent backup is behind. */
 void losses_note_change(uint64_t began_ns, uint64_t seq);
-/* Return true if the backup may have files that a restore has missed, so it needs `knarr backup accept`. */
+/* Return true if the backup may have files that a recovery has missed, so it needs `knarr backup accept`. */
 bool losses_excuse(unsigned backup);
 /*
- * Add a write to the script for each file that a restore has named as missing, because its row may
+ * Add a write to the script for each file that a recovery has named as missing, because its row may
  * wait for content until then. Return false if there is no such file.
  */
 bool losses_give_up_missing(void);

@@ -169,7 +169,7 @@ may_be_closed(void)
 }
 
 /*
- * Give up the files that a restore has missed, if the backup is ahead or counts them as lost. Return
+ * Give up the files that a recovery has missed, if the backup is ahead or counts them as lost. Return
  * true if the backup needs that.
  */
 static bool

@@ -164,8 +164,8 @@ run_server(void)
     conf = read_conf();
     if (!conf)
         run_end(END_BROKEN);
-    if (losses_need_restore())
-        losses_restore(conf);
+    if (losses_need_recovery())
+        losses_recover(conf);
     if (world->is_openviking_next)
         openviking_run(conf);
     world_record("m %" PRIu64 " start\n", sim_now_ns());

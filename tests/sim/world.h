@@ -53,7 +53,7 @@ struct simulation {
     unsigned unplugged;                         /* a bit for each backup whose disk is away */
     unsigned touched;     /* a bit for each backup that has written a segment in this run */
     unsigned may_give_up; /* a bit for each backup that has been full, or has refused a COPY */
-    unsigned may_be_contradicted; /* likewise: has its point from before a restore or an import */
+    unsigned may_be_contradicted; /* likewise: has its point from before a recovery or an import */
     unsigned locked_out;          /* a bit for each backup with files whose root key is deleted */
     struct {
         bool exists;
@@ -72,8 +72,8 @@ struct simulation {
     unsigned runs;
     bool is_openviking_next; /* OpenViking runs before the next run */
     bool is_calm;            /* the actions are done, and the faults have ended */
-    bool is_settled;         /* and the operator has given up the files that restores have missed */
-    bool is_idle;            /* and every backup is complete */
+    bool is_settled; /* and the operator has given up the files that recoveries have missed */
+    bool is_idle;    /* and every backup is complete */
 
     uint64_t changes_left; /* changes of disks until the planned crash; 0: none is planned */
     bool is_kill;

@@ -17,7 +17,7 @@
  *     prune.c       removes versions early, for the operator: see prune.h
  *     repair.c      replaces damaged content
  *
- * A restore, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders its
+ * A recovery, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders its
  * past by a rising number of its own, the arrival:
  *
  *     arrival      1        2         3        4          5         6

@@ -97,7 +97,7 @@ record_offer(struct job *job)
     job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
     row->previous_seq = job->offer.previous_seq;
     row->arrival = record_arrival(job->backup);
-    /* A change that the point already had was not under way: a restore has brought its row back. */
+    /* A change that the point already had was not under way: a recovery has brought its row back. */
     row->since_ns = record_since_ns(job->backup,
         row->seq > 0 && row->seq <= job->backup->manifest.head.point_seq ? 0 : row->changed_ns);
     point_note_change(job->backup, row);
@@ -113,8 +113,8 @@ is_same_entry(const struct message_item *old, const struct message_item *new)
 }
 
 /*
- * A restore cannot turn a keyed hash into a plain one without the content, so the row of a missing
- * file comes back without a hash. Only the old row lets a later restore find and verify the content,
+ * A recovery cannot turn a keyed hash into a plain one without the content, so the row of a missing
+ * file comes back without a hash. Only the old row lets a later recovery find and verify the content,
  * perhaps on another backup and under a former name. So we keep everything that its MAC covers,
  * unless that row promises a copy which we do not have.
  */
@@ -167,7 +167,7 @@ inherit(struct message_item *new, const struct message_item *old)
 }
 
 /*
- * Return the predecessor of a new version. A restored catalog cannot name that change. But if a point
+ * Return the predecessor of a new version. A recovered catalog cannot name that change. But if a point
  * has shown the path empty since, the predecessor is some removal between the old row and that point.
  */
 static uint64_t

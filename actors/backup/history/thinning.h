@@ -7,7 +7,7 @@
  *     -----------------    -----------------------------------------------------------
  *     keep_days            the point in force at each day's end; a path's first three
  *                            and last three versions that end on each day; a version
- *                            that a restore has left out
+ *                            that a recovery has left out
  *     two days             the point in force at each hour's end
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
@@ -67,7 +67,7 @@ struct version_facts {
     bool is_in_force;       /* the newest point has the row */
     bool is_first, is_last; /* of its day: see above. A version without content is neither */
     bool is_of_snapshot;
-    bool is_left_out; /* a restore has ended the version, and no later change of a client */
+    bool is_left_out; /* a recovery has ended the version, and no later change of a client */
 };
 
 /* For an old row, apart from the kept points. */

@@ -1,8 +1,8 @@
 /*
  * retire - hands the content that no present row needs to the history (history/expiry.c).
  *
- * The item of a content file has the series in which a row has last explained the file. A restore
- * begins a new series. So content that the restore leaves without a row has an old series, and is
+ * The item of a content file has the series in which a row has last explained the file. A recovery
+ * begins a new series. So content that the recovery leaves without a row has an old series, and is
  * set aside instead of removed.
  */
 #include "actors/backup/backup_internal.h"

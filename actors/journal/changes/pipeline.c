@@ -98,7 +98,7 @@ admit(struct journal *self, struct op *op)
 }
 
 /*
- * Refuse a change that builds on a file which a restore has lost. A backup may have the last copy.
+ * Refuse a change that builds on a file which a recovery has lost. A backup may have the last copy.
  */
 static enum outcome
 check_base(struct journal *self, const struct op *op, struct report *report)

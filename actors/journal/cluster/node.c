@@ -48,8 +48,8 @@ leaves_cluster(struct journal *self)
 }
 
 /*
- * Take the node's role. A restored node has another past than its cluster. A node that serves
- * without an election may lack changes that the backups have, as after a restore.
+ * Take the node's role. A recovered node has another past than its cluster. A node that serves
+ * without an election may lack changes that the backups have, as after a recovery.
  */
 enum outcome
 node_open(struct journal *self, bool is_forced, struct report *report)
@@ -77,7 +77,7 @@ node_open(struct journal *self, bool is_forced, struct report *report)
     } else if (!is_forced) {
         return DONE;
     }
-    journal_note_restore(self->catalog);
+    journal_note_recovery(self->catalog);
     return journal_expect_scan(self->catalog, SCAN_REPLACES, report);
 }
 

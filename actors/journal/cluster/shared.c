@@ -21,7 +21,7 @@
 
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, TERM, PROMOTION, "place/",
-    "limit/", "accepted/", "seen/", "unplaced/", "restores", "lost", "forgotten", "config_apply",
+    "limit/", "accepted/", "seen/", "unplaced/", "recoveries", "lost", "forgotten", "config_apply",
     "folder:", PLAIN_UNTIL, NODE_SETTINGS, NULL };
 
 struct sharing_numbers {

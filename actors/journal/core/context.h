@@ -47,7 +47,7 @@ struct journal {
     uint64_t pending_seq;     /* the last change of the newest checkpoint, complete or not */
     uint64_t pending_segment; /* the first segment after that change */
     uint64_t newest_seq;    /* the last change that has got a row; at a standby, the leader's seq */
-    uint64_t lost_position; /* rows up to here have no file since the last restore */
+    uint64_t lost_position; /* rows up to here have no file since the last recovery */
 
     /* Modes. */
     uint64_t dirty_ms;  /* since when the catalog needs a checkpoint; or 0 */

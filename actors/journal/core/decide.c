@@ -91,7 +91,7 @@ decide_extra_file(struct extra_file_facts f)
         f.earlier == FINDING_ASIDE || (f.is_explained && f.earlier != FINDING_LOST);
     const bool was_left_out = !f.is_accepted && f.is_first_comparison;
 
-    if (f.has_row || (!is_aside && !f.is_accepted && !f.is_known_to_restore))
+    if (f.has_row || (!is_aside && !f.is_accepted && !f.is_known_to_recovery))
         return FINDING_LOST;
     return is_aside || f.has_aside_name || was_left_out ? FINDING_ASIDE : FINDING_HELD;
 }
@@ -119,7 +119,7 @@ decide_remedy(struct remedy_facts f)
     case FINDING_DIFFERENT:
     case FINDING_CHANGED:
     case FINDING_NO_KEY: return f.is_copy ? REMEDY_CHECK_COPY : REMEDY_REPAIR_PRIMARY;
-    case FINDING_LOST: /* a restore may have left the file out on purpose */
+    case FINDING_LOST: /* a recovery may have left the file out on purpose */
         return f.is_requested ? REMEDY_REPAIR_PRIMARY : REMEDY_NONE;
     default: return REMEDY_NONE; /* only the operator can help */
     }

@@ -79,7 +79,7 @@ enum repair_action decide_repair(struct repair_facts f);
 
 struct eviction_facts {
     bool is_applying_config;
-    bool is_lost;     /* the primary has no file since a restore */
+    bool is_lost;     /* the primary has no file since a recovery */
     bool is_left_out; /* the backup does not get the file, for any reason */
     bool is_excluded_by_rule;
 };
@@ -139,9 +139,9 @@ struct extra_file_facts {
     bool has_row;              /* of a file */
     bool is_explained;         /* the backup has set the file aside, or is about to */
     bool has_aside_name;
-    bool is_accepted;         /* the place, since the last restore; or there was no restore */
-    bool is_known_to_restore; /* which has left out this place's extra files on purpose */
-    bool is_first_comparison; /* of the backup's series */
+    bool is_accepted;          /* the place, since the last recovery; or there was no recovery */
+    bool is_known_to_recovery; /* which has left out this place's extra files on purpose */
+    bool is_first_comparison;  /* of the backup's series */
 };
 
 /* LOST, HELD or ASIDE. */

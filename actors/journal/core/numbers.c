@@ -2,13 +2,13 @@
 
 #include <stdio.h>
 
-#define RESTORES "restores"
+#define RECOVERIES "recoveries"
 
 enum { ACCEPTED_NAME_BYTES = 160 };
 
-/* These numbers, followed by the id of a place, have the value that RESTORES had at the time. */
+/* These numbers, followed by the id of a place, have the value that RECOVERIES had at the time. */
 #define ACCEPTED "accepted/"
-#define SEEN_BY_RESTORE "seen/"
+#define SEEN_BY_RECOVERY "seen/"
 
 /* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
 #define MAY_HAVE_MISSING "may_have_missing/"
@@ -21,15 +21,15 @@ name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_N
 }
 
 void
-journal_note_restore(struct catalog *catalog)
+journal_note_recovery(struct catalog *catalog)
 {
-    catalog_note_number(catalog, RESTORES, catalog_number(catalog, RESTORES) + 1);
+    catalog_note_number(catalog, RECOVERIES, catalog_number(catalog, RECOVERIES) + 1);
 }
 
 uint64_t
-journal_count_restores(struct catalog *catalog)
+journal_count_recoveries(struct catalog *catalog)
 {
-    return catalog_number(catalog, RESTORES);
+    return catalog_number(catalog, RECOVERIES);
 }
 
 bool
@@ -43,8 +43,8 @@ journal_note_seen(struct catalog *catalog, const char *place_id)
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    catalog_note_number(catalog, name_for_place(SEEN_BY_RESTORE, place_id, name),
-        catalog_number(catalog, RESTORES));
+    catalog_note_number(catalog, name_for_place(SEEN_BY_RECOVERY, place_id, name),
+        catalog_number(catalog, RECOVERIES));
 }
 
 void
@@ -69,30 +69,30 @@ journal_note_accepted(struct catalog *catalog, const char *place_id, struct repo
     char name[ACCEPTED_NAME_BYTES];
 
     return catalog_set_number(catalog, name_for_place(ACCEPTED, place_id, name),
-        catalog_number(catalog, RESTORES), report);
+        catalog_number(catalog, RECOVERIES), report);
 }
 
 static bool
-is_since_last_restore(struct journal *self, const char *beginning, unsigned backup)
+is_since_last_recovery(struct journal *self, const char *beginning, unsigned backup)
 {
     struct catalog_backup row = { .place_id = "" };
     char name[ACCEPTED_NAME_BYTES];
 
     catalog_backup_find(self->catalog, self->backups[backup].name, &row);
     return catalog_number(self->catalog, name_for_place(beginning, row.place_id, name)) >=
-        catalog_number(self->catalog, RESTORES);
+        catalog_number(self->catalog, RECOVERIES);
 }
 
 bool
 journal_is_accepted(struct journal *self, unsigned backup)
 {
-    return is_since_last_restore(self, ACCEPTED, backup);
+    return is_since_last_recovery(self, ACCEPTED, backup);
 }
 
 bool
 journal_was_seen(struct journal *self, unsigned backup)
 {
-    return is_since_last_restore(self, SEEN_BY_RESTORE, backup);
+    return is_since_last_recovery(self, SEEN_BY_RECOVERY, backup);
 }
 
 uint64_t
@@ -104,7 +104,7 @@ journal_complete_seq(struct catalog *catalog)
 uint64_t
 journal_passed_seq(struct catalog *catalog)
 {
-    return catalog_number(catalog, RESTORED);
+    return catalog_number(catalog, RECOVERED);
 }
 
 enum outcome

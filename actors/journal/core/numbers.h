@@ -4,7 +4,7 @@
 /*
  * numbers - named numbers in the catalog that several parts use.
  *
- * Through these numbers, a restore or a stop leaves work for the next start. journal.h declares the
+ * Through these numbers, a recovery or a stop leaves work for the next start. journal.h declares the
  * functions for other actors.
  */
 
@@ -13,7 +13,7 @@
 #define EPOCH "epoch"             /* as in struct journal */
 #define LINEAGE "lineage"         /* part of every series */
 #define NEXT_SCAN "scan"          /* the enum scan for the next start */
-#define RESTORED "restored"       /* not 0 from a restore until the end of the next start */
+#define RECOVERED "recovered"     /* not 0 from a recovery until the end of the next start */
 #define STOPPED "stopped"         /* the epoch of the last clean stop */
 #define LOST "lost"               /* the last position before the last scan that replaces rows */
 #define IMPORTED "adopted"        /* 1: the last import was complete */
@@ -34,12 +34,12 @@
 #define NODE_WAS_MEMBER "node/was_member"
 #define PROMOTION "promotion" /* as in FOLLOW */
 
-uint64_t journal_count_restores(struct catalog *);
+uint64_t journal_count_recoveries(struct catalog *);
 /* Return true if a watched folder has a large loss that nobody has accepted. */
 bool journal_has_folder_loss(struct catalog *);
-/* Return true if there was no restore, or none since the operator has accepted the backup's place. */
+/* Return true if there was no recovery, or none since the operator has accepted the backup's place. */
 bool journal_is_accepted(struct journal *, unsigned backup);
-/* Return true if the last restore has called journal_note_seen() for the backup's place. */
+/* Return true if the last recovery has called journal_note_seen() for the backup's place. */
 bool journal_was_seen(struct journal *, unsigned backup);
 /* Return true if the last start could not list some directories of the primary. */
 bool journal_has_unlisted_directories(struct catalog *);

@@ -24,7 +24,7 @@ feed_rules_exclude(const struct journal *self, unsigned b, const struct catalog_
 }
 
 /*
- * Return true if the backup does not get the file. A row from before the scan of a restored primary
+ * Return true if the backup does not get the file. A row from before the scan of a recovered primary
  * has no file. A copy stays, as missing.
  */
 bool

@@ -6,7 +6,7 @@
  *     event                                           the place
  *     --------------------------------------------    ----------------------------------------
  *     a restart, a pause, a snapshot, another disk    goes on from its own cursor
- *     a new catalog, an import, a restore             begins a new series: all rows again, as
+ *     a new catalog, an import, a recovery             begins a new series: all rows again, as
  *     `knarr backup accept`; a damaged manifest                comparisons, and then a search for
  *     the catalog has dropped a missed tombstone        files without a row
  *     its excludes change, so it may lack files
@@ -663,8 +663,8 @@ take_cursor(struct journal *self, unsigned b, const struct message_follow *m)
  * removed the file, or the operator has gone back to an earlier state.
  *
  * An accepted place may come from anywhere, so its seqs mean nothing here until it has been compared
- * once. For any other place, each restore since its last recovery point sets a limit, unless that
- * restore has read the place.
+ * once. For any other place, each recovery since its last recovery point sets a limit, unless that
+ * recovery has read the place.
  */
 static uint64_t
 explained_until(struct journal *self, unsigned b, const struct message_follow *m)

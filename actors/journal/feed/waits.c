@@ -195,7 +195,7 @@ is_permanent(enum cause cause)
 
 /*
  * Return true if the backup must still save a recovery point, and ask the backup to do so now.
- * After `wait`, a restore must find the recovery point that the backup has reached, and no file may
+ * After `wait`, a recovery must find the recovery point that the backup has reached, and no file may
  * depend on the intake log.
  */
 static bool

@@ -7,7 +7,7 @@
  * A folder is healthy only while its watcher says so. Four things outlive a restart, in the
  * catalog:
  *
- *     the baseline    which top directory and mounts the copy belongs to. A restore ends it
+ *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the census      the files of the day; see actors/journal/rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
@@ -86,11 +86,11 @@ struct baseline_lines {
     struct bytes *text; /* NULL: clear the numbers */
 };
 
-/* Convert an identity to its stored form, and back. After a restore, the result fits no directory. */
+/* Convert an identity to its stored form, and back. After a recovery, the result fits no directory. */
 static uint64_t
-bind_to_restores(struct catalog *catalog, uint64_t identity)
+bind_to_recoveries(struct catalog *catalog, uint64_t identity)
 {
-    return identity ^ journal_count_restores(catalog);
+    return identity ^ journal_count_recoveries(catalog);
 }
 
 static void
@@ -103,7 +103,7 @@ visit_identity(void *context, const char *rest)
         return;
     name = memory_print("%s%s", self->key, rest);
     line = memory_print(FOLDER_BASELINE_LINE,
-        bind_to_restores(self->catalog, catalog_number(self->catalog, name)),
+        bind_to_recoveries(self->catalog, catalog_number(self->catalog, name)),
         rest + (*rest == '/'));
     if (self->text)
         bytes_add_text(self->text, line);
@@ -131,7 +131,7 @@ save_baseline(struct journal *self, const struct watched_folder *folder, struct 
     while (folder_baseline_next(&rest, &identity, &path)) {
         char *name = memory_print("%s%s%s", folder->baseline_key, *path ? "/" : "", path);
 
-        catalog_note_number(self->catalog, name, bind_to_restores(self->catalog, identity));
+        catalog_note_number(self->catalog, name, bind_to_recoveries(self->catalog, identity));
         free(name);
     }
     journal_commit_soon(self); /* else a crash would hold the folder's next changes */
@@ -144,7 +144,7 @@ static bool
 are_excludes_confirmed(struct journal *self, const struct watched_folder *folder)
 {
     return catalog_number(self->catalog, folder->confirmed_key) ==
-        bind_to_restores(self->catalog, folder->excludes_digest);
+        bind_to_recoveries(self->catalog, folder->excludes_digest);
 }
 
 static void
@@ -153,7 +153,7 @@ confirm_excludes(struct journal *self, const struct watched_folder *folder)
     if (are_excludes_confirmed(self, folder))
         return;
     catalog_note_number(self->catalog, folder->confirmed_key,
-        bind_to_restores(self->catalog, folder->excludes_digest));
+        bind_to_recoveries(self->catalog, folder->excludes_digest));
     journal_commit_soon(self);
 }
 

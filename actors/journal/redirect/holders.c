@@ -184,7 +184,7 @@ holders_may_ask(const struct journal *self, unsigned backup)
 
 /*
  * Find out whether the backup has a released file whose holders are unknown or not all in use. That
- * follows an import, a restore, or a change of disks.
+ * follows an import, a recovery, or a change of disks.
  */
 static void
 search(struct journal *self, unsigned backup, struct catalog_redirected *file)

@@ -105,7 +105,7 @@ order_holders(struct journal *self, struct view holders, uint64_t order[BACKUPS_
 }
 
 /*
- * List the other backups that may have a right copy. After a restore, no holder is known yet. And a
+ * List the other backups that may have a right copy. After a recovery, no holder is known yet. And a
  * file that has left its rule reaches the backups before the primary.
  */
 static size_t

@@ -71,7 +71,7 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
 
 /*
  * End the findings of a repaired file, and have the backups try the path again. A row from before a
- * restore gets a new position, because the backups have skipped that row.
+ * recovery gets a new position, because the backups have skipped that row.
  */
 static void
 note_repaired(struct journal *self, const char *path)

@@ -8,7 +8,7 @@
  *     after                                         a file with another size or time than its row
  *     ------------------------------------------    ---------------------------------------------
  *     an import (import.c)                          keeps the row
- *     a restore                                     gets a new row
+ *     a recovery                                     gets a new row
  */
 
 #include "actors/journal/replay/replay_internal.h"

@@ -154,7 +154,7 @@ renumber_if_uncertain(void *journal, const struct catalog_row *replayed)
 /*
  * Make the uncertain rows after the position newer than every row of the last run. An inspection
  * gives a row a new seq without a record, and a backup may have that row. The replay brings an older
- * state of the path back, and the backup must not take that state for a restore.
+ * state of the path back, and the backup must not take that state for a recovery.
  */
 static void
 renumber_uncertain_rows(struct journal *self, uint64_t position)
@@ -420,7 +420,7 @@ replay_close(struct journal *self)
     self->replay = NULL;
 }
 
-/* ---- for a restore ------------------------------------------------------------------- */
+/* ---- for a recovery ------------------------------------------------------------------- */
 
 /* The record of a released file's rename has neither the content nor its hash. */
 static bool

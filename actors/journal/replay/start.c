@@ -25,9 +25,9 @@
 #define ENCRYPTED "encrypted" /* catalog number: starts since encryption was turned on */
 
 enum outcome
-journal_expect_restored(struct catalog *catalog, uint64_t passed_seq, struct report *report)
+journal_expect_recovered(struct catalog *catalog, uint64_t passed_seq, struct report *report)
 {
-    catalog_note_number(catalog, RESTORED, passed_seq);
+    catalog_note_number(catalog, RECOVERED, passed_seq);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
     journal_outdate_maps(catalog);
     return journal_expect_scan(catalog, SCAN_REPLACES, report);
@@ -39,7 +39,7 @@ journal_has_stopped_cleanly(struct catalog *catalog)
     const uint64_t epoch = catalog_number(catalog, EPOCH);
 
     return epoch > 0 && catalog_number(catalog, STOPPED) == epoch &&
-        catalog_number(catalog, RESTORED) == 0 && !config_apply_is_requested(catalog) &&
+        catalog_number(catalog, RECOVERED) == 0 && !config_apply_is_requested(catalog) &&
         maps_are_current(catalog);
 }
 
@@ -182,7 +182,7 @@ open_rows(struct journal *self, struct report *report)
 }
 
 /*
- * Drop an uncertain row, for which a restore has found no copy. A tombstone with seq 0 removes no
+ * Drop an uncertain row, for which a recovery has found no copy. A tombstone with seq 0 removes no
  * copy.
  */
 static void
@@ -211,7 +211,7 @@ replay_open(struct journal *self, const struct journal_args *args, struct report
         outcome = begin_epoch(self, &epoch, report);
     if (outcome != DONE)
         return outcome;
-    if (catalog_number(self->catalog, RESTORED) > 0)
+    if (catalog_number(self->catalog, RECOVERED) > 0)
         catalog_rows_incomplete(self->catalog, "", INT64_MAX, give_up_row, self->catalog);
     self->epoch = epoch;
     primary_begin_epoch(self);
@@ -225,6 +225,6 @@ replay_open(struct journal *self, const struct journal_args *args, struct report
     maps_open(self);
     config_apply_open(self);
     if (outcome == DONE) /* committed with the checkpoint at the end */
-        outcome = catalog_set_number(self->catalog, RESTORED, 0, report);
+        outcome = catalog_set_number(self->catalog, RECOVERED, 0, report);
     return outcome == DONE ? replay_begin(self, report) : outcome;
 }

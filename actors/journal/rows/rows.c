@@ -170,7 +170,7 @@ changed_row(struct journal *self, const struct op *op, struct view attributes)
 
 /*
  * Return true if the change removes or moves the rows below its path. Rows below an empty directory
- * belong to files that a restore has lost, and stay.
+ * belong to files that a recovery has lost, and stay.
  */
 static bool
 takes_tree(const struct op *op)

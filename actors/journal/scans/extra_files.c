@@ -5,7 +5,7 @@
  *     recorded as written    lost: the removal from the primary bypassed the server
  *     not recorded           held: the origin of the file is unknown
  *
- * After a restore, the records are incomplete. A backup retires the files that the restore explains
+ * After a recovery, the records are incomplete. A backup retires the files that the recovery explains
  * by itself (actors/backup/decide.h). Every other extra file then counts as lost, until the operator
  * accepts the backup.
  *
@@ -42,7 +42,7 @@ classify(struct journal *self, unsigned backup, const char *path, bool has_row, 
         .is_explained = is_explained,
         .has_aside_name = strstr(strrchr(path, '/'), ASIDE_INFIX),
         .is_accepted = journal_is_accepted(self, backup),
-        .is_known_to_restore = journal_was_seen(self, backup),
+        .is_known_to_recovery = journal_was_seen(self, backup),
         .is_first_comparison = record->listed != record->series,
     });
 }
@@ -54,7 +54,7 @@ is_aside(struct view path)
 }
 
 /*
- * Record a backup's file that the primary lacks. The row of a file that a restore has missed is
+ * Record a backup's file that the primary lacks. The row of a file that a recovery has missed is
  * hidden from the clients, and protects the copy until the operator accepts the backup.
  */
 static void

@@ -28,7 +28,7 @@ void extras_found(struct journal *, unsigned backup, const char *path, uint64_t 
     enum extra_kind);
 /* Record that the backup keeps a file which the primary lacks. */
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
-/* Drop the rows of the files that a restore has missed, once no backup can have these files. */
+/* Drop the rows of the files that a recovery has missed, once no backup can have these files. */
 void extras_give_up_missing(struct journal *);
 void on_prune_files(void *, struct envelope *);
 

@@ -1,7 +1,7 @@
 #include "actors/server/places/primary.h"
 
 #include "actors/journal/journal.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
@@ -342,7 +342,7 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
 
 /*
  * Record that the configured backups may be older than this new catalog. Then an empty place may be
- * a mount point, and an extra file of a backup may be a lost file, as after a restore.
+ * a mount point, and an extra file of a backup may be a lost file, as after a recovery.
  */
 static enum outcome
 record_older_backups(const struct conf *conf, struct catalog *catalog, struct report *report)
@@ -351,7 +351,7 @@ record_older_backups(const struct conf *conf, struct catalog *catalog, struct re
     enum outcome outcome = DONE;
 
     if (!journal_passed_seq(catalog))
-        journal_note_restore(catalog);
+        journal_note_recovery(catalog);
     for (size_t b = 0; b < conf->backup_count && outcome == DONE; b++) {
         older_name(conf->backups[b].name, name);
         outcome = catalog_set_number(catalog, name, 1, report);
@@ -394,7 +394,7 @@ inherit_runs(struct startup *self, struct catalog *catalog)
 
 /*
  * Record in the last run that this catalog may lack changes that the backups have: it is new, or
- * belongs to a node that no election has chosen. A restore has left its own record.
+ * belongs to a node that no election has chosen. A recovery has left its own record.
  */
 static void
 note_lacking_changes(struct startup *self, struct catalog *catalog)
@@ -613,7 +613,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
  * new epoch.
  */
 enum outcome
-primary_commit_restore(const struct conf *conf, struct restore_destination *target,
+primary_commit_recovery(const struct conf *conf, struct recovery_destination *target,
     struct report *report)
 {
     const uint64_t highest =

@@ -11,7 +11,7 @@
  *
  * A start without a catalog, or with one that is older than the files, would take whatever is on
  * the primary for the truth, and copy a damaged file over its good copies. So it stops, and leaves
- * the work to a restore, which has the hashes from the manifests. The configuration alone decides
+ * the work to a recovery, which has the hashes from the manifests. The configuration alone decides
  * this, because a backup that is unmounted, slow or at a worker still has its manifest. Only if no
  * backup keeps a manifest does the start import the files.
  *
@@ -61,9 +61,9 @@ enum outcome primary_accept(const struct conf *, struct workspace *, struct repo
 /* Lock the primary's directory. REFUSED: the server of another workspace has the lock. */
 enum outcome primary_lock(const struct conf *, struct workspace *, struct report *);
 
-/* Commit the catalog of a restore, and write the primary's marker. */
-struct restore_destination;
-enum outcome primary_commit_restore(const struct conf *, struct restore_destination *,
+/* Commit the catalog of a recovery, and write the primary's marker. */
+struct recovery_destination;
+enum outcome primary_commit_recovery(const struct conf *, struct recovery_destination *,
     struct report *);
 
 #endif

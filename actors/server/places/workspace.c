@@ -192,19 +192,19 @@ workspace_read_text(const char *directory, const char *name, char *text, size_t 
 }
 
 enum outcome
-workspace_set_restoring(const struct workspace *workspace, const char *command,
+workspace_set_recovering(const struct workspace *workspace, const char *command,
     struct report *report)
 {
     const int directory =
         disk->openat(AT_FDCWD, workspace->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     const int fd =
-        command ? disk->openat(directory, RESTORING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+        command ? disk->openat(directory, RECOVERING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     const bool is_done = command
         ? fd >= 0 && disk_write_all(fd, command, strlen(command) + 1, 0) == 0 && disk->sync(fd) == 0
-        : disk->unlinkat(directory, RESTORING, 0) == 0;
+        : disk->unlinkat(directory, RECOVERING, 0) == 0;
     const enum outcome outcome = is_done && disk->sync(directory) == 0
         ? DONE
-        : report_errno(report, errno, "cannot change %s/" RESTORING, workspace->directory);
+        : report_errno(report, errno, "cannot change %s/" RECOVERING, workspace->directory);
 
     if (fd >= 0)
         disk->close(fd);
@@ -214,16 +214,16 @@ workspace_set_restoring(const struct workspace *workspace, const char *command,
 }
 
 enum outcome
-workspace_check_restored(const char *directory, struct report *report)
+workspace_check_recovered(const char *directory, struct report *report)
 {
     char command[NAME_BYTES_MAX + 1];
-    const int error = workspace_read_text(directory, RESTORING, command, sizeof command);
+    const int error = workspace_read_text(directory, RECOVERING, command, sizeof command);
 
     if (error != 0 && error != ENOENT)
-        return report_errno(report, error, "cannot read %s/" RESTORING, directory);
+        return report_errno(report, error, "cannot read %s/" RECOVERING, directory);
     if (!command[0])
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "a restore was interrupted, so the primary has only a part of its files. To go on: %s",
+        "a recovery was interrupted, so the primary has only a part of its files. To go on: %s",
         command);
 }

@@ -40,10 +40,10 @@ void workspace_take_reserve(const struct workspace *);
 /* The start of a small file, such as the pid in `lock`, as a text. Returns 0, or errno with "". */
 int workspace_read_text(const char *directory, const char *name, char *text, size_t capacity);
 
-#define RESTORING "restoring" /* a file with the command, until the restore has ended */
-enum outcome workspace_set_restoring(const struct workspace *,
+#define RECOVERING "recovering" /* a file with the command, until the recovery has ended */
+enum outcome workspace_set_recovering(const struct workspace *,
     const char *command /* NULL: ended */, struct report *);
 /* REFUSED while the primary has only a part of its files. */
-enum outcome workspace_check_restored(const char *directory, struct report *);
+enum outcome workspace_check_recovered(const char *directory, struct report *);
 
 #endif

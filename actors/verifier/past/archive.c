@@ -122,7 +122,7 @@ archive_selects(const struct archive_backup *backup, struct view name)
     return name.length == 0 || view_is(name, backup->conf->name);
 }
 
-/* A place that hangs must not delay each file of a restore. So a slow failure starts a backoff. */
+/* A place that hangs must not delay each file of a recovery. So a slow failure starts a backoff. */
 enum outcome
 archive_ask(struct archive_backup *self, struct fiber *fiber, struct view question,
     struct bytes *answer, struct report *report)

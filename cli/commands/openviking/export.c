@@ -285,7 +285,7 @@ run(struct exporting *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "a server runs on %.200s: stop the server first", conf->workspace);
     if (outcome == DONE)
-        outcome = workspace_check_restored(self->workspace.directory, report);
+        outcome = workspace_check_recovered(self->workspace.directory, report);
     if (outcome == DONE)
         outcome = primary_load_known(conf, &self->workspace, &self->known, report);
     if (outcome == DONE && self->known.is_known)

@@ -25,7 +25,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define RESTORE_HINT "After a lost disk, first run: knarr recover --config %s"
+#define RECOVERY_HINT "After a lost disk, first run: knarr recover --config %s"
 
 enum { POLL_US = 100000, POLLS_MAX = 3000, POLLS_AFTER_END = 100 };
 
@@ -271,7 +271,7 @@ start_process(struct move *self)
     if (!spawn(self, &how, words, environ, &child))
         return false;
     if (!await_port(s3->host, s3->port, child))
-        return MOVE_FAIL(self, "knarr does not start; the reason is in %s. " RESTORE_HINT, how.log,
+        return MOVE_FAIL(self, "knarr does not start; the reason is in %s. " RECOVERY_HINT, how.log,
             self->knarr_file);
     printf("Started knarr as process %d, with the log %s.\n", (int) child, how.log);
     return true;
@@ -284,7 +284,7 @@ start_service(struct move *self, const char *verb)
     const struct conf_s3 *s3 = &self->own->s3;
 
     if (!service_systemctl(self, service->scope, verb, service->unit))
-        return MOVE_FAIL(self, "%s. " RESTORE_HINT, move_text(self, "%s", self->report.text),
+        return MOVE_FAIL(self, "%s. " RECOVERY_HINT, move_text(self, "%s", self->report.text),
             self->knarr_file);
     printf("Started knarr as the service %s.\n", service->unit);
     return await_port(s3->host, s3->port, 0) ||

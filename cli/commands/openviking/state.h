@@ -14,7 +14,7 @@
  *                                           a directory is {}, and a link is {"link": TARGET}
  *
  * The primary gets the new pieces, then the list, then the removals of old pieces. So each recovery
- * point has a complete snapshot, and a restore takes the bucket from such a point
+ * point has a complete snapshot, and a recovery takes the bucket from such a point
  * (base/names/object.h). Only a *marked* workspace is saved, so the empty index on a new disk never
  * replaces the snapshot.
  *

@@ -1,25 +1,25 @@
 /*
  * extract - `recover [PATH] --to DIR`: only the files, without a server.
  *
- * An ordinary restore runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
+ * An ordinary recovery runs in a hidden workspace inside DIR, with a plain primary, and tree.c then
  * moves the files up. The workspace stays until nothing is missing, and allows the next run in DIR.
  * That run begins with a new catalog, and fetches only what neither DIR nor the primary has. So it
  * does not matter where the last run has stopped.
  *
  * No byte of the backup changes. After a crash, its last changes may be only in its intake log. A copy
- * of the log is then redone in the workspace, and the restore reads these files first.
+ * of the log is then redone in the workspace, and the recovery reads these files first.
  */
 #include "cli/commands/recover/recover_internal.h"
 
 #include "actors/backup/intake/intake.h"
 #include "actors/policy/rules.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/server/serve.h"
 #include "base/disk.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
 #include "base/names/uri.h"
-#include "cli/output/restored.h"
+#include "cli/output/recovered.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
@@ -140,7 +140,7 @@ redo_log(struct recovery *self, const char *copy)
     return outcome;
 }
 
-/* ---- the restore --------------------------------------------------------------------------- */
+/* ---- the recovery --------------------------------------------------------------------------- */
 
 static bool
 is_unused_name(const char *name, const char *from, const char *to)
@@ -167,7 +167,7 @@ begin_directory(struct recovery *self, const char *directory, const char *worksp
         return outcome;
     lock = open(workspace, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (lock >= 0 && disk->lock(lock, LOCK_EX) != 0 && errno == EWOULDBLOCK)
-        return recovery_refuse(self, "another restore is writing to %.200s", directory);
+        return recovery_refuse(self, "another recovery is writing to %.200s", directory);
     return lock >= 0 && remove_below(directory, STATE)
         ? DONE
         : report_errno_at(&self->report, errno, workspace, "cannot write to %.200s", workspace);
@@ -225,8 +225,8 @@ make_settings(struct recovery *self, const struct conf *old, const char *directo
 static bool
 keep_log(const char *directory)
 {
-    char *log = memory_print("%s" STATE "/" RESTORE_LOG, directory);
-    char *kept = memory_print("%s/" INTERNAL_PREFIX "-" RESTORE_LOG, directory);
+    char *log = memory_print("%s" STATE "/" RECOVERY_LOG, directory);
+    char *kept = memory_print("%s/" INTERNAL_PREFIX "-" RECOVERY_LOG, directory);
     struct stat found;
     const bool is_ok = stat(log, &found) == 0 && found.st_size > 0
         ? rename(log, kept) == 0
@@ -238,25 +238,25 @@ keep_log(const char *directory)
 }
 
 static enum outcome
-restore_files(struct recovery *self, struct extraction *extraction, struct restored *restored)
+recover_files(struct recovery *self, struct extraction *extraction, struct recovered *recovered)
 {
     const bool has_log = self->draft.disk && has(self->probe->backups->place, "/" INTAKE_NAME);
-    char *copy = has_log ? memory_print("%s" LOG_COPY, restored->workspace) : NULL;
-    struct restore_options options = { .backup = self->draft.name,
+    char *copy = has_log ? memory_print("%s" LOG_COPY, recovered->workspace) : NULL;
+    struct recovery_options options = { .backup = self->draft.name,
         .redone_directory = copy,
         .is_consistent = self->is_consistent,
         .takes_unlisted = self->takes_unlisted,
         .at_ns = self->at_ns,
         .overwrites = true,
         .extraction = extraction,
-        .show = restored_show,
-        .context = restored };
+        .show = recovered_show,
+        .context = recovered };
     enum outcome outcome = copy ? redo_log(self, copy) : DONE;
 
     if (outcome == DONE)
-        outcome = serve_restore(self->conf, &options, &self->report);
+        outcome = serve_recovery(self->conf, &options, &self->report);
     free(copy);
-    progress_end(&restored->progress);
+    progress_end(&recovered->progress);
     if (options.has_hung) {
         fputs("knarr recover: the backup does not answer. Repeat the command.\n", stderr);
         fflush(NULL);
@@ -267,10 +267,10 @@ restore_files(struct recovery *self, struct extraction *extraction, struct resto
 
 /* Fill the directory. `has_all` false: another run may bring more. */
 static enum outcome
-fill_directory(struct recovery *self, struct extraction *extraction, struct restored *restored,
+fill_directory(struct recovery *self, struct extraction *extraction, struct recovered *recovered,
     bool *has_all)
 {
-    const char *directory = restored->workspace;
+    const char *directory = recovered->workspace;
     char *records = memory_print("%s" RECORDS, directory);
     struct tree *tree;
     enum outcome outcome = tree_open(&tree, directory, records, &self->report);
@@ -278,7 +278,7 @@ fill_directory(struct recovery *self, struct extraction *extraction, struct rest
     extraction->find = tree_find;
     extraction->context = tree;
     if (outcome == DONE)
-        outcome = restore_files(self, extraction, restored);
+        outcome = recover_files(self, extraction, recovered);
     *has_all = !extraction->has_faults;
     if (outcome == DONE)
         outcome =
@@ -356,7 +356,7 @@ extract(struct recovery *self)
     char *directory = places_absolute(self->to);
     struct conf *old = settings_of_old_server(self);
     const uint64_t unread = find_unread(self, old);
-    struct restored restored = { directory, self->wants_json, .is_only_files = true,
+    struct recovered recovered = { directory, self->wants_json, .is_only_files = true,
         .lacks_changes = unread != 0, .is_ok = unread == 0 };
     enum outcome outcome =
         directory ? DONE : recovery_refuse(self, "the home directory is unknown");
@@ -369,11 +369,11 @@ extract(struct recovery *self)
     if (outcome == DONE)
         outcome = make_settings(self, old, directory);
     if (outcome == DONE)
-        outcome = fill_directory(self, &extraction, &restored, &has_all);
+        outcome = fill_directory(self, &extraction, &recovered, &has_all);
     for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
         if (unread >> b & 1)
             advise_unread(self, &old->backups[b]);
-    if (outcome == DONE && !(restored.is_ok && has_all))
+    if (outcome == DONE && !(recovered.is_ok && has_all))
         outcome = recovery_refuse(self, "files may be missing or old%s",
             has_all ? "" : ". If you repeat the command, it fetches only the rest");
     conf_free(&old);

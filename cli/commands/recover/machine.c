@@ -112,7 +112,7 @@ check_catalog(struct recovery *self)
         : DONE;
 }
 
-/* A primary may have survived its ov.conf. Only an ordinary restore of the same files may use it. */
+/* A primary may have survived its ov.conf. Only an ordinary recovery of the same files may use it. */
 static enum outcome
 check_primary(struct recovery *self)
 {
@@ -201,7 +201,7 @@ change_owner(const char *path, const struct stat *found, int type, struct FTW *p
 
 /*
  * Give the backup to the server's user, who has another number on each machine. The top comes
- * last, so an interrupted change goes on. exFAT has no owners, so a failure is left to the restore.
+ * last, so an interrupted change goes on. exFAT has no owners, so a failure is left to the recovery.
  */
 static void
 give_backup(const struct recovery *self)

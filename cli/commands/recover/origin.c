@@ -13,7 +13,7 @@
 #include "actors/backup/manifest.h"
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
-#include "actors/restore/location.h"
+#include "actors/recovery/location.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
@@ -291,7 +291,7 @@ find_key(struct recovery *self, const struct conf *present, const struct kit_lis
         return DONE;
     return ask_for_key(self,
         is_encrypted ? "Root key (not shown)"
-                     : "Root key (not shown; Enter: restore the files without the settings)");
+                     : "Root key (not shown; Enter: recover the files without the settings)");
 }
 
 /* ---- the kit ------------------------------------------------------------------------------- */
@@ -424,7 +424,7 @@ origin_check_kit(struct recovery *self, const struct conf *conf)
     if (encrypted)
         return recovery_refuse(self,
             "the backup's settings have no encryption, but the backup '%s' is encrypted. So these "
-            "settings are outdated or forged. Restore from that backup, or add --unverified",
+            "settings are outdated or forged. Recover from that backup, or add --unverified",
             encrypted);
     fputs("note: the backup has no encryption, so the key cannot verify the files.\n", stderr);
     return DONE;

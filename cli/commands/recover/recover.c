@@ -46,7 +46,7 @@ recovery_say(const struct recovery *self, const char *format, ...)
  * its own because it gives up root, which we still need to start the service.
  */
 static int
-restore_files(const struct recovery *self)
+recover_files(const struct recovery *self)
 {
     char *program = program_beside("knarr"), time[MOMENT_BYTES];
     const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name, "--fence",
@@ -138,16 +138,16 @@ static bool
 can_start(const struct recovery *self)
 {
     char *state = memory_print("%s/" INTERNAL_PREFIX "/catalog.db", self->conf->workspace);
-    char *restoring = memory_print("%s/" INTERNAL_PREFIX "/" RESTORING, self->conf->workspace);
-    const bool can = places_exists(state) && !places_exists(restoring);
+    char *recovering = memory_print("%s/" INTERNAL_PREFIX "/" RECOVERING, self->conf->workspace);
+    const bool can = places_exists(state) && !places_exists(recovering);
 
     free(state);
-    free(restoring);
+    free(recovering);
     return can;
 }
 
 /*
- * Start the service only after a complete restore. Else the operator may want another attempt,
+ * Start the service only after a complete recovery. Else the operator may want another attempt,
  * or must first replace what an intruder knows. After a failure, a workspace that `could_start`
  * before may have got no file.
  */
@@ -239,7 +239,7 @@ recover_from_location(struct recovery *self)
     if (outcome != DONE || self->to)
         return admin_end(outcome, &self->report);
     could_start = can_start(self);
-    status = restore_files(self);
+    status = recover_files(self);
     conclude(self, status, could_start);
     return (enum exit_code) status;
 }
@@ -283,7 +283,7 @@ announce_fence(struct recovery *self, const struct conf_backend *backup)
 static enum exit_code
 rebuild_primary(struct recovery *self, const struct conf_backend *named)
 {
-    struct restore_options how = { .backup = named ? named->name : "",
+    struct recovery_options how = { .backup = named ? named->name : "",
         .fences = self->fences,
         .is_consistent = self->is_consistent,
         .takes_unlisted = self->takes_unlisted,
@@ -293,7 +293,7 @@ rebuild_primary(struct recovery *self, const struct conf_backend *named)
     if (check_not_served(self) != DONE || (self->fences && announce_fence(self, named) != DONE))
         return admin_end(REFUSED, &self->report);
     self->conf->allows_plain |= self->is_unverified;
-    return recovery_run(self->conf, &how);
+    return recover_or_drill(self->conf, &how);
 }
 
 static enum exit_code

@@ -16,7 +16,7 @@
  */
 
 #include "actors/encryption/kit.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "backends/place/place.h"
 #include "base/memory.h"
 #include "cli/setup/draft.h"
@@ -135,7 +135,7 @@ struct tree;
 enum outcome tree_open(struct tree **, const char *top, const char *records, struct report *);
 void tree_close(struct tree **); /* also after a failed open */
 bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
-/* Move the files of a restored workspace into the tree. Each failure is named, and clears the flag. */
+/* Move the files of a recovered workspace into the tree. Each failure is named, and clears the flag. */
 enum outcome tree_deliver(struct tree *, const char *workspace, const char *path, bool *has_all,
     struct report *);
 

@@ -7,6 +7,6 @@
 #include "cli/line/call.h"
 
 /* Recover or drill as the server's user, and print the progress and the result. */
-enum exit_code recovery_run(struct conf *, struct restore_options *);
+enum exit_code recover_or_drill(struct conf *, struct recovery_options *);
 
 #endif

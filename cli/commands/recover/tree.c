@@ -1,7 +1,7 @@
 /*
  * tree - the directory of `recover --to`, which gets the tree that `knarr get -r` would give.
  *
- * The restore writes into a hidden primary. A primary stores a symbolic link as a small file,
+ * The recovery writes into a hidden primary. A primary stores a symbolic link as a small file,
  * escapes some parts of S3 keys, and leaves the times of most directories to the catalog. So we
  * deliver the files one by one, as their rows say.
  *
@@ -41,7 +41,7 @@ struct pending {
 struct tree {
     const char *top;
     int top_fd, primary_fd;
-    struct catalog *delivered, *restored;
+    struct catalog *delivered, *recovered;
     struct pending *pending; /* children first */
     bool has_all;
 };
@@ -288,7 +288,7 @@ deliver_file(struct tree *self, const struct catalog_row *row, const struct spot
     int error;
 
     if (disk->statat(self->primary_fd, row->path + 1, &found) != 0 || !S_ISREG(found.st_mode))
-        return 0; /* the restore has found the file in place */
+        return 0; /* the recovery has found the file in place */
     if (examine(self, spot, row->path, NULL, &present)) {
         if (memcmp(present.hash, row->hash, CONTENT_HASH_BYTES) == 0)
             return 0;
@@ -384,7 +384,7 @@ name_if_surplus(void *tree, const struct catalog_row *record)
     struct catalog_row row;
     struct stat found;
 
-    if (catalog_row_get(self->restored, record->path, &row))
+    if (catalog_row_get(self->recovered, record->path, &row))
         return;
     spot = spot_open(self, record->path, false);
     if (spot.parent >= 0 && disk->statat(spot.parent, spot.name, &found) == 0)
@@ -398,15 +398,15 @@ tree_deliver(struct tree *self, const char *workspace, const char *path, bool *h
 {
     char *primary = memory_print("%s/viking", workspace);
     char *state = memory_print("%s/" INTERNAL_PREFIX, workspace);
-    enum outcome outcome = catalog_open(&self->restored, state, report);
+    enum outcome outcome = catalog_open(&self->recovered, state, report);
 
     self->has_all = *has_all;
     self->primary_fd = disk->openat(AT_FDCWD, primary, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
     if (outcome == DONE && self->primary_fd < 0)
         outcome = report_errno_at(report, errno, primary, "cannot open %.200s", primary);
     if (outcome == DONE)
-        catalog_rows(self->restored, "/", "", INT_MAX, deliver_row, self);
-    if (outcome == DONE && catalog_is_broken(self->restored, report))
+        catalog_rows(self->recovered, "/", "", INT_MAX, deliver_row, self);
+    if (outcome == DONE && catalog_is_broken(self->recovered, report))
         outcome = RETRY;
     if (outcome == DONE && self->has_all)
         catalog_rows(self->delivered, path, "", INT_MAX, name_if_surplus, self);
@@ -416,7 +416,7 @@ tree_deliver(struct tree *self, const char *workspace, const char *path, bool *h
     *has_all = self->has_all;
     if (self->primary_fd >= 0)
         disk->close(self->primary_fd);
-    catalog_close(&self->restored);
+    catalog_close(&self->recovered);
     free(primary);
     free(state);
     return outcome;

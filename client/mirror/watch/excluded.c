@@ -8,7 +8,7 @@
  *     `accept` has done the same
  *     a whole comparison has found no such entry
  *
- * The server remembers the confirmation until the excludes change, or the primary is restored.
+ * The server remembers the confirmation until the excludes change, or the primary is recovered.
  * Meanwhile such entries simply go, for example if a rename has moved files under a pattern.
  */
 

@@ -1,7 +1,7 @@
 /*
  * guard - keeps the server's files where the directory may be the wrong one.
  *
- * sources.c gives the guard the top, if that is new or another one, or if the primary was restored;
+ * sources.c gives the guard the top, if that is new or another one, or if the primary was recovered;
  * and each mount that is gone. The server may have the only copy of a file there. The comparison then
  * narrows the guard down, because each listing replaces a directory by its entries that differ:
  *

@@ -62,7 +62,7 @@ report_top(struct watcher *self, int error)
 
 /*
  * Open the top, and begin again if it is another directory now. With a new server, the events stay
- * valid, but the copy may come from a restore. False: no usable top.
+ * valid, but the copy may come from a recovery. False: no usable top.
  */
 static bool
 follow_top(struct watcher *self)
@@ -224,7 +224,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has with other content, such as %.*s",
             self->top,
-            self->guarded ? "is new, restored or without its disk"
+            self->guarded ? "is new, recovered or without its disk"
                           : "has lost many files while nobody watched",
             differing, differing == 1 ? "path" : "paths", (int) strcspn(example, "\n"), example);
         return HEALTH_FOLDER_DIFFERS;

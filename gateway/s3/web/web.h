@@ -8,7 +8,7 @@
  *
  *     { "owner": "default", "uri": "s3://photos", "acl": "public-read", "policy": TEXT, "cors": XML }
  *
- * So backups, a restore and a cluster have the settings, and no gateway keeps an old copy.  A request
+ * So backups, a recovery and a cluster have the settings, and no gateway keeps an old copy.  A request
  * without a key names no account.  So the first account with a setting owns the name of the bucket.
  *
  * The functions return false after a refusal.

@@ -206,7 +206,7 @@ a_file_is_hashed_if_the_hash_matters(void)
         { SAME_CONTENT | NEW_MODE, IDENTIFY_BY_MANIFEST, "only a new mode" },
         { SAME_CONTENT | SAME_SEQ | LATER_TIME, IDENTIFY_BY_HASH, "the copy was touched" },
         { SAME_CONTENT | SAME_SEQ | FOR_REPAIR, IDENTIFY_BY_HASH, "a repair" },
-        { SAME_CONTENT | SAME_SEQ | OLD_SERIES, IDENTIFY_BY_HASH, "after a restore" },
+        { SAME_CONTENT | SAME_SEQ | OLD_SERIES, IDENTIFY_BY_HASH, "after a recovery" },
         { SAME_CONTENT, IDENTIFY_BY_HASH, "a new write of the same bytes" },
         { SAME_CONTENT | INLINED, IDENTIFY_NOT, "these bytes are already here" },
         { ANNOUNCED, IDENTIFY_BY_HASH, "the last attempt may have written the file" },
@@ -214,7 +214,7 @@ a_file_is_hashed_if_the_hash_matters(void)
         { ANNOUNCED | INLINED, IDENTIFY_BY_HASH, "a second write may fail" },
         { ANNOUNCED | LATER_TIME, IDENTIFY_NOT, "the time shows another file" },
         { SAME_CONTENT | SAME_ETAG, IDENTIFY_BY_ETAG, "the same bytes, in a bucket" },
-        { FIRST_PASS | SAME_ETAG, IDENTIFY_BY_ETAG, "an outdated object after a restore" },
+        { FIRST_PASS | SAME_ETAG, IDENTIFY_BY_ETAG, "an outdated object after a recovery" },
         { FIRST_PASS | OTHER_ETAG, IDENTIFY_BY_HASH, "a replaced object" },
         { FIRST_PASS | SAME_ETAG | OTHER_SIZE, IDENTIFY_BY_HASH, "a truncated object" },
         { FOR_REPAIR | SAME_ETAG, IDENTIFY_BY_HASH, "damage may leave the ETag unchanged" },
@@ -252,7 +252,7 @@ a_comparison_destroys_only_files_that_the_backup_can_explain(void)
         { FIRST_PASS | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
         { FIRST_PASS | NO_COPY, DISPOSAL_SET_ASIDE, "an unknown file" },
         { FIRST_PASS | SAME_SEQ, DISPOSAL_SET_ASIDE, "a copy from another history" },
-        { FIRST_PASS | LATER_TIME, DISPOSAL_SET_ASIDE_NEWER, "a restore has missed the copy" },
+        { FIRST_PASS | LATER_TIME, DISPOSAL_SET_ASIDE_NEWER, "a recovery has missed the copy" },
         { FOR_REPAIR | LATER_TIME, DISPOSAL_DESTROY, "within a series, the seq decides" },
         { FIRST_PASS | FOREIGN | LATER_TIME | ANNOUNCED, DISPOSAL_SET_ASIDE, "a torn write" },
         { FIRST_PASS | FOREIGN | RIGHT, DISPOSAL_DESTROY, "the same content with another key" },
@@ -289,11 +289,11 @@ an_explained_file_becomes_a_version_or_is_set_aside(void)
         { WITHOUT_ROW, 0, 11, 30, DISPOSAL_DESTROY, "a client has removed the file" },
         { WITHOUT_ROW, 0, 11, 0, DISPOSAL_SET_ASIDE, "a term of zero" },
         { WITHOUT_ROW | FOREIGN, 0, 11, 30, DISPOSAL_HOLD, "another program has edited the copy" },
-        { WITHOUT_ROW, 0, 10, 30, DISPOSAL_HOLD, "the restore has not seen the change" },
+        { WITHOUT_ROW, 0, 10, 30, DISPOSAL_HOLD, "the recovery has not seen the change" },
         { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, DISPOSAL_SET_ASIDE, "an unrecorded upload" },
         { LATER_TIME, 5, 11, 30, DISPOSAL_DESTROY, "the operator has gone back" },
         { LATER_TIME, 5, 11, 0, DISPOSAL_SET_ASIDE_NEWER, "the same with a term of zero" },
-        { LATER_TIME, 5, 10, 30, DISPOSAL_SET_ASIDE_NEWER, "the restore has missed the version" },
+        { LATER_TIME, 5, 10, 30, DISPOSAL_SET_ASIDE_NEWER, "the recovery has missed the version" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -406,9 +406,9 @@ a_prior_goes_after_the_recovery_point_or_in_a_full_place(void)
             "perhaps the last copy of a present file" },
         { { .is_passed = true, .is_moved = true }, DISPOSAL_DESTROY, "the rename is complete" },
         { { .is_passed = true, .is_of_old_series = true }, DISPOSAL_DESTROY,
-            "a replaced version from before a restore" },
+            "a replaced version from before a recovery" },
         { { .is_passed = true, .is_moved = true, .is_of_old_series = true }, DISPOSAL_SET_ASIDE,
-            "a restore may have lost the new name" },
+            "a recovery may have lost the new name" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)

@@ -113,7 +113,7 @@ a_name_is_never_used_again(void)
 }
 
 static void
-content_without_a_row_after_a_restore_is_set_aside(void)
+content_without_a_row_after_a_recovery_is_set_aside(void)
 {
     begin(0);
     stop_backup();
@@ -201,7 +201,7 @@ a_comparison_explains_only_the_same_file_or_its_next_change(void)
         { "the same content", "old", PUT, 0, { 0 }, true, true },
         { "its copy has failed", "old", PUT, 0, { 0 }, false, false },
         { "a new key", "new", PUT, 5, { 0 }, true, true },
-        { "a restore has lost the file", "old", PUT, 5, { .lost = true }, true, false },
+        { "a recovery has lost the file", "old", PUT, 5, { .lost = true }, true, false },
         { "an older version", "new", PUT, 4, { 0 }, true, false },
         { "a version of a fork", "new", PUT, 9, { .previous_seq = 4 }, true, false },
         { "the next change", "", REMOVE, 9, { .previous_seq = 5 }, true, true },
@@ -256,8 +256,8 @@ static const struct test tests[] = {
     { "a former target keeps its content under a new key",
         a_former_target_keeps_content_under_a_new_key },
     { "the name of a content file is never used again", a_name_is_never_used_again },
-    { "content without a row after a restore is set aside",
-        content_without_a_row_after_a_restore_is_set_aside },
+    { "content without a row after a recovery is set aside",
+        content_without_a_row_after_a_recovery_is_set_aside },
     { "content below a directory that becomes a file leaves in the same session",
         content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session },
     { "a hostile server destroys no content at a worker with keep_days",

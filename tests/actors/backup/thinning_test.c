@@ -83,7 +83,7 @@ the_first_and_last_versions_of_a_day_stay_for_the_term(void)
         { { NOON, true, .is_first = true }, 720, false, false, "after the term" },
         { { NOON, true, .is_last = true }, 2, true, true, "the last version so far" },
         { { NOON, true, .is_last = true }, 719, true, true, "a last version" },
-        { { NOON, true, .is_left_out = true }, 719, true, true, "a restore has left it out" },
+        { { NOON, true, .is_left_out = true }, 719, true, true, "a recovery has left it out" },
         { { NOON, .is_passed = false }, 900, false, true, "a future point may have the row" },
         { { NOON, .is_passed = false }, 0, true, false, "a full place waits for no point" },
         { { NOON, .is_in_force = true }, 719, true, true, "but keeps its last point" },

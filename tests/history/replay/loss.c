@@ -34,7 +34,7 @@ is_around_returned(const struct node *top, const struct loss *loss)
     return false;
 }
 
-/* Return the oldest version that a plain restore may bring back. */
+/* Return the oldest version that a plain recovery may bring back. */
 static size_t
 oldest_version(const struct replay *self, const struct node *node, const struct loss *loss,
     size_t at_point)
@@ -58,7 +58,7 @@ allow(struct possibilities *set, const struct value *value)
 
 /* Allow the versions that the backups may give. A removed directory returns without a word. */
 static void
-allow_restored(const struct replay *self, const struct node *node, const struct loss *loss,
+allow_recovered(const struct replay *self, const struct node *node, const struct loss *loss,
     struct possibilities *set)
 {
     const bool is_covered = loss->coverage(loss, node->path) == COVERED_BY_ALL;
@@ -77,7 +77,7 @@ allow_restored(const struct replay *self, const struct node *node, const struct 
 }
 
 /*
- * Return true if the primary's file must survive the loss of the catalog. A restore knows a write
+ * Return true if the primary's file must survive the loss of the catalog. A recovery knows a write
  * that no backup has by its time. A renamed file keeps its old time, and is then only set aside.
  */
 static bool
@@ -89,7 +89,7 @@ is_kept(const struct node *node, const struct loss *loss, const struct value *va
 }
 
 static void
-restore_path(struct replay *self, struct node *node, const struct loss *loss)
+recover_path(struct replay *self, struct node *node, const struct loss *loss)
 {
     struct possibilities set = { .is_anything = node->now.is_anything };
     const size_t first_new = node->version_count;
@@ -98,7 +98,7 @@ restore_path(struct replay *self, struct node *node, const struct loss *loss)
         if (is_kept(node, loss, node->now.at[i].value))
             allow(&set, node->now.at[i].value);
         else
-            allow_restored(self, node, loss, &set);
+            allow_recovered(self, node, loss, &set);
     node->was_missing |= snapshot_find(&loss->missing, node->path) != NULL;
     node->now.count = 0; /* each possible value becomes a new version */
     node->now.is_anything = false;
@@ -121,11 +121,11 @@ check_renamed(struct replay *self, const struct node *node, const struct loss *l
     if (!path || loss->is_consistent || loss->coverage(loss, path) != COVERED_BY_ALL ||
         loss->coverage(loss, node->path) != COVERED_BY_ALL)
         return;
-    for (size_t i = 0; i < loss->restored.count; i++)
-        if (value_is(file, &loss->restored.at[i]))
+    for (size_t i = 0; i < loss->recovered.count; i++)
+        if (value_is(file, &loss->recovered.at[i]))
             return;
     violations_add(self->violations, RULE_LOST,
-        "%s: acknowledged as %s, but the restore has brought it under no name", path, node->path);
+        "%s: acknowledged as %s, but the recovery has brought it under no name", path, node->path);
 }
 
 void
@@ -137,5 +137,5 @@ replay_lose(struct replay *self, const struct loss *loss)
             check_renamed(self, node, loss);
     for (struct node *node = self->tree.first; node; node = node->next_in_tree)
         if (*node->path)
-            restore_path(self, node, loss);
+            recover_path(self, node, loss);
 }

@@ -7,7 +7,7 @@
  *     replay.c            runs changes, and compares the primary
  *     replay_backups.c    finds the version of a path that a backup shows
  *     replay_point.c      checks the recovery point of a backup
- *     loss.c              runs a loss of the primary, with its restore
+ *     loss.c              runs a loss of the primary, with its recovery
  */
 
 #include "tests/history/replay/replay.h"

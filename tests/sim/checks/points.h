@@ -4,7 +4,7 @@
 /*
  * points - a backup that has had a recovery point must always have one (I14), because the primary
  * may die at any moment. The exceptions are those of I14: a full place, a bucket that refuses a
- * COPY, and a past that a restore, an import or a half-done change has rewritten.
+ * COPY, and a past that a recovery, an import or a half-done change has rewritten.
  *
  * This file checks that a point exists. The checker of histories then checks that the point is true,
  * and that the backup has its content (tests/history/replay/replay_point.c).

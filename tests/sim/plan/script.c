@@ -19,7 +19,7 @@ enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
 /* Rot would destroy versions, and so hide their loss. */
 #define HISTORY \
     .faults = ~BIT(ACTION_ROT), .has_stores = true, .workers_per_mille = 300, .keeps_versions = true
-/* Rot would excuse a restore that lacks a file. */
+/* Rot would excuse a recovery that lacks a file. */
 #define LOSSES \
     .faults = ~BIT(ACTION_ROT), .has_stores = true, .workers_per_mille = 200, .has_losses = true
 

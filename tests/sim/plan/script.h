@@ -40,7 +40,7 @@ enum action_kind {
     /* Only some scenarios have the following kinds. */
     ACTION_BLOCK,  /* for `lasts_ms`, the device fails for files with the name in `step` */
     ACTION_LOSS,   /* the primary or its catalog is lost when this run ends, by `amount` */
-    ACTION_UNPLUG, /* likewise, a backup's disk leaves until some time after the restore */
+    ACTION_UNPLUG, /* likewise, a backup's disk leaves until some time after the recovery */
     ACTION_KINDS
 };
 
@@ -77,7 +77,7 @@ struct scenario {
     bool keeps_versions;           /* backups have keep_days, and hours and days pass */
     bool has_groups;  /* many clients wait for small writes, and single files fail on backups */
     bool has_returns; /* backups often leave the configuration, and return */
-    bool has_losses;  /* of the primary or its catalog, each with a restore */
+    bool has_losses;  /* of the primary or its catalog, each with a recovery */
     bool rules_paths; /* policies match directories, and clients rename many directories */
 };
 

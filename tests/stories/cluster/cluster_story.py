@@ -364,7 +364,7 @@ if __name__ == "__main__":
         ("a node with another key gets nothing", wrong_key),
         ("a node with an empty mount point refuses to start", empty_mount_point),
     ("verify removes the temporary files that a crash has left on any node", leftovers),
-    ("without any catalog, a restore on one node brings the cluster back", all_catalogs_lost),
+    ("without any catalog, a recovery on one node brings the cluster back", all_catalogs_lost),
     ("a node that has lost its catalog refuses to start, and then takes the leader's files", lost_catalog),
         ("a peer at an endpoint without keys cannot pose as a node", false_node),
         ("settings that a cluster cannot have are refused", refused_settings),

@@ -67,9 +67,9 @@ def fill_and_rest(knarr, meter):
     at_most(rest, 2, "a minute of rest")
     at_most(meter.bill(knarr.restart), 50, "a restart")
     knarr.stop()
-    at_most(meter.bill(knarr.restore), 1200, "a restore")
+    at_most(meter.bill(knarr.restore), 1200, "a recovery")
     downloads = [request.path for request in meter.bill(knarr.start).about("file") if request.downloaded]
-    same([path for path in downloads if "?versioning" not in path], [], "the start after a restore")
+    same([path for path in downloads if "?versioning" not in path], [], "the start after a recovery")
 
 
 def metered(story, **settings):
@@ -109,7 +109,7 @@ stories = [
     ("a lone change costs the same with versioning", metered(versioned)),
     ("steady writes share their segments, and end in a recovery point", metered(steady_writes)),
     ("a file that keeps failing costs no segment", metered(failing_file)),
-    ("a fill and a restore cost about a request for each file, and rest costs only the marker", metered(fill_and_rest)),
+    ("a fill and a recovery cost about a request for each file, and rest costs only the marker", metered(fill_and_rest)),
 ]
 
 if __name__ == "__main__":

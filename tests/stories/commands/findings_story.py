@@ -399,7 +399,7 @@ stories = [
     ("a scan ends after a damaged manifest is written again", lost_manifest),
     ("a drill makes findings", drilled),
     ("a manifest or marker that fails a drill is repaired, or shows in the status", drilled_manifest),
-    ("a wrong copy in a drill starts a scan, and a restore of nothing fails", beyond_the_sample),
+    ("a wrong copy in a drill starts a scan, and a recovery of nothing fails", beyond_the_sample),
     ("writing clients cause no finding", under_load),
     ("an unreadable directory is a finding", unreadable_directory),
 ]

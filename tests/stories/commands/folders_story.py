@@ -485,7 +485,7 @@ def missed_removals(site):
     same((content_of(on(site, "primary", "d1/f1")), os.path.exists(on(site, "primary", "d2"))), (b"an edit", False))
     make(site, {name: MANY[name] for name in MANY if name.startswith("d0/") and name != "d0/f0"})
     remove(site, "d3/f3")
-    has(site.refused("wait"), "such as d0/f0")  # the last file of a slow restore is not given up
+    has(site.refused("wait"), "such as d0/f0")  # the last file of a slow recovery is not given up
     assert not os.path.exists(on(site, "primary", "d3/f3"))
     make(site, {"elsewhere": MANY["d0/f0"]})
     is_exact(site)
@@ -1186,14 +1186,14 @@ stories = [
     ("wait and drill cover the folder, and name unsent files", wait_covers_the_folder),
     ("wait finds the changes that cause no event", wait_finds_silent_changes),
     ("wait holds no removal that the watcher has seen", wait_holds_no_seen_removal),
-    ("only the watcher changes the copy, and a restore names the get", only_the_watcher),
+    ("only the watcher changes the copy, and a recovery names the get", only_the_watcher),
     ("a large file delays no other file, and no rename", large_file),
     ("in sync mode, a paused backup does not stop the watcher", paused_backup),
     ("knarr's own places in the folder are left out, also a new place", own_places),
     ("the folders of ov.conf follow reloads and restarts", configured),
     ("an empty folder removes nothing, also after a restart", emptied),
     ("a first comparison removes and replaces nothing until accept", first_comparison),
-    ("after a restore, the folder removes nothing until accept", after_a_restore),
+    ("after a recovery, the folder removes nothing until accept", after_a_restore),
     ("a large loss stops no copying, and is a problem until accept", large_loss),
     ("removals and changes of kind follow", removals),
     ("folder add resolves the path, and the watcher follows no link in it", swapped_top),
@@ -1231,15 +1231,15 @@ slow_stories = [
     ("a file that never comes to rest costs little reading", restless_files),
     ("a directory that is mounted twice follows under both names", directory_with_two_names),
     ("a closed database comes back whole", database),
-    ("a sparse image needs only the space of its blocks, also on a backup and in a restore", sparse_image),
+    ("a sparse image needs only the space of its blocks, also on a backup and in a recovery", sparse_image),
     ("a file that grows by a hole takes no more space", growing_image),
     ("an encrypted primary needs space for the holes, too", encrypted_image),
     ("a database and its journal wait together", companions),
     ("a folder leaves a part of the primary's disk free", small_disk),
-    ("a folder works with encryption, a redirect and a restore", features_meet),
+    ("a folder works with encryption, a redirect and a recovery", features_meet),
     ("a folder and a mount may come later, and an unmount removes nothing", mounts),
     ("an overflow, a killed server and an open file lose nothing", lost_events),
-    ("a restore says that a watcher has lagged", lag_in_a_restore),
+    ("a recovery says that a watcher has lagged", lag_in_a_restore),
     ("a killed watcher starts again, and unreadable paths are a finding", unreadable),
     ("after random writes, renames and removals, the backup equals the folder", random_work),
     ("too few inotify watches are a finding, and the watcher polls instead", few_watches),

@@ -615,7 +615,7 @@ stories = [
     ("import reads an unchanged file only once", reads_once),
     ("a file that changes during the read replaces nothing, but a file may grow", files_in_use),
     ("import leaves out the places of knarr, by any path", own_places),
-    ("links come back as links, also from a copy, a version and a restore", links),
+    ("links come back as links, also from a copy, a version and a recovery", links),
     ("links become files and directories, and get writes through no link", links_change),
     ("get names the links that exFAT cannot store", links_on_exfat),
     ("get names the files that exFAT cannot tell apart, and overwrites none", names_on_exfat),

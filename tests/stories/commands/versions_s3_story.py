@@ -14,7 +14,7 @@ from costs import Meter
 from encrypt_story import follow_advice
 from encryption_story import SECRET, configure as encrypt
 from page_routes_story import encrypted
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_story import objects, on, store
 from services import Ceph
 from support import content_of, has, main, same, tree

@@ -81,5 +81,5 @@ if __name__ == "__main__":
     main((
         ("writes, renames and removals call no syncfs, with and without versions", plain),
         ("the same holds with encryption", encrypted),
-        ("after knarr wait, a restore needs no intake log", after_sync_wait),
+        ("after knarr wait, a recovery needs no intake log", after_sync_wait),
     ))

@@ -490,7 +490,7 @@ stories = [
     ("an encrypted workspace shows no hash, not even an older one", no_plain_hash),
     ("after encryption, a backup's manifest and index show no plain hash", no_plain_hash_of_a_backup),
     ("existing files get rows and hashes, and can be repaired", imported),
-    ("the scan after a restore does not record damage", scan_after_a_restore),
+    ("the scan after a recovery does not record damage", scan_after_a_restore),
     ("an encrypted copy of another file is neither served nor used", swapped),
     ("a right copy is used while its mode or name is pending", pending_mode_and_name),
     ("damage on the primary replaces no right copy", damage_replaces_no_copy),

@@ -372,7 +372,7 @@ stories = [
     ("no change builds on a file that has lost all bytes", emptied),
     ("a repair takes the right copy from a backup that waits for the damaged file", right_but_pending),
     ("the right copy is found under its old name, also after a restart", renamed_and_paused),
-    ("a restore takes a damaged file from another backup", not_restored),
+    ("a recovery takes a damaged file from another backup", not_restored),
 ]
 
 if __name__ == "__main__":

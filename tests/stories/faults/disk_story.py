@@ -112,7 +112,7 @@ def log_gives_way(site):
 
 
 def restored_files(site):
-    """Lose the primary, and return the files of a restore."""
+    """Lose the primary, and return the files of a recovery."""
     site.stop(signal.SIGKILL)
     shutil.rmtree(site.path("data"))
     site.knarr("recover")
@@ -472,8 +472,8 @@ stories = [
     ("a backup on a full disk falls behind, and catches up when there is space", backup_full),
     ("the intake log gives its space to a file that needs it", log_gives_way),
     ("a backup without space for its manifest replaces no copy", no_space_for_the_manifest),
-    ("a file that is renamed while its backup is full comes back in a restore", renames_on_a_full_backup),
-    ("a removal makes space on a full backup, and then holds in a restore", removal_from_a_full_backup(0)),
+    ("a file that is renamed while its backup is full comes back in a recovery", renames_on_a_full_backup),
+    ("a removal makes space on a full backup, and then holds in a recovery", removal_from_a_full_backup(0)),
     ("a full backup acknowledges no removal that its manifest lacks", removal_from_a_full_backup(30)),
     ("the server starts with a full backup", backup_full_at_start),
     ("a backup that becomes read-only catches up when it is writable", backup_read_only),

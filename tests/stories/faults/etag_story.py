@@ -59,7 +59,7 @@ def no_downloads(site, service):
         assert downloads(proxy)
         site.start()
         site.in_sync()
-        same(downloads(proxy), [], "the comparison after a restore")
+        same(downloads(proxy), [], "the comparison after a recovery")
         check_files(service, "f")
 
 

@@ -108,7 +108,7 @@ def files_with_server(site):
         site.stop(signal.SIGKILL)
         far.hang()
         os.rename(site.path("data"), site.path("dead"))
-        has(site.knarr("recover", code=1), "restored 1 file", "'far' was not seen")
+        has(site.knarr("recover", code=1), "recovered 1 file", "'far' was not seen")
 
 
 def hangs_at_the_start(site):

@@ -10,7 +10,7 @@ import time
 
 import paths  # noqa: F401
 from proxy import Proxy
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_api_story import ENCRYPTED, MIB, with_bucket
 from s3_api_support import ALL, Client, Reply, after, configure, md5, quote
 from s3_story import store
@@ -407,7 +407,7 @@ stories = [
     ("a signed form that breaks a condition bans no address", a_signed_form_is_no_guess),
     ("forged sizes of parts show no memory of the gateway", forged_parts_show_no_memory),
     ("tags follow uploads in parts and copies", tags_follow_the_object),
-    ("settings, tags and 2 KB of metadata survive a restore", all_survives_a_restore),
+    ("settings, tags and 2 KB of metadata survive a recovery", all_survives_a_restore),
     ("settings, tags and metadata survive an encrypted restore", lambda site: all_survives_a_restore(site, ENCRYPTED)),
 ]
 slow_stories = [

@@ -160,7 +160,7 @@ main([
     ("a directory in the way of a file is a problem", blocked),
     ("a file that the server cannot read is a problem", unreadable),
     ("versions without their key, or with damage, are a problem", versions),
-    ("a restore ends the problem of lost files", lost),
+    ("a recovery ends the problem of lost files", lost),
     ("free space brings the recovery point back", no_recovery_point),
     ("an overdue scan is a problem", overdue),
 ])

@@ -8,7 +8,7 @@ import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from health_support import doctor, ends_ok, expect, follow
 from proxy import Proxy
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_answers_story import error
 from s3_story import ROOT, objects, on, store
 from services import Ceph
@@ -267,7 +267,7 @@ stories = [
     ("all changes of archived files reach the backup", behind_archive(changes)),
     ("all changes of archived files reach an encrypted backup", behind_archive(lambda *scene: changes(*scene, True))),
     ("all changes of archived files reach a backup with versions", behind_archive(lambda *scene: changes(*scene, keep_days=7))),
-    ("checks and a restore name archived files, and go on", behind_archive(checks_and_restore)),
+    ("checks and a recovery name archived files, and go on", behind_archive(checks_and_restore)),
     ("an archived copy gets a new key", behind_archive(new_key)),
     ("a read takes another copy, or names the archived object", behind_archive(reads)),
     ("an archived manifest is written again, also after a restart", behind_archive(archived_manifest)),

@@ -112,7 +112,7 @@ def refused_start(site):
         os.rename(site.path("unmounted"), site.path(lost))
         site.knarr("doctor")
     shutil.rmtree(site.path("data/viking"))
-    replace(site.path("data/.knarr/restoring"), "knarr recover")
+    replace(site.path("data/.knarr/recovering"), "knarr recover")
     follow(site, expect_refusal(site, "start_refused", "was interrupted"), "knarr recover")
     site.start()
     ends_ok(site)

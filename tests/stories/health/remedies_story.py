@@ -191,9 +191,9 @@ main([
     ("a remedy that removes files lists them first, and then has --yes", foreign_file),
     ("a repair names the files that it cannot bring back, and no name becomes a command", lost_files),
     ("a backup that is ahead has a remedy of its own", backup_ahead),
-    ("the status leads from a refused start to the restore", refused_start),
+    ("the status leads from a refused start to the recovery", refused_start),
     ("a renamed folder goes on with its copy and its excludes", renamed_folder),
     ("another directory with the same name does not take over a missing folder", namesake_of_a_folder),
     ("a lost folder comes back", lost_folder),
-    ("backup add names the restore from a lost server's backup", own_backup),
+    ("backup add names the recovery from a lost server's backup", own_backup),
 ])

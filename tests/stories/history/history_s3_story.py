@@ -5,7 +5,7 @@ import re
 
 import paths  # noqa: F401
 from history_story import BEFORE, backups_go_on, primary_has, two_states
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_story import objects, on, store
 from services import Ceph
 from support import backup, has, main, same
@@ -36,7 +36,7 @@ def emptied(site, service):
 
 
 def explained(site, service, days):
-    """The restore does not see the bucket, which has missed a removal."""
+    """The recovery does not see the bucket, which has missed a removal."""
     home = backup("a", site.path("a"))
     site.configure([home, store(service, "b", keep_days=days)])
     site.start()
@@ -59,7 +59,7 @@ def explained(site, service, days):
 
 
 stories = [
-    ("after a restore, a bucket keeps a removed file as a version", on(Ceph, lambda site, service: explained(site, service, 30))),
+    ("after a recovery, a bucket keeps a removed file as a version", on(Ceph, lambda site, service: explained(site, service, 30))),
     ("with a term of zero, the bucket sets that file aside", on(Ceph, lambda site, service: explained(site, service, 0))),
     ("an earlier time comes back from a bucket without versioning", on(Ceph, from_the_manifest)),
     ("a versioned bucket gives an earlier time after an intruder has removed every object", on(Ceph, emptied)),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The history needs no primary: restores beside kept versions, `restore --at` without a server, and an independent reader."""
+"""The history needs no primary: recoveries beside kept versions, `recover --at` without a server, and an independent reader."""
 
 import glob
 import hashlib
@@ -14,7 +14,7 @@ import manifest
 from encryption_story import configure as encrypt
 from redirect_story import extensions, rule
 from remote_story import FAR, Worker
-from restore_story import lose_primary
+from recover_story import lose_primary
 from support import backup, content_of, has, main, replace, same, tree, until
 from versions_story import ROOT, moment
 
@@ -57,7 +57,7 @@ def two_states(site):
 
 
 def backups_go_on(site, expected):
-    """Assert that the backups follow the restored primary, and that a further restore gives its files."""
+    """Assert that the backups follow the restored primary, and that a further recovery gives its files."""
     site.start()
     site.write(ROOT + "same", "goes on")
     site.in_sync()
@@ -142,7 +142,7 @@ def primary_with_files(site):
     site.configure([disk(site)])
     before, _ = two_states(site)
     has(site.refused("recover", "--at", before), "--overwrite")
-    has(site.refused("recover", "--at", "9d", "--overwrite"), "nothing can be restored")
+    has(site.refused("recover", "--at", "9d", "--overwrite"), "nothing can be recovered")
     primary_has(site, AFTER)
     has(site.knarr("recover", "--at", before, "--overwrite"), "aside (3)")
     primary_has(site, BEFORE)
@@ -287,7 +287,7 @@ def independent_reader(site):
 
 
 stories = [
-    ("a restore brings no kept version back, and leaves the history right", only_the_present),
+    ("a recovery brings no kept version back, and leaves the history right", only_the_present),
     ("an export shows no kept version", exported),
     ("no kept version stands in for a damaged copy or manifest", damaged),
     ("a file stays removed if the manifest has lost the removal", lost_removal),

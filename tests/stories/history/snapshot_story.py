@@ -10,7 +10,7 @@ import paths  # noqa: F401
 import manifest
 from clock_story import LIBRARIES, fake_clock_environment, set_clock
 from encryption_story import configure as encrypt
-from restore_story import lose_primary
+from recover_story import lose_primary
 from support import LeftOut, backup, flaky, has, main, same, until
 
 STATE = "s3://openviking-state/"
@@ -57,7 +57,7 @@ def dead_disk(configure, loses_catalog=True, **more):
         site.in_sync()
         fall_behind(site)
         site.stop()
-        has(site.knarr("drill", "--all"), "a restore would bring 4 files")
+        has(site.knarr("drill", "--all"), "a recovery would bring 4 files")
         lose_primary(site, catalog=loses_catalog)
         site.steer("b.control", "")
         for _ in range(2):

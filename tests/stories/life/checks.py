@@ -9,7 +9,7 @@ import re
 from installation import poll
 
 BUSY_STATES = {"filling", "syncing", "behind"}
-FAILING_NOTES = {"backups", "forged", "key", "key_copy", "no_kit", "missing", "older", "uncertain"}  # of a restore
+FAILING_NOTES = {"backups", "forged", "key", "key_copy", "no_kit", "missing", "older", "uncertain"}  # of a recovery
 
 
 def compare(life, kind, expected, found, optional=()):
@@ -34,13 +34,13 @@ def lagging_in_a_pause(life, found):
 
 
 def names_a_paused_new_disk(life, text):
-    """A pause may come before a new disk has a manifest. A restore must then name that backup, and end with 1."""
+    """A pause may come before a new disk has a manifest. A recovery must then name that backup, and end with 1."""
     return life.is_reconfigured and any(life.has_done("replace_disk", name) and "the manifest of '%s' is missing" % name in text
                                       for name in life.paused)
 
 
 def misses_only_pending_files(life, text):
-    """A pause may come between a row and its content. A restore must then name that file, and end with 1."""
+    """A pause may come between a row and its content. A recovery must then name that file, and end with 1."""
     missing = re.findall(r"^    viking://resources/(\S+)$", text.partition("none of the backups that were read has an intact copy")[2], re.M)
     faults = FAILING_NOTES.intersection(re.findall(r"^(\w+) \([\d,]+\): ", text, re.M))
     return missing and faults == {"missing"} and life.model.backups <= life.paused and all(
@@ -53,15 +53,15 @@ def backups_restore_the_model(life):
         code, text = clone.run("recover")
         clone.start()
         found, modes = clone.files(), clone.modes()
-    # The recovery point follows a removal after a moment. Until then, a restore brings the file back, and names the file.
+    # The recovery point follows a removal after a moment. Until then, a recovery brings the file back, and names the file.
     returned = text.partition("removed after the last recovery point")[2].split()
     extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
-    compare(life, "restore differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
+    compare(life, "recovery differs", life.model.files, found, {*optional, *extra, *lagging_in_a_pause(life, found)})
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
     if code != 0 and not optional and not names_a_paused_new_disk(life, text) and not misses_only_pending_files(life, text):
-        life.fail("complete restore fails", text)
+        life.fail("complete recovery fails", text)
 
 
 def mount_points_are_unused(life):
@@ -106,7 +106,7 @@ def verify_finds_nothing(life):
 
 
 def loss_is_within_the_lag(life, found):
-    """After a restore, each path has a state from the time since all backups were last complete."""
+    """After a recovery, each path has a state from the time since all backups were last complete."""
     for path, difference in life.model.files.differences(found).items():
         if not is_recent_state(life, path, found):
             life.fail("loss exceeds the lag", "%s is %s" % (path, difference))

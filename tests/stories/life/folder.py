@@ -53,7 +53,7 @@ def has_arrived(life):
 
 
 def settle(life, may_be_held=False):
-    """Only a restore from lagging backups justifies `accept`."""
+    """Only a recovery from lagging backups justifies `accept`."""
     def is_mirrored():
         if has_arrived(life):
             return True
@@ -70,7 +70,7 @@ def settle(life, may_be_held=False):
 
 
 def await_watcher(life):
-    """The watcher may rightly hold a change that it did not see: after a restore, or because the folder has only a few files."""
+    """The watcher may rightly hold a change that it did not see: after a recovery, or because the folder has only a few files."""
     poll(lambda: not re.search("^(starting|comparing|stopped) ", life.real.site.knarr("folder", "list"), re.M), "the watcher watches")
 
 

@@ -1,6 +1,6 @@
 """healing - undo all faults, as an operator would. Then `status --check` must end with 0.
 
-Only damage justifies a remedy, and so does a restore that has reported lost files. The operator runs it only if the status names it.
+Only damage justifies a remedy, and so does a recovery that has reported lost files. The operator runs it only if the status names it.
 Every other fault must heal by itself. So a false alarm fails the test, and so does a problem without a working remedy.
 """
 

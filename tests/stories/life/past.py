@@ -13,7 +13,7 @@ import race
 from installation import files_below, modes_below
 from model import ROOT, Files, is_within
 
-UNCOVERED = re.compile("no backup reaches|no backup's history goes back|nothing can be restored|keeps no versions")
+UNCOVERED = re.compile("no backup reaches|no backup's history goes back|nothing can be recovered|keeps no versions")
 
 
 def is_announced(path, text):
@@ -21,7 +21,7 @@ def is_announced(path, text):
 
 
 def doubted_paths(text):
-    """A client prints a sentence for each path, and a restore without a server prints a list."""
+    """A client prints a sentence for each path, and a recovery without a server prints a list."""
     return re.findall(r"/resources/(\S+) may have had", text) + re.findall(r"/resources/(\S+)", text.partition("uncertain (")[2])
 
 
@@ -87,7 +87,7 @@ def restore_in_place(life, mark):
     is_right_or_says_so(life, mark, result, {**modes.differences(real.modes()), **files.differences(life.model.files)})
 
 
-def restore_without_primary(life, mark):
+def recover_without_primary(life, mark):
     """The model does not follow, so the life must end afterwards."""
     real = life.real
     real.stop()
@@ -95,7 +95,7 @@ def restore_without_primary(life, mark):
     real.erase("data")
     result = real.run("recover", "--at", mark.time)
     files = modes = {}
-    if not re.search("nothing can be restored|keeps no versions", result[1]):
+    if not re.search("nothing can be recovered|keeps no versions", result[1]):
         real.start()
         files, modes = real.files(), real.modes()
     is_right_or_says_so(life, mark, result, differences_from(mark, files, modes))

@@ -32,12 +32,12 @@ TOUR = """
     dump dump.sql running; dump dump-2.sql killed; tidy running; mount_excluded folder/b/1.txt 10; mount_disk;
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
-    take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; restore files settled;
+    take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; recover files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
-    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; restore all racing
+    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing
 """
 
 # Short lives that have failed before.
@@ -52,7 +52,7 @@ REGRESSIONS = {
 }
 BUCKET_REGRESSIONS = {
     "knarr key encrypt waits until a returning bucket has retired its removed files": """
-        begin sw plain; write 1.txt 300; write 2.txt 70000; mark; restart; remove_backup s; restore all settled; move 2.txt 3.txt;
+        begin sw plain; write 1.txt 300; write 2.txt 70000; mark; restart; remove_backup s; recover all settled; move 2.txt 3.txt;
         remove 1.txt; encrypt; add_backup s""",
 }
 

@@ -67,7 +67,7 @@ def end(life):
     if life.marks:
         write(life, "note", "8")  # without a server, only a later change shows that a backup has reached a time
         life.real.site.in_sync()
-        past.restore_without_primary(life, life.marks[len(life.marks) // 2])
+        past.recover_without_primary(life, life.marks[len(life.marks) // 2])
 
 
 # ---- clients ---------------------------------------------------------------------------------
@@ -206,8 +206,8 @@ def daily_change(life, server):
     yield
     if server == "killed":
         life.real.start()
-    # After a restore, the watcher keeps the server's files until a first comparison. The kill may come before that.
-    folder.settle(life, may_be_held=server == "killed" and life.has_done("restore"))
+    # After a recovery, the watcher keeps the server's files until a first comparison. The kill may come before that.
+    folder.settle(life, may_be_held=server == "killed" and life.has_done("recover"))
 
 
 def save(life, path, size, server="running"):
@@ -250,7 +250,7 @@ def mount_excluded(life, path, size):
         folder.put(life, path, b"e" * int(size))
     shutil.rmtree(folder.local(life, "folder/" + folder.EXCLUDED))
     life.real.start()
-    folder.settle(life, may_be_held=life.has_done("restore"))
+    folder.settle(life, may_be_held=life.has_done("recover"))
 
 
 def mount_disk(life):
@@ -592,7 +592,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     real.erase(LOST_DIRECTORIES[part])
     code, text = command()
     if code != 0 and not is_lagging:
-        life.fail("complete restore fails", text)
+        life.fail("complete recovery fails", text)
     real.start()
     for name in sorted(set(life.model.backups) - {fenced}) if fenced else ():
         real.knarr("backup", "resume", name)
@@ -608,7 +608,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     folder.settle(life, may_be_held=is_lagging)
 
 
-def restore(life, part, timing):
+def recover(life, part, timing):
     lose(life, part, timing, lambda: life.real.run("recover"))
 
 
@@ -636,7 +636,7 @@ def lose_catalog(life):
     shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
     code, text = life.real.run("recover")
     if code != 0:
-        life.fail("complete restore fails", text)
+        life.fail("complete recovery fails", text)
     life.real.start()
     heal(life)
 
@@ -688,7 +688,7 @@ STEPS = [
     Row("clients", 1, chmod, "{parent} {mode}"),
     Row("races", 1, overwrite),
     Row("races", 1, kill_server, "racing"),
-    Row("races", 1, restore, "all racing"),
+    Row("races", 1, recover, "all racing"),
     Row("races", 1, recover_consistent, "racing"),
     Row("uploads", 1, begin_upload, "{path} {style}", later="finish_upload {path}"),
     Row("uploads", 0, finish_upload),
@@ -720,7 +720,7 @@ STEPS = [
     Row("full_disks", 4, fill, "{backup} {blocks}", later="free {backup}"),
     Row("full_disks", 0, free),
     Row("full_disks", 2, write, "{file} 0"),  # needs no block, so it fits where the manifest does not
-    Row("full_disks", 2, restore, "all lagging"),
+    Row("full_disks", 2, recover, "all lagging"),
     Row("full_disks", 1, fill_primary, "{blocks} calm"),
     Row("full_disks", 1, fill_primary, "{blocks} cut"),
     Row("backups", 1, remove_backup, "{backup}", later="add_backup {backup}"),
@@ -739,8 +739,8 @@ STEPS = [
     Row("maintenance", 1, prune, "{backup}"),
     Row("mistakes", 1, mark, later="undo {number}"),
     Row("mistakes", 0, undo),
-    Row("losses", 1, restore, "all {timing}"),
-    Row("losses", 1, restore, "files {timing}"),
+    Row("losses", 1, recover, "all {timing}"),
+    Row("losses", 1, recover, "files {timing}"),
     Row("losses", 1, recover_consistent, "{timing}"),
     Row("losses", 1, lose_catalog),
     Row("takeovers", 1, take_over, "{backup} {timing}"),

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""After a restore, a backup has files that the primary lacks. Those that the restore explains raise no alarm and stay
+"""After a recovery, a backup has files that the primary lacks. Those that the recovery explains raise no alarm and stay
 for a while. All others stay where they are, and count as lost."""
 
 import datetime
@@ -11,7 +11,7 @@ import signal
 import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from redirect_story import await_released, extensions
-from restore_story import lose_primary
+from recover_story import lose_primary
 from support import backup, content_of, flaky, has, main, needs_no_worker, replace, same, tree, until
 from versions_story import moment
 
@@ -144,7 +144,7 @@ def returns_after_transfers(site):
 
 
 def excluded_everywhere(site):
-    """The restore reports the log as missing, but nobody has to look for it on 'off'."""
+    """The recovery reports the log as missing, but nobody has to look for it on 'off'."""
     logs = [extensions("log")]
     site.configure([disk(site, "a", excludes=logs), disk(site, "off", excludes=logs)])
     site.start()
@@ -174,7 +174,7 @@ def missing_on_the_absent_disk(site):
 
 
 def missing_comes_back(site, is_redirected=False):
-    """Until it reads 'off', the restore knows only the keyed hash of the missing file."""
+    """Until it reads 'off', the recovery knows only the keyed hash of the missing file."""
     redirects = [{**extensions("zip"), "target": ["off"]}] if is_redirected else []
     encrypt(site, disk(site, "a", excludes=[extensions("zip")]), disk(site, "off"), agfs={"redirects": redirects})
     site.start()
@@ -401,7 +401,7 @@ def no_rollback_without_a_term(site):
     os.rename(site.path("a.away"), site.path("a"))
     has(site.refused("recover", "--from", "zero", "--at", early), "keeps no versions")
     same(contents_below(site, "data/viking/default"), [])
-    has(site.knarr("recover", "--at", early), "restored 2 files")
+    has(site.knarr("recover", "--at", early), "recovered 2 files")
 
 
 def after_the_point(site):
@@ -455,7 +455,7 @@ def download(site, *words):
 
 
 def past_stays_certain(site, new_key=None):
-    """'a' is complete at each time, so no answer needs a doubt. 'off' misses some changes, and the restore."""
+    """'a' is complete at each time, so no answer needs a doubt. 'off' misses some changes, and the recovery."""
     def note_state():
         site.knarr("wait", "--on", "a")
         states[datetime.datetime.now().astimezone().isoformat()] = download(site)
@@ -507,7 +507,7 @@ def written_again(site):
 
 
 def forward_again(site):
-    """The rows that the first restore has brought back are only seconds older than the ones that it left out."""
+    """The rows that the first recovery has brought back are only seconds older than the ones that it left out."""
     site.configure([disk(site, "a", 30)])
     site.start()
     write_all(site, "file")
@@ -555,7 +555,7 @@ def unseen_write(site):
 
 
 def reported_as_missing(site):
-    """The only backup with the file is not even configured, so the restore gives the file up."""
+    """The only backup with the file is not even configured, so the recovery gives the file up."""
     home = disk(site, "a", excludes=[extensions("zip")])
     site.configure([home, disk(site, "b", 30)])
     site.start()
@@ -615,8 +615,8 @@ stories = [
     ("a redirected file needs no second restore if the catalog has survived", holder_returns),
     ("a new key leaves no forged row of a missing file", missing_and_a_new_key),
     ("a returning target sets removed content aside", redirected),
-    ("after a restore, two disks go on taking turns", taking_turns),
-    ("a backup that is added again after a restore has lost nothing", added_again),
+    ("after a recovery, two disks go on taking turns", taking_turns),
+    ("a backup that is added again after a recovery has lost nothing", added_again),
     ("a backup that is added again has no file that the primary never had", added_again_without_restore),
     ("--at names a file that came and went while the backup was removed", came_and_went),
     ("a longer term does not miss the versions that a term of zero has freed", longer_term),
@@ -624,16 +624,16 @@ stories = [
     ("--at refuses if the backups at hand have a term of zero", no_rollback_without_a_term),
     ("files after the recovery point are set aside", after_the_point),
     ("a newer file that was set aside is not lost with the catalog", newer_was_set_aside),
-    ("knarr key encrypt finishes after a restore", then_encrypted),
+    ("knarr key encrypt finishes after a recovery", then_encrypted),
     ("after a lost catalog, --at doubts no right answer", past_stays_certain),
     ("nor does --at after a new key", lambda site: past_stays_certain(site, rotate_key)),
     ("nor does --at after encryption was turned on", lambda site: past_stays_certain(site, turn_encryption_on)),
     ("nor does --at after a rollback", written_again),
     ("a rollback hides no version from a later --at", forward_again),
-    ("no later restore explains a write that the first one did not see", unseen_write),
-    ("no later restore explains a file that was reported as missing", reported_as_missing),
-    ("a restore does not explain the former name of a missing file", missing_under_a_new_name),
-    ("a restore explains no file of an accepted disk", accepted_from_elsewhere),
+    ("no later recovery explains a write that the first one did not see", unseen_write),
+    ("no later recovery explains a file that was reported as missing", reported_as_missing),
+    ("a recovery does not explain the former name of a missing file", missing_under_a_new_name),
+    ("a recovery explains no file of an accepted disk", accepted_from_elsewhere),
 ]
 
 if __name__ == "__main__":

@@ -207,7 +207,7 @@ def replayed_row(site):
 
 
 def forged_marker(site):
-    """c is old, and claims a later restore after which the changes of `a` would belong to a fork."""
+    """c is old, and claims a later recovery after which the changes of `a` would belong to a fork."""
     begin(site)
     site.knarr("backup", "pause", "c")
     site.write("one", "newer")
@@ -223,7 +223,7 @@ def forged_marker(site):
 
 
 def lost_catalog(site):
-    """Without a catalog, a restore takes the rows of redirected files from the manifests."""
+    """Without a catalog, a recovery takes the rows of redirected files from the manifests."""
     begin(site, agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["c"]}]})
     site.write("real.zip", "real")
     site.in_sync()
@@ -361,7 +361,7 @@ def hidden_version(site):
 if __name__ == "__main__":
     main([
         ("rows and recovery points have the documented MACs", format_of_macs),
-        ("a restore names and ignores swapped, added and removed files", forged_rows),
+        ("a recovery names and ignores swapped, added and removed files", forged_rows),
         ("another file does not pass as an older version", older_copy),
         ("a marker does not make old rows newer than the catalog", lambda site: outranks_catalog(site, lambda text: text.rstrip() + " 1\n")),
         ("nor does the marker of a named backup", lambda site: outranks_catalog(site, lambda text: text + "workspace other\n", "--from", "c")),
@@ -371,12 +371,12 @@ if __name__ == "__main__":
         ("nor does a recovery point without a MAC", lambda site: omitted_row(site, True)),
         ("a removed file does not return with its old row", replayed_row),
         ("a forged marker does not make an honest backup a fork", forged_marker),
-        ("the restore of a catalog takes no forged row of a redirected file", lost_catalog),
+        ("the recovery of a catalog takes no forged row of a redirected file", lost_catalog),
         ("nor does it keep a row whose content was swapped", swapped_content),
         ("--unverified takes the rows of a removed key", removed_key),
-        ("a restore of an earlier time takes no forged version", forged_version),
+        ("a recovery of an earlier time takes no forged version", forged_version),
         ("nor does a running server", forged_version_beside_server),
-        ("the versions from before the encryption survive a restore", plain_versions_after_a_restore),
+        ("the versions from before the encryption survive a recovery", plain_versions_after_a_restore),
         ("a row from before the encryption does not count as forged after its end", ended_plain_row),
         ("a backup cannot hide a version that another backup is certain of", hidden_version),
     ])

@@ -203,15 +203,15 @@ def interrupted_first_start(site):
 
 stories = [
     ("a start without a catalog refuses, so no junk reaches a backup", junk),
-    ("the restore replaces a newer file that cannot be decrypted", unreadable_junk),
-    ("the restore keeps writes that no backup has, also if it is repeated", unreplicated),
-    ("the restore keeps encrypted writes that no backup has", lambda site: unreplicated(site, is_encrypted=True)),
+    ("the recovery replaces a newer file that cannot be decrypted", unreadable_junk),
+    ("the recovery keeps writes that no backup has, also if it is repeated", unreplicated),
+    ("the recovery keeps encrypted writes that no backup has", lambda site: unreplicated(site, is_encrypted=True)),
     ("an outdated catalog takes the same way back", outdated),
-    ("the restore finds a file that is redirected to a worker", redirected_to_a_worker),
+    ("the recovery finds a file that is redirected to a worker", redirected_to_a_worker),
     ("a redirected file gets its former name back if no backup has got the rename", renamed_in_the_journal),
     ("a backup without history gets the writes that it has missed", without_history),
     ("an absent backup counts until the operator gives it up", absent_backup),
-    ("the restore keeps all files if the only backup is new", new_disk),
+    ("the recovery keeps all files if the only backup is new", new_disk),
     ("without a backup that keeps a manifest, the start imports the files", nothing_to_protect),
     ("an interrupted first start is no lost catalog", interrupted_first_start),
 ]

@@ -115,7 +115,7 @@ def all_settings(site, encrypts):
     shutil.rmtree(site.path("photos"))
     other = everything(site.path("b"))
     said = recover(site, "--key", key)
-    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr backup resume b", "restored",
+    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr backup resume b", "recovered",
         "knarr get -r viking://resources/photos ")
     same((content_of(site.conf), os.stat(site.conf).st_mode & 0o777), (text + b"\n", 0o600))
     has(recover(site, "--key", key), "stays as it is")
@@ -559,7 +559,7 @@ def one_path(site):
             (("viking://resources/d/sub/",), ["d/sub/z"]), (("d/subway",), ["d/subway"]), (("d/sub", "--consistent"), ["d/sub/z"]),
             (("/default/resources/d",), ["d/sub/z", "d/subway"]), (("d/sub", "--at", then), ["d/sub/x", "d/sub/y.zip"]),
             ((site.path("photos/2024"),), ["photos/2024/1.jpg", "photos/2024/link"])]):
-        has(recover(site, "--key", key, "--to", "out%d" % number, *words), "restored %d file" % len(files))
+        has(recover(site, "--key", key, "--to", "out%d" % number, *words), "recovered %d file" % len(files))
         top = site.path("out%d" % number, RESOURCES)
         same(sorted(os.path.relpath(os.path.join(here, name), top) for here, _, names in os.walk(top) for name in names), files)
     same(os.readlink(os.path.join(top, "photos/2024/link")), "1.jpg")
@@ -589,12 +589,12 @@ def continued(site, encrypts):
     os.remove(os.path.join(out, "removed"))
     for name in "edited", "taken", "mine":
         replace(os.path.join(out, name), "by hand")
-    has(recover(site, *words, code=1), "restored 3 files", "occupied (2)")
+    has(recover(site, *words, code=1), "recovered 3 files", "occupied (2)")
     same(tree(out), {b"right": b"right", b"changed": b"newer", b"removed": b"removed", b"late": b"late",
                      b"edited": b"by hand", b"taken": b"by hand", b"mine": b"by hand"})
     for name in "edited", "taken":
         os.remove(os.path.join(out, name))
-    has(recover(site, *words), "restored 2 files", "the directory has 6 files")
+    has(recover(site, *words), "recovered 2 files", "the directory has 6 files")
     same((os.listdir(site.path("out")), content_of(os.path.join(out, "mine"))), (["default"], b"by hand"))
 
 

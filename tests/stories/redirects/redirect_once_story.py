@@ -114,7 +114,7 @@ def away_during_a_restore(site, bucket, _):
     has(site.knarr("recover", code=1), "a.zip")
     bucket.choose_fault = working
     site.start()
-    until(lambda: "run knarr recover" in site.status("store")["reason"], "the status asks for another restore")
+    until(lambda: "run knarr recover" in site.status("store")["reason"], "the status asks for another recovery")
     same(site.stop(), 0)
     site.knarr("recover")
     site.start()
@@ -291,12 +291,12 @@ def in_both_forms(sentence, story):
 stories = [
     *in_both_forms("a bucket has each file once, and a rename moves no content", stored_once),
     *in_both_forms("verify counts the redirected files of a target", counted),
-    *in_both_forms("a lost catalog and a restore leave the content in its place", without_the_workspace),
+    *in_both_forms("a lost catalog and a recovery leave the content in its place", without_the_workspace),
     *in_both_forms("a target that has lost its manifest loses no content", without_the_manifest),
     *in_both_forms("a repair takes the content from the other target, under a new name", repaired),
     *in_both_forms("a version stays in place, without a copy", versions),
     ("a refused upload keeps its name, and the file stays on the primary", in_bucket(refused_upload)),
-    ("a target that was away during a restore brings its files back", in_bucket(away_during_a_restore)),
+    ("a target that was away during a recovery brings its files back", in_bucket(away_during_a_restore)),
     ("a new key changes no content id", in_bucket(new_key)),
     ("objects from OpenViking move at their next change", in_bucket(from_openviking)),
     ("a renamed object from OpenViking survives a new key without COPY", in_bucket(from_openviking_without_copy)),

@@ -22,7 +22,7 @@ from proxy import Proxy
 from redirect_story import ZIP, has_only
 from remote_story import FAR, Worker
 from repair_story import ask, repair, rot
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_story import store
 from services import Ceph, Swift
 from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, same, until
@@ -428,13 +428,13 @@ stories = [
     ("of several changes that expect one version, only one succeeds", conditions),
     ("new attributes need no copy of the content, unless a backup is behind", not_copied),
     ("the journal has the attributes, and late backups get them", journal),
-    ("every restore and a repair bring the attributes back", restored),
+    ("every recovery and a repair bring the attributes back", restored),
     ("verify finds lost and wrong attributes in every place, and repairs them", repaired),
     ("a redirected file keeps its attributes", redirected),
     ("attributes are encrypted with the content, also after a change of the key", encrypted),
 ]
 slow_stories = [
-    ("a backup without extended attributes keeps attributes, and a restore brings them back", exfat_backup),
+    ("a backup without extended attributes keeps attributes, and a recovery brings them back", exfat_backup),
     ("a primary without extended attributes refuses attributes", exfat_primary),
     ("Ceph serves attributes as headers", bucket_backup(Ceph)),
     ("Swift serves attributes as headers", bucket_backup(Swift)),

@@ -154,7 +154,7 @@ def old_journal(site):
 
 def unreadable_state(site):
     with_one_write(site, backup("b", site.path("b")))
-    for call, name, when in ("open", "journal", "1"), ("stat", "catalog.db", "1+"), ("open", "restoring", "1"):
+    for call, name, when in ("open", "journal", "1"), ("stat", "catalog.db", "1+"), ("open", "recovering", "1"):
         site.server_environment = {"KNARR_FAULT": "call=%s path=.knarr/%s when=%s do=EIO" % (call, name, when)}
         start_is_refused(site, ".knarr/%s: Input/output error" % name)
     site.server_environment = {}
@@ -523,7 +523,7 @@ def newer_is_set_aside(site, *names):
         [uri] = held(site, name)
         has(uri, ROOT + "a.aside-")
     same(site.stop(), 0)
-    has(site.knarr("recover", "--from", name, "--unlisted"), "restored 1 file")
+    has(site.knarr("recover", "--from", name, "--unlisted"), "recovered 1 file")
     site.start()
     same(site.knarr("read", uri), "two")
     site.in_sync()
@@ -699,7 +699,7 @@ stories = [
     ("after accept, a new workspace starts beside old backups", begins_anew),
     ("a primary that is not there stops the start", primary_is_away),
     ("existing files on the primary are imported", existing_files_are_imported),
-    ("a workspace without its .knarr goes on after a restore", catalog_is_lost),
+    ("a workspace without its .knarr goes on after a recovery", catalog_is_lost),
     ("the files of a backup are no primary", primary_is_a_backup),
     ("a .knarr that is older than the files stops the start", old_journal),
     ("a .knarr with a read error counts neither as old nor as lost", unreadable_state),

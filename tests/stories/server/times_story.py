@@ -11,7 +11,7 @@ import knarr
 import ovpack_story
 from http_support import ask, dav, serve
 from remote_story import FAR, Worker
-from restore_story import lose_primary
+from recover_story import lose_primary
 from s3_endpoint import Endpoint
 from s3_story import store
 from support import TIMEOUT_SECONDS, LeftOut, Site, backup, has, main, same

@@ -60,11 +60,11 @@ def serves_again(site, *backups):
     whole = tree(site.path("data/viking"))
     site.start()
     site.in_sync()
-    site.write(ROOT + "new", "after the restore", "--wait")
+    site.write(ROOT + "new", "after the recovery", "--wait")
     site.in_sync()
     for name in backups:
         same(site.status(name)["state"], "idle")
-        same(tree(site.path(name)), {**whole, b"default/resources/new": b"after the restore"}, name)
+        same(tree(site.path(name)), {**whole, b"default/resources/new": b"after the recovery"}, name)
     same(site.stop(), 0)
 
 
@@ -91,7 +91,7 @@ def new_disk(site):
         lose_primary(site, catalog=catalog)
         if not (catalog and AT_WORKERS):
             start_is_refused(site, "mounted?", "knarr recover")
-        has(site.knarr("recover"), "restored 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
+        has(site.knarr("recover"), "recovered 3 files, 5.0 MiB, from 'b' in 0:", "the primary has 3 files")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
     site.start()
@@ -120,7 +120,7 @@ def catalog_lost(site):
     whole = tree(site.path("data/viking"))
     shutil.rmtree(site.path("data/viking/default/resources/d"))
     replace(site.path("data/.knarr/catalog.db"), "damaged" * 1000)
-    has(site.knarr("recover"), "restored 2 files", "unknown (1)", ROOT + "a")
+    has(site.knarr("recover"), "recovered 2 files", "unknown (1)", ROOT + "a")
     same(tree(site.path("data/viking")), whole)
     serves_again(site, "b", "c")
 
@@ -179,11 +179,11 @@ def not_empty(site):
     os.rename(primary + "nothing", primary + "d/empty")
     for name in "a", "d/empty/inside", "nothing", "mine":
         replace(primary + name, name)
-    has(site.knarr("recover"), "restored 2 files", "aside (3)", "unknown (1)")
+    has(site.knarr("recover"), "recovered 2 files", "aside (3)", "unknown (1)")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/mine": b"mine"})
     now = os.stat(primary + "d/e/large")
     same((now.st_ino, now.st_mtime_ns), (large.st_ino, large.st_mtime_ns))
-    has(site.knarr("recover", "--consistent"), "restored 0 files", "aside (1)")
+    has(site.knarr("recover", "--consistent"), "recovered 0 files", "aside (1)")
     same(tree(site.path("data/viking")), whole)
     same(aside(site), [b"a", b"d/empty/inside", b"mine", b"nothing"])
     site.start()
@@ -276,7 +276,7 @@ def snapshot(site):
     until(lambda: "knarr recover --from b" in site.status("b")["reason"], "the backup is ahead")
     has(site.knarr("verify", "--repair", code=1), "stop the server")
     same(site.stop(), 0)
-    has(site.knarr("recover"), "restored 3 files")
+    has(site.knarr("recover"), "recovered 3 files")
     same((tree(site.path("data/viking")), metadata(site.path("data/viking"))), (whole, details))
     same(aside(site), [b"", SECRET.encode()])
     serves_again(site, "b")
@@ -290,9 +290,9 @@ def snapshot_with_writes(site):
     site.write(ROOT + "later/c", "today")
     site.knarr("rm", "-r", ROOT + "d")
     same(site.stop(), 0)
-    has(site.knarr("recover", code=1), "restored 0 files", "To add them: knarr recover --from b")
-    has(site.knarr("recover", "--from", "b"), "restored 2 files, 8 B")
-    has(site.knarr("recover", "--from", "b"), "restored 0 files")
+    has(site.knarr("recover", code=1), "recovered 0 files", "To add them: knarr recover --from b")
+    has(site.knarr("recover", "--from", "b"), "recovered 2 files, 8 B")
+    has(site.knarr("recover", "--from", "b"), "recovered 0 files")
     whole = {path: content for path, content in whole.items() if not path.startswith(b"default/resources/d")}
     same(tree(site.path("data/viking")), {**whole, b"default/resources/later/c": b"today"})
     site.start()
@@ -385,9 +385,9 @@ def beside_photos(site):
     same(site.stop(), 0)
     replace(site.path("b/default/resources/planted"), "planted")
     lose_primary(site, catalog=True)
-    has(site.knarr("recover"), "restored 4 files", "unlisted (1)", ROOT + "planted (b)")
+    has(site.knarr("recover"), "recovered 4 files", "unlisted (1)", ROOT + "planted (b)")
     same(tree(site.path("data/viking")), whole)
-    has(site.knarr("recover", "--unlisted"), "restored 1 file", "unproved (1)")
+    has(site.knarr("recover", "--unlisted"), "recovered 1 file", "unproved (1)")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/planted": b"planted"})
 
 
@@ -396,10 +396,10 @@ def without_manifest(site):
     fill(site)
     shutil.rmtree(site.path("b/.knarr-manifest"))
     lose_primary(site)
-    has(site.knarr("recover", code=1), "restored 3 files", "the manifest of 'b' is missing")
+    has(site.knarr("recover", code=1), "recovered 3 files", "the manifest of 'b' is missing")
     lose_primary(site, catalog=True)
     has(site.refused("recover"), "knarr recover --unlisted")
-    has(site.knarr("recover", "--unlisted"), "restored 3 files", "unproved (3)")
+    has(site.knarr("recover", "--unlisted"), "recovered 3 files", "unproved (3)")
     os.remove(site.path("b/.knarr-place"))
     lose_primary(site, catalog=True)
     has(site.refused("recover"), "knarr recover --from b --unlisted")
@@ -450,7 +450,7 @@ def no_backup(site):
     os.mkdir(site.path("b"))
     replace(site.path("b/photo"), "")
     has(site.refused("recover", "--from", "b"), "not a knarr backup")
-    has(site.refused("recover", "--from", "b", "--unlisted"), "nothing can be restored")
+    has(site.refused("recover", "--from", "b", "--unlisted"), "nothing can be recovered")
     same((os.listdir(site.path("b")), os.listdir(site.path("data/viking"))), (["photo"], []))
     has(site.refused("recover", ROOT + "a", code=2), "--to DIR")
 
@@ -492,10 +492,10 @@ def on_another_backup(site):
     same(site.stop(), 0)
     drop_logs(site, "b")
     lose_primary(site)
-    has(site.knarr("recover", "--from", "b"), "restored 2 files")
+    has(site.knarr("recover", "--from", "b"), "recovered 2 files")
     same(tree(site.path("data/viking")), tree(site.path("c")))
     lose_primary(site, catalog=True)
-    has(site.knarr("recover", "--from", "b"), "restored 2 files")
+    has(site.knarr("recover", "--from", "b"), "recovered 2 files")
     has_last(site, a=b"newer", new=b"new")
 
 
@@ -558,12 +558,12 @@ def read_only(site):
         fill(site)
         disk.remount("ro")
         lose_primary(site)
-        has(site.knarr("recover", "--from", "b"), "restored 3 files")
+        has(site.knarr("recover", "--from", "b"), "recovered 3 files")
         same(tree(site.path("data/viking")), tree(site.path("b")))
 
 
 def long_away(site):
-    """A backup was away in the last run, and the other backup is away during the restore."""
+    """A backup was away in the last run, and the other backup is away during the recovery."""
     two(site)
     fill(site)
     os.rename(site.path("b"), site.path("away"))
@@ -584,7 +584,7 @@ def long_away(site):
     until(lambda: "knarr recover --from c" in site.knarr("status"), "c is not taken for an older one")
     same(site.stop(), 0)
     same(tree(site.path("c")), whole)
-    has(site.knarr("recover", "--from", "c"), "restored 2 files")
+    has(site.knarr("recover", "--from", "c"), "recovered 2 files")
     same(tree(site.path("data/viking")), whole)
     serves_again(site, "b", "c")
 
@@ -598,7 +598,7 @@ def excluded(site):
     same(site.stop(), 0)
     whole = tree(site.path("c"))
     lose_primary(site)
-    has(site.knarr("recover", "--from", "b"), "restored 4 files")
+    has(site.knarr("recover", "--from", "b"), "recovered 4 files")
     same(tree(site.path("data/viking")), whole)
 
 
@@ -608,7 +608,7 @@ def from_bucket(site):
         fill(site)
         whole, details = tree(site.path("c")), metadata(site.path("c"))
         lose_primary(site)
-        has(site.knarr("recover", "--from", "store"), "restored 3 files, 5.0 MiB, from 'store'")
+        has(site.knarr("recover", "--from", "store"), "recovered 3 files, 5.0 MiB, from 'store'")
         same(tree(site.path("data/viking")), whole)
         same(metadata(site.path("data/viking")), details)
         serves_again(site, "c")
@@ -622,8 +622,8 @@ def into_bucket(site):
     with Ceph() as service:
         site.primary = {key: store(service)[key] for key in ("backend", "s3")}
         two(site)
-        has(site.knarr("recover"), "restored 3 files")
-        has(site.knarr("recover"), "restored 0 files")
+        has(site.knarr("recover"), "recovered 3 files")
+        has(site.knarr("recover"), "recovered 0 files")
         site.start()
         same(site.knarr("read", ROOT + "a"), SECRET)
         site.in_sync()
@@ -636,7 +636,7 @@ def from_worker(site):
     worker = Worker(site)
     fill(site)
     lose_primary(site)
-    has(site.knarr("recover", "--from", "far"), "restored 3 files, 5.0 MiB, from 'far'")
+    has(site.knarr("recover", "--from", "far"), "recovered 3 files, 5.0 MiB, from 'far'")
     same(tree(site.path("data/viking")), tree(site.path("c")))
     serves_again(site, "c", "far")
     comes_back(site, "far")
@@ -656,7 +656,7 @@ def worker_was_not_asked(site):
     same(site.stop(), 0)
     same(tree(site.path("far")), whole)
     has(site.knarr("recover", code=1), "knarr recover --from far")
-    has(site.knarr("recover", "--from", "far"), "restored 3 files")
+    has(site.knarr("recover", "--from", "far"), "recovered 3 files")
     site.knarr("backup", "accept", "far")
     same(tree(site.path("data/viking")), {**whole, b"default/resources/since": b"new"})
     serves_again(site, "far")
@@ -679,12 +679,12 @@ def aside_at_worker(site):
 
 
 def encrypted(site):
-    """Files from a plain backup are encrypted, too. Without the key, the restore changes nothing."""
+    """Files from a plain backup are encrypted, too. Without the key, the recovery changes nothing."""
     encrypt(site)
     fill(site)
     for name in "sealed", "plain":
         lose_primary(site)
-        has(site.knarr("recover", "--from", name), "restored 3 files, 5.0 MiB, from '%s'" % name)
+        has(site.knarr("recover", "--from", name), "recovered 3 files, 5.0 MiB, from '%s'" % name)
         finds_nothing(site, "data/viking", what=SECRET)
         site.start()
         site.in_sync()
@@ -713,7 +713,7 @@ def redirected(site):
     same(site.stop(), 0)
     for name, catalog in ("one", False), ("rest", False), ("one", True), ("rest", True):
         lose_primary(site, catalog=catalog)
-        has(site.knarr("recover", "--from", name), "restored 1 file, 2 B")
+        has(site.knarr("recover", "--from", name), "recovered 1 file, 2 B")
         same(files_in(site.path("data/viking")), ["default/resources/a"])
         site.start()
         site.in_sync()
@@ -736,15 +736,15 @@ stories = [
     ("prune removes no rewritten file, and no file of another place", pruned_with_care),
     ("unlisted files are named, and restored only with --unlisted", beside_photos),
     ("a backup without a manifest is restored with the catalog or with --unlisted", without_manifest),
-    ("a restore that was interrupted goes on", interrupted),
-    ("a disk that is too small is refused before the restore begins", too_small),
+    ("a recovery that was interrupted goes on", interrupted),
+    ("a disk that is too small is refused before the recovery begins", too_small),
     ("a wrong name or place is refused, and the place is not touched", no_backup),
     ("changes that the backup lacked come from another one", on_another_backup),
     ("changes that no backup has come from the journal", in_the_journal),
     ("an empty intake log on a read-only disk is no fault", read_only_with_a_log),
     ("changes that a power cut took from a backup come from its intake log", after_a_power_cut),
     ("a backup that is mounted read-only is enough", read_only),
-    ("a restore from an outdated backup takes no file from a newer backup", long_away),
+    ("a recovery from an outdated backup takes no file from a newer backup", long_away),
     ("files that the backup excludes come from another backup", excluded),
     ("a bucket brings the files back", from_bucket),
     ("the new primary may be a bucket", into_bucket),

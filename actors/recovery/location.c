@@ -1,4 +1,4 @@
-#include "actors/restore/location.h"
+#include "actors/recovery/location.h"
 
 #include "backends/s3/s3.h"
 #include "base/memory.h"

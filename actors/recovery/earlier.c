@@ -1,5 +1,5 @@
 /*
- * earlier - the rows of an earlier time, for a restore with --at.
+ * earlier - the rows of an earlier time, for a recovery with --at.
  *
  *     each backup's index ──▶ history_page() ──▶ past_merge_pages() ──▶ the inventory
  *
@@ -8,7 +8,7 @@
  * An intruder may have changed the root key, and with it the guards. So a guard refuses no backup
  * here. Instead, a file of that time must show that the operator's key belongs to the workspace.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
@@ -19,10 +19,10 @@
 #include <sys/param.h>
 
 struct earlier {
-    struct restore_run *run;
+    struct recovery_run *run;
     struct fiber *fiber;
-    const struct restore_time *time;
-    struct restore_source *backups;
+    const struct recovery_time *time;
+    struct recovery_source *backups;
     size_t count;
     struct history_page pages[BACKUPS_MAX];
     uint64_t row_count;
@@ -34,7 +34,7 @@ struct earlier {
 static void
 try_key(struct earlier *self, const char *path, const struct message_item *row)
 {
-    struct restore_run *run = self->run;
+    struct recovery_run *run = self->run;
     struct attempt attempt = { .run = run, .fiber = self->fiber, .path = path, .version = row };
     bool is_doubted = false;
 
@@ -64,8 +64,8 @@ check_key(const struct earlier *self, struct report *report)
 enum outcome
 earlier_renew_guard(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct restore_run *run = owner;
-    const struct restore_source *source = arg;
+    struct recovery_run *run = owner;
+    const struct recovery_source *source = arg;
     const struct form form = form_of(run->conf, (unsigned) (source->backup - run->conf->backups));
     struct bytes guard = { NULL, 0, 0 };
 
@@ -136,14 +136,14 @@ add_version(void *earlier, const char *path, const struct past_version *version)
 }
 
 static struct history_query
-query_of(const struct restore_time *time, const char *path, enum history_scope scope)
+query_of(const struct recovery_time *time, const char *path, enum history_scope scope)
 {
     return (struct history_query){ path, NULL, scope, time->at_ns,
         .is_consistent = time->is_consistent || path_is_in_snapshot(view_of(path)) };
 }
 
 struct history_span
-earlier_span(const struct restore_run *run, struct restore_source *source)
+earlier_span(const struct recovery_run *run, struct recovery_source *source)
 {
     const struct history_query query = query_of(run_time(run), "/", SCOPE_PATH);
     struct history_page page = { .end = NULL };
@@ -171,7 +171,7 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
     query.after = after;
     do {
         for (size_t i = 0; i < self->count; i++) {
-            struct restore_source *source = &self->backups[i];
+            struct recovery_source *source = &self->backups[i];
             struct history_page *page = &self->pages[i];
 
             if (!source_tells_past(self->run, source) ||
@@ -205,7 +205,7 @@ add_snapshot(struct earlier *self)
 
 /* Explain why no row is left. Under a wrong key, every row looks forged. */
 static enum outcome
-refuse_forged(const struct earlier *self, const struct restore_source *source,
+refuse_forged(const struct earlier *self, const struct recovery_source *source,
     struct report *report)
 {
     if (check_key(self, report) != DONE)
@@ -227,7 +227,7 @@ lacks_versions(const struct earlier *self)
     bool has_source = false;
 
     for (size_t i = 0; i < self->count; i++) {
-        const struct restore_source *source = &self->backups[i];
+        const struct recovery_source *source = &self->backups[i];
 
         if (!source_tells_past(self->run, source))
             continue;
@@ -242,7 +242,7 @@ static enum outcome
 refuse_without_versions(const struct earlier *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "nothing can be restored for that time: %s; see \"keep_days\" in ov.conf(5). "
+        "nothing can be recovered for that time: %s; see \"keep_days\" in ov.conf(5). "
         "Without --at, you get the newest files",
         self->run->named ? "this backup keeps no versions"
                          : "no backup that was seen keeps versions");
@@ -252,7 +252,7 @@ refuse_without_versions(const struct earlier *self, struct report *report)
 static enum outcome
 conclude(struct earlier *self, struct report *report)
 {
-    struct restore_run *run = self->run;
+    struct recovery_run *run = self->run;
     const struct history_query query = query_of(self->time, "/", SCOPE_TREE);
     const size_t base = past_base(self->pages, self->count);
     char time[MOMENT_BYTES], since[MOMENT_BYTES];
@@ -268,7 +268,7 @@ conclude(struct earlier *self, struct report *report)
         return refuse_without_versions(self, report);
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "nothing can be restored: the backups that were seen have no %s of %s",
+            "nothing can be recovered: the backups that were seen have no %s of %s",
             query.is_consistent ? "recovery point with a file" : "file", time);
     if (base == self->count) {
         summary_warn(run, "no backup's history goes back to %s", time);
@@ -284,7 +284,7 @@ conclude(struct earlier *self, struct report *report)
 }
 
 enum outcome
-earlier_load(struct restore_run *run, struct fiber *fiber, struct report *report)
+earlier_load(struct recovery_run *run, struct fiber *fiber, struct report *report)
 {
     struct earlier self = { run, fiber, run_time(run), &run->sources[SOURCE_BACKUPS],
         .count = run->source_count - SOURCE_BACKUPS };

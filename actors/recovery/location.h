@@ -1,5 +1,5 @@
-#ifndef ACTORS_RESTORE_LOCATION_H
-#define ACTORS_RESTORE_LOCATION_H
+#ifndef ACTORS_RECOVERY_LOCATION_H
+#define ACTORS_RECOVERY_LOCATION_H
 
 /*
  * location - how a new machine finds a backup, with nothing but the words of `recover --location`. A drill

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The primary's disk is dead, and the backups differ: a restore brings the newest files back, or names the missing
+"""The primary's disk is dead, and the backups differ: a recovery brings the newest files back, or names the missing
 files."""
 
 import glob
@@ -16,7 +16,7 @@ import paths  # noqa: F401
 from encryption_story import configure as encrypt
 from redirect_story import await_released, extensions
 from remote_story import FAR, Worker
-from restore_story import ROOT, lose_primary, two
+from recover_story import ROOT, lose_primary, two
 from support import AT_WORKERS, backup, content_of, files_in, flaky, has, main, needs_root, replace, same, tree, until
 
 PRIMARY = "data/viking/default/resources"
@@ -302,7 +302,7 @@ def written_again(site):
 
 
 def not_configured(site):
-    """'c' is taken out of the configuration for the restore."""
+    """'c' is taken out of the configuration for the recovery."""
     two(site)
     lag(site, lambda: None)
     replace(site.path("c/default/resources/only"), "only")
@@ -378,7 +378,7 @@ def damaged(site):
     notes = json.loads(site.knarr("recover", "--from", "c", "--json", code=1))["notes"]
     same((notes["older"]["first"], notes["missing"]["first"], notes["damaged"]["count"]), ([ROOT + "a"], [ROOT + "d/new"], 3))
     same(contents(site), {"a": "first", "gone": "first"})
-    has(content_of(site.path("data/.knarr/restore.log")).decode(), "missing\t" + ROOT + "d/new")
+    has(content_of(site.path("data/.knarr/recovery.log")).decode(), "missing\t" + ROOT + "d/new")
 
 
 def damaged_last_copy(site):
@@ -506,16 +506,16 @@ stories = [
     ("an unreachable backup is named, and keeps its newer files", lambda site: unseen(site, True)),
     ("an unreachable backup also keeps its newer files if the catalog survived", lambda site: unseen(site, False)),
     ("before the first start, the same command adds a late backup", seen_late),
-    ("a backup that missed a restore brings nothing back unasked", missed_restore),
+    ("a backup that missed a recovery brings nothing back unasked", missed_restore),
     ("a backup in mid-work gives all writes, or exactly its recovery point", in_mid_work),
     ("an encrypted backup in mid-work restores with a retired key", lambda site: in_mid_work(site, True)),
     ("a wrong copy never reaches the primary, and no prune takes the last copy", damaged_last_copy),
     ("a backup that fills or pauses passes no drill", still_filling),
     ("a forged manifest neither outranks the catalog nor leaves the root", forged),
-    ("a drill finds what a restore would lack, with and without a server", drill),
+    ("a drill finds what a recovery would lack, with and without a server", drill),
     ("a restored file stays in the manifest, though the positions begin lower", lower_positions),
     ("a drill beside busy clients raises no alarm", busy_drill),
-    ("an older backup that was unreachable during the restore catches up", unseen_but_older),
+    ("an older backup that was unreachable during the recovery catches up", unseen_but_older),
     ("the backup of another server is not merged", foreign),
     ("an old copy of a redirected file is not served", redirected),
     ("the modes and times of exFAT are no other version", on_exfat),

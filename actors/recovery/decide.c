@@ -1,17 +1,17 @@
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 
 #include "base/mtime.h"
 
 /* ---- which rows count ---------------------------------------------------------------------- */
 
 enum fork_action
-restore_decide_fork(const struct fork_facts *facts)
+recovery_decide_fork(const struct fork_facts *facts)
 {
-    const bool is_before_a_restore = facts->is_related && !facts->has_same_epoch;
+    const bool is_before_a_recovery = facts->is_related && !facts->has_same_epoch;
 
     if (facts->is_named && facts->has_catalog)
         return FORK_MERGE;
-    if (facts->is_line_guessed && !is_before_a_restore)
+    if (facts->is_line_guessed && !is_before_a_recovery)
         return FORK_REFUSE;
     return facts->is_related ? FORK_SKIP_CHANGES : FORK_SKIP_BACKUP;
 }
@@ -21,7 +21,7 @@ restore_decide_fork(const struct fork_facts *facts)
  * point, the removal may be weeks old. A damaged manifest has no series, but its last point has one.
  */
 enum row_role
-restore_role(const struct item *item, const struct message_segment *head)
+recovery_role(const struct item *item, const struct message_segment *head)
 {
     struct message_segment at_point = *head;
 
@@ -35,7 +35,7 @@ restore_role(const struct item *item, const struct message_segment *head)
 }
 
 enum rank
-restore_rank(const struct rank_facts *facts)
+recovery_rank(const struct rank_facts *facts)
 {
     const bool is_in_base = facts->is_from_base && facts->role == ROLE_IN_POINT;
 
@@ -55,20 +55,20 @@ restore_rank(const struct rank_facts *facts)
 }
 
 bool
-restore_keeps_own_snapshot(const struct restore_destination *destination, bool is_catalog_newest,
+recovery_keeps_own_snapshot(const struct recovery_destination *destination, bool is_catalog_newest,
     uint64_t passed_seq)
 {
     const bool has_own_files =
         destination && destination->is_described && !destination->place.is_empty;
-    const bool is_from_a_restore = passed_seq > 0; /* and another backup may have come since */
+    const bool is_from_a_recovery = passed_seq > 0; /* and another backup may have come since */
 
-    return has_own_files && is_catalog_newest && !is_from_a_restore;
+    return has_own_files && is_catalog_newest && !is_from_a_recovery;
 }
 
 /* ---- one path ------------------------------------------------------------------------------ */
 
 bool
-restore_wants_path(const struct candidate *all, size_t count)
+recovery_wants_path(const struct candidate *all, size_t count)
 {
     const bool is_removed_in_catalog =
         count > 0 && all[0].row.kind == REMOVE && all[0].source == SOURCE_PRIMARY;
@@ -80,7 +80,8 @@ restore_wants_path(const struct candidate *all, size_t count)
 }
 
 bool
-restore_takes_hash(const struct message_item *row, const struct candidate *other, uint64_t fork_seq)
+recovery_takes_hash(const struct message_item *row, const struct candidate *other,
+    uint64_t fork_seq)
 {
     const bool offers_hash = other->row.kind == PUT && other->row.hash.length > 0;
     const bool looks_equal = other->row.size == row->size && other->row.mtime_ns == row->mtime_ns;
@@ -94,7 +95,8 @@ restore_takes_hash(const struct message_item *row, const struct candidate *other
 }
 
 bool
-restore_copy_may_fit(const struct catalog_row *row, bool has_hash, uint64_t size, uint64_t mtime_ns)
+recovery_copy_may_fit(const struct catalog_row *row, bool has_hash, uint64_t size,
+    uint64_t mtime_ns)
 {
     if (has_hash) /* the version may be the head of a file that has grown */
         return size >= row->size;
@@ -102,7 +104,7 @@ restore_copy_may_fit(const struct catalog_row *row, bool has_hash, uint64_t size
 }
 
 bool
-restore_copy_may_exist(bool is_recorded, enum cause cause)
+recovery_copy_may_exist(bool is_recorded, enum cause cause)
 {
     const bool is_wrong_guess = !is_recorded && cause == CAUSE_DAMAGED;
 
@@ -112,7 +114,7 @@ restore_copy_may_exist(bool is_recorded, enum cause cause)
 /* ---- the primary and its rows -------------------------------------------------------------- */
 
 bool
-restore_has_unknown_writes(const struct restore_destination *destination)
+recovery_has_unknown_writes(const struct recovery_destination *destination)
 {
     return destination && !destination->extraction && !destination->is_described &&
         destination->place.has_seq;
@@ -124,19 +126,19 @@ restore_has_unknown_writes(const struct restore_destination *destination)
  * if the primary is not a snapshot from before the version.
  */
 bool
-restore_keeps_other_file(const struct restore_destination *destination,
+recovery_keeps_other_file(const struct recovery_destination *destination,
     const struct other_file_facts *file)
 {
     const bool is_newer = mtime_is_before(file->version_mtime_ns, file->mtime_ns);
     const bool is_backdated = mtime_is_before(file->mtime_ns, file->version_mtime_ns) &&
         !file->is_unchecked && file->version_seq <= destination->place.seq;
 
-    return restore_has_unknown_writes(destination) && !destination->is_consistent &&
+    return recovery_has_unknown_writes(destination) && !destination->is_consistent &&
         !file->is_damaged && (is_newer || is_backdated);
 }
 
 bool
-restore_leaves_on_backup(const struct redirect_facts *facts)
+recovery_leaves_on_backup(const struct redirect_facts *facts)
 {
     const bool is_exact_copy = facts->is_recorded && facts->is_at_own_path;
     const bool will_be_holder = facts->is_on_target && !facts->has_forked;
@@ -145,7 +147,7 @@ restore_leaves_on_backup(const struct redirect_facts *facts)
 }
 
 enum missing_action
-restore_decide_missing(const struct missing_facts *facts)
+recovery_decide_missing(const struct missing_facts *facts)
 {
     const bool would_spoil_recovery_point = facts->wants_point && facts->is_occupied;
     const bool may_exist_somewhere =
@@ -157,7 +159,7 @@ restore_decide_missing(const struct missing_facts *facts)
 }
 
 enum leftover_rule
-restore_leftover_rule(const struct restore_destination *destination, bool is_exact)
+recovery_leftover_rule(const struct recovery_destination *destination, bool is_exact)
 {
     if (destination->is_consistent || is_exact)
         return LEFTOVERS_ASIDE;
@@ -165,14 +167,14 @@ restore_leftover_rule(const struct restore_destination *destination, bool is_exa
 }
 
 bool
-restore_is_complete(const uint64_t notes[NOTE_KINDS])
+recovery_is_complete(const uint64_t notes[NOTE_KINDS])
 {
     return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0 && notes[NOTE_UNCERTAIN] == 0;
 }
 
 bool
-restore_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
-    const struct restore_source *backup)
+recovery_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
+    const struct recovery_source *backup)
 {
     const bool has_skipped_files = notes[NOTE_UNLISTED] > 0 || notes[NOTE_DISPLACED] > 0;
     const bool has_all_rows =

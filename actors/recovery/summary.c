@@ -1,9 +1,9 @@
 /*
  * summary - the progress and the result of a run, as the JSON of `knarr drill --json`.
  *
- * The summary has the first paths of each kind of note. The log of a restore has all paths.
+ * The summary has the first paths of each kind of note. The log of a recovery has all paths.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "base/disk.h"
 #include "base/names/uri.h"
@@ -58,13 +58,13 @@ static const struct {
         "no recovery point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
     [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
-    [NOTE_KEY_ADVICE] = { "recovery", "a restore on a new machine needs the root key" },
+    [NOTE_KEY_ADVICE] = { "recovery", "a recovery on a new machine needs the root key" },
 };
 
 void
-summary_open_log(struct restore_run *self)
+summary_open_log(struct recovery_run *self)
 {
-    char *path = memory_print("%s/" RESTORE_LOG, self->destination->directory);
+    char *path = memory_print("%s/" RECOVERY_LOG, self->destination->directory);
 
     self->summary.log =
         disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -85,7 +85,7 @@ json_name(char *text)
  * account gets URIs.
  */
 static const char *
-name_of(const struct restore_run *self, const char *path, char uri[URI_BYTES_MAX + 1])
+name_of(const struct recovery_run *self, const char *path, char uri[URI_BYTES_MAX + 1])
 {
     const struct view account = { path + 1, strcspn(path + 1, "/") };
 
@@ -94,7 +94,7 @@ name_of(const struct restore_run *self, const char *path, char uri[URI_BYTES_MAX
 }
 
 void
-summary_note(struct restore_run *run, enum note_kind kind, const char *path, const char *detail)
+summary_note(struct recovery_run *run, enum note_kind kind, const char *path, const char *detail)
 {
     struct summary *self = &run->summary;
     char uri[URI_BYTES_MAX + 1];
@@ -118,7 +118,7 @@ summary_note(struct restore_run *run, enum note_kind kind, const char *path, con
 }
 
 void
-summary_warn(struct restore_run *self, const char *format, ...)
+summary_warn(struct recovery_run *self, const char *format, ...)
 {
     char text[NAME_BYTES];
     va_list arguments;
@@ -146,7 +146,7 @@ json_amount(struct amount amount)
 }
 
 /*
- * Estimate the time of a full restore. The sample stands for all files, or for all bytes: whichever
+ * Estimate the time of a full recovery. The sample stands for all files, or for all bytes: whichever
  * takes longer.
  */
 static uint64_t
@@ -161,7 +161,7 @@ expected_ms(const struct summary *self)
 }
 
 static json_t *
-json_result(const struct restore_run *run)
+json_result(const struct recovery_run *run)
 {
     const struct summary *self = &run->summary;
     json_t *notes = json_object(), *read = json_array();
@@ -184,7 +184,7 @@ json_result(const struct restore_run *run)
 }
 
 char *
-summary_print(const struct restore_run *run)
+summary_print(const struct recovery_run *run)
 {
     json_t *json = run->is_over ? json_result(run)
                                 : json_pack("{so so}", "planned", json_amount(run->summary.planned),

@@ -1,6 +1,6 @@
-/* The decisions of a restore, as tables. */
+/* The decisions of a recovery, as tables. */
 
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 
 #include "tests/check.h"
 
@@ -37,12 +37,12 @@ a_fork_is_merged_only_on_request(void)
         { "nothing decides between two servers", FORK_REFUSE,
             { .is_line_guessed = true, .is_related = true, .has_same_epoch = true } },
         { "nothing decides between two workspaces", FORK_REFUSE, { .is_line_guessed = true } },
-        { "the last restore has decided", FORK_SKIP_CHANGES,
+        { "the last recovery has decided", FORK_SKIP_CHANGES,
             { .is_line_guessed = true, .is_related = true } },
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_decide_fork(&rows[i].facts) == rows[i].action, rows[i].reason);
+        check_row(recovery_decide_fork(&rows[i].facts) == rows[i].action, rows[i].reason);
 }
 
 static void
@@ -70,7 +70,7 @@ later_rows_outrank_the_base(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_rank(&rows[i].facts) == rows[i].rank, rows[i].reason);
+        check_row(recovery_rank(&rows[i].facts) == rows[i].rank, rows[i].reason);
 }
 
 static void
@@ -84,21 +84,21 @@ a_snapshot_stays_only_on_a_primary_that_has_survived(void)
         { "the primary has survived", true, .is_described = true, .is_catalog_newest = true },
         { "only the catalog has survived", false, true, .is_empty = true,
             .is_catalog_newest = true },
-        { "a restore was interrupted", false, .is_catalog_newest = true },
+        { "a recovery was interrupted", false, .is_catalog_newest = true },
         { "a backup is newer", false, .is_described = true },
-        { "a restore is repeated", false, true, .is_catalog_newest = true,
+        { "a recovery is repeated", false, true, .is_catalog_newest = true,
             .passed_seq = INT64_MAX },
     };
 
     for (size_t i = 0; i < COUNT(rows); i++) {
-        const struct restore_destination destination = { .is_described = rows[i].is_described,
+        const struct recovery_destination destination = { .is_described = rows[i].is_described,
             .place.is_empty = rows[i].is_empty };
 
-        check_row(restore_keeps_own_snapshot(&destination, rows[i].is_catalog_newest,
+        check_row(recovery_keeps_own_snapshot(&destination, rows[i].is_catalog_newest,
                       rows[i].passed_seq) == rows[i].stays,
             rows[i].reason);
     }
-    check(!restore_keeps_own_snapshot(NULL, true, 0));
+    check(!recovery_keeps_own_snapshot(NULL, true, 0));
 }
 
 static struct candidate
@@ -131,7 +131,7 @@ only_the_catalog_removes_a_path_of_the_base(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_wants_path(rows[i].all, rows[i].count) == rows[i].is_wanted,
+        check_row(recovery_wants_path(rows[i].all, rows[i].count) == rows[i].is_wanted,
             rows[i].reason);
 }
 
@@ -165,7 +165,7 @@ a_row_takes_only_the_hash_of_its_own_change(void)
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct candidate other = { .row = rows[i].other, .source = rows[i].source };
 
-        check_row(restore_takes_hash(&rows[i].row, &other, FORK_SEQ) == rows[i].takes,
+        check_row(recovery_takes_hash(&rows[i].row, &other, FORK_SEQ) == rows[i].takes,
             rows[i].reason);
     }
 }
@@ -188,8 +188,8 @@ a_copy_without_a_hash_must_have_the_size_and_the_time(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_copy_may_fit(&wanted, rows[i].has_hash, rows[i].size, rows[i].mtime_ns) ==
-                rows[i].may_fit,
+        check_row(recovery_copy_may_fit(&wanted, rows[i].has_hash, rows[i].size,
+                      rows[i].mtime_ns) == rows[i].may_fit,
             rows[i].reason);
 }
 
@@ -208,7 +208,7 @@ a_damaged_or_unreadable_copy_still_counts(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_copy_may_exist(rows[i].is_recorded, rows[i].cause) == rows[i].may_exist,
+        check_row(recovery_copy_may_exist(rows[i].is_recorded, rows[i].cause) == rows[i].may_exist,
             rows[i].reason);
 }
 
@@ -219,7 +219,7 @@ a_later_write_stays_if_no_catalog_describes_the_primary(void)
         const char *reason;
         bool stays;
         struct other_file_facts file;
-        struct restore_destination destination;
+        struct recovery_destination destination;
     } rows[] = {
         { "only the primary may have the last write", true, { 5, NOON_NS, .mtime_ns = LATER_NS },
             { .place.has_seq = true } },
@@ -243,7 +243,7 @@ a_later_write_stays_if_no_catalog_describes_the_primary(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_keeps_other_file(&rows[i].destination, &rows[i].file) == rows[i].stays,
+        check_row(recovery_keeps_other_file(&rows[i].destination, &rows[i].file) == rows[i].stays,
             rows[i].reason);
 }
 
@@ -270,7 +270,7 @@ redirected_content_stays_only_on_a_future_holder(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_leaves_on_backup(&rows[i].facts) == rows[i].stays, rows[i].reason);
+        check_row(recovery_leaves_on_backup(&rows[i].facts) == rows[i].stays, rows[i].reason);
 }
 
 static void
@@ -293,7 +293,7 @@ a_missing_file_keeps_its_row_while_a_copy_may_exist(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_decide_missing(&rows[i].facts) == rows[i].action, rows[i].reason);
+        check_row(recovery_decide_missing(&rows[i].facts) == rows[i].action, rows[i].reason);
 }
 
 static void
@@ -302,7 +302,7 @@ files_without_a_row_stay_or_are_set_aside(void)
     static const struct {
         const char *reason;
         enum leftover_rule rule;
-        struct restore_destination destination;
+        struct recovery_destination destination;
     } rows[] = {
         { "any file may be a last write", LEFTOVERS_STAY, { .is_described = false } },
         { "the catalog knows the removals", LEFTOVERS_ASIDE_IF_LISTED, { .is_described = true } },
@@ -312,9 +312,9 @@ files_without_a_row_stay_or_are_set_aside(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_leftover_rule(&rows[i].destination, false) == rows[i].rule,
+        check_row(recovery_leftover_rule(&rows[i].destination, false) == rows[i].rule,
             rows[i].reason);
-    check(restore_leftover_rule(&rows[0].destination, true) == LEFTOVERS_ASIDE);
+    check(recovery_leftover_rule(&rows[0].destination, true) == LEFTOVERS_ASIDE);
 }
 
 static void
@@ -345,7 +345,7 @@ a_kept_row_brings_no_path_back(void)
         { "a prior without keep_days", ROLE_LISTED, GIVEN_UP,
             { .series = 2, .seq = 5, .until = 11 } },
         { "a present row beside damage", ROLE_LISTED, DAMAGED, { .series = 2, .seq = 5 } },
-        { "an earlier restore has left the file out", ROLE_NONE, DAMAGED,
+        { "an earlier recovery has left the file out", ROLE_NONE, DAMAGED,
             { .series = 1, .seq = 5 } },
     };
 
@@ -359,22 +359,22 @@ a_kept_row_brings_no_path_back(void)
         struct item item = { .row = rows[i].row };
 
         item.row.state = ITEM_APPLIED;
-        check_row(restore_role(&item, &head) == rows[i].role, rows[i].reason);
+        check_row(recovery_role(&item, &head) == rows[i].role, rows[i].reason);
     }
     check(
-        restore_rank(&(struct rank_facts){ ROLE_STAND_IN, .is_new_to_base = true }) == RANK_OLDER);
-    check(restore_rank(&(struct rank_facts){ ROLE_UNDONE, .is_new_to_base = true }) == RANK_NONE);
+        recovery_rank(&(struct rank_facts){ ROLE_STAND_IN, .is_new_to_base = true }) == RANK_OLDER);
+    check(recovery_rank(&(struct rank_facts){ ROLE_UNDONE, .is_new_to_base = true }) == RANK_NONE);
 }
 
 static void
-only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
+only_a_complete_recovery_explains_the_extra_files_of_a_backup(void)
 {
-    const struct restore_source healthy = { .answers = true, .limit = NO_FORK };
+    const struct recovery_source healthy = { .answers = true, .limit = NO_FORK };
     const struct {
         const char *reason;
         bool explains;
         uint64_t notes[NOTE_KINDS];
-        struct restore_source backup;
+        struct recovery_source backup;
     } rows[] = {
         { "every file is back", true, { 0 }, healthy },
         { "another copy was right", true, { [NOTE_DAMAGED] = 1 }, healthy },
@@ -388,10 +388,10 @@ only_a_complete_restore_explains_the_extra_files_of_a_backup(void)
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
-        check_row(restore_explains_extras(rows[i].notes, false, &rows[i].backup) ==
+        check_row(recovery_explains_extras(rows[i].notes, false, &rows[i].backup) ==
                 rows[i].explains,
             rows[i].reason);
-    check(!restore_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &healthy));
+    check(!recovery_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &healthy));
 }
 
 static const struct test tests[] = {
@@ -412,8 +412,8 @@ static const struct test tests[] = {
     { "a missing file keeps its row while a copy may exist",
         a_missing_file_keeps_its_row_while_a_copy_may_exist },
     { "files without a row stay or are set aside", files_without_a_row_stay_or_are_set_aside },
-    { "only a complete restore explains the extra files of a backup",
-        only_a_complete_restore_explains_the_extra_files_of_a_backup },
+    { "only a complete recovery explains the extra files of a backup",
+        only_a_complete_recovery_explains_the_extra_files_of_a_backup },
 };
 
 TEST_MAIN(tests)

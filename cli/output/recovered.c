@@ -1,4 +1,4 @@
-#include "cli/output/restored.h"
+#include "cli/output/recovered.h"
 
 #include "cli/output/text.h"
 
@@ -28,7 +28,7 @@ print_amount(const char *before, const json_t *amount)
 }
 
 static void
-print_note(const struct restored *self, const char *kind, const json_t *note)
+print_note(const struct recovered *self, const char *kind, const json_t *note)
 {
     const json_t *names = json_object_get(note, "first");
     const uint64_t more = number(note, "count") - json_array_size(names);
@@ -43,14 +43,14 @@ print_note(const struct restored *self, const char *kind, const json_t *note)
         (is_file ? text_line : text_advice)(stdout, "    %s", name);
     }
     if (more > 0 && self->workspace)
-        text_line(stdout, "    and %s more: see %s/.knarr%srestore.log", text_count(more, count),
+        text_line(stdout, "    and %s more: see %s/.knarr%srecovery.log", text_count(more, count),
             self->workspace, self->is_only_files ? "-" : "/");
     else if (more > 0)
         printf("    and %s more\n", text_count(more, count));
 }
 
 static void
-print_result(const struct restored *self, const json_t *result)
+print_result(const struct recovered *self, const json_t *result)
 {
     const json_t *backups = json_object_get(result, "backups");
     const uint64_t moment_ns = number(result, "moment_ns"),
@@ -61,14 +61,14 @@ print_result(const struct restored *self, const json_t *result)
     const bool may_differ_from_point = json_object_get(notes, "returned") ||
         json_object_get(notes, "unknown") || json_object_get(notes, "unproved");
 
-    print_amount(self->workspace ? "restored" : "verified", json_object_get(result, "fetched"));
+    print_amount(self->workspace ? "recovered" : "verified", json_object_get(result, "fetched"));
     for (size_t i = 0; i < json_array_size(backups); i++)
         printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
     printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
         text_duration(number(result, "spent_ms"), text));
     print_amount(self->is_only_files ? "the directory has"
             : self->workspace        ? "the primary has"
-                                     : "a restore would bring",
+                                     : "a recovery would bring",
         json_object_get(result, "found"));
     printf("as of %s",
         moment_ns ? text_moment(recovery_ns ? recovery_ns : moment_ns, text) : "an unknown time");
@@ -107,16 +107,16 @@ names_lost_files(const json_t *notes)
 }
 
 const char *
-restored_failure(const struct restored *self)
+recovered_failure(const struct recovered *self)
 {
-    return self->has_all_files ? "a restore on a new machine would fail"
+    return self->has_all_files ? "a recovery on a new machine would fail"
                                : "a recovery could miss files";
 }
 
 bool
-restored_show(void *restored, const char *text)
+recovered_show(void *recovered, const char *text)
 {
-    struct restored *self = restored;
+    struct recovered *self = recovered;
     json_t *json = json_loads(text, 0, NULL);
     const json_t *planned = json_object_get(json, "planned"), *done = json_object_get(json, "done");
     const json_t *notes = json_object_get(json, "notes");

@@ -1,5 +1,5 @@
 /*
- * restore - the actor that brings the files back from all backups, or only verifies that it could.
+ * recovery - the actor that brings the files back from all backups, or only verifies that it could.
  *
  *     receives  DRILL RECONFIGURE   from the supervisor
  *               ACCESSED            from the backups
@@ -10,15 +10,15 @@
  *     markers, manifests ──▶ the base ──▶ inventory ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                                  that has a right copy         or nothing
  *
- * The base is the newest complete state: a surviving catalog, or else a recovery point. A restore
+ * The base is the newest complete state: a surviving catalog, or else a recovery point. A recovery
  * takes the base and all later rows. Only seq orders rows, and only the hash chooses a copy.
  * Kept versions only supply content, unless the operator asks for an earlier time (earlier.c).
  *
- * A drill is a restore without a destination, and reads neither the primary nor the catalog. A
- * restore keeps no record of its progress: the next run finds the right files on the primary.
+ * A drill is a recovery without a destination, and reads neither the primary nor the catalog. A
+ * recovery keeps no record of its progress: the next run finds the right files on the primary.
  */
-#ifndef ACTORS_RESTORE_RESTORE_H
-#define ACTORS_RESTORE_RESTORE_H
+#ifndef ACTORS_RECOVERY_RECOVERY_H
+#define ACTORS_RECOVERY_RECOVERY_H
 
 #include "actors/runtime/actor.h"
 #include "backends/place/ownership.h"
@@ -27,10 +27,10 @@
 
 struct conf;
 
-#define RESTORE_LOG "restore.log" /* in .knarr: every path that the last restore has named */
+#define RECOVERY_LOG "recovery.log" /* in .knarr: every path that the last recovery has named */
 
-/* The earlier time of a restore with --at. */
-struct restore_time {
+/* The earlier time of a recovery with --at. */
+struct recovery_time {
     uint64_t at_ns;     /* 0: the newest state */
     bool is_consistent; /* only the newest kept point up to the time */
 };
@@ -56,24 +56,24 @@ struct extraction {
 };
 
 /* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */
-struct restore_destination {
+struct recovery_destination {
     const struct backend_kind *kind;
     struct backend_args args;
-    struct place place; /* before the restore */
+    struct place place; /* before the recovery */
     struct known_primary known;
     const char *directory;   /* {workspace}/.knarr */
-    struct catalog *catalog; /* NULL: lost. Gets the restored rows, without a commit */
+    struct catalog *catalog; /* NULL: lost. Gets the recovered rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_consistent, takes_unlisted;
     bool pauses_others;            /* beside the named backup; these may be lost */
     struct extraction *extraction; /* or NULL */
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */
     const char *redone_directory;
-    struct restore_time time; /* excludes `is_consistent` and `takes_unlisted` */
+    struct recovery_time time; /* excludes `is_consistent` and `takes_unlisted` */
     bool can_rewind; /* the named backup is a bucket whose own versions reach back to the time */
 
     /* Called before the first change. Opens a new catalog, if necessary. */
-    enum outcome (*begin)(struct restore_destination *, struct report *);
+    enum outcome (*begin)(struct recovery_destination *, struct report *);
 
     /* Results. */
     struct marker marker; /* the history that came back */
@@ -82,16 +82,16 @@ struct restore_destination {
     bool is_complete;     /* no file is missing or older */
 };
 
-struct restore_args {
+struct recovery_args {
     const struct conf *conf;
     bool is_beside_server; /* the backups follow a journal, and change meanwhile */
-    struct restore_destination *destination; /* NULL: drills */
-    const char *worker_failure;              /* why no worker can connect; or NULL */
+    struct recovery_destination *destination; /* NULL: drills */
+    const char *worker_failure;               /* why no worker can connect; or NULL */
 };
 
 /* Return true if the DRILL needs its DISK_KEYs: to test a key, or to excuse a disk that is away. */
 bool drill_needs_catalog(const struct conf *, uint64_t key_copy);
 
-extern const struct actor_kind restore_actor;
+extern const struct actor_kind recovery_actor;
 
 #endif

@@ -1,14 +1,14 @@
-#ifndef ACTORS_RESTORE_DECIDE_H
-#define ACTORS_RESTORE_DECIDE_H
+#ifndef ACTORS_RECOVERY_DECIDE_H
+#define ACTORS_RECOVERY_DECIDE_H
 /*
- * decide - a restore's choices between bringing back, keeping, setting aside and dropping.
+ * decide - a recovery's choices between bringing back, keeping, setting aside and dropping.
  *
  * All functions are pure: the caller collects the facts, and acts on the answer.
  *
- * A restore itself destroys no file. But its rows decide what the backups keep afterwards, so a
+ * A recovery itself destroys no file. But its rows decide what the backups keep afterwards, so a
  * dropped row can cost the last copy.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 /* ---- which rows count (history.c) ---- */
 
@@ -18,15 +18,15 @@ struct fork_facts {
     bool has_catalog;     /* the catalog has survived */
     bool is_line_guessed; /* neither the catalog nor the operator has chosen the line */
     bool is_related;      /* the backup belongs to the workspace of the line */
-    bool has_same_epoch;  /* no restore lies between the two histories */
+    bool has_same_epoch;  /* no recovery lies between the two histories */
 };
 
 enum fork_action { FORK_MERGE, FORK_REFUSE, FORK_SKIP_CHANGES, FORK_SKIP_BACKUP };
 
-enum fork_action restore_decide_fork(const struct fork_facts *);
+enum fork_action recovery_decide_fork(const struct fork_facts *);
 
-/* Return the role of a manifest's item in a restore of the newest state. */
-enum row_role restore_role(const struct item *, const struct message_segment *head);
+/* Return the role of a manifest's item in a recovery of the newest state. */
+enum row_role recovery_role(const struct item *, const struct message_segment *head);
 
 struct rank_facts {
     enum row_role role;
@@ -37,32 +37,32 @@ struct rank_facts {
     bool wants_point;    /* --consistent, or a file of OpenViking's snapshot */
 };
 
-enum rank restore_rank(const struct rank_facts *);
+enum rank recovery_rank(const struct rank_facts *);
 
 /*
  * Return true if OpenViking's snapshot on the primary stays, instead of the snapshot of a recovery
  * point. `passed_seq` is from journal_passed_seq(). The destination of a drill is NULL.
  */
-bool restore_keeps_own_snapshot(const struct restore_destination *, bool is_catalog_newest,
+bool recovery_keeps_own_snapshot(const struct recovery_destination *, bool is_catalog_newest,
     uint64_t passed_seq);
 
 /* ---- one path (choice.c, fetch.c) ---- */
 
 /* Return true if a path with these candidates, the best first, comes back. */
-bool restore_wants_path(const struct candidate *, size_t count);
+bool recovery_wants_path(const struct candidate *, size_t count);
 /* Return true if `row` takes the hash and the size of another row of its path. */
-bool restore_takes_hash(const struct message_item *row, const struct candidate *other,
+bool recovery_takes_hash(const struct message_item *row, const struct candidate *other,
     uint64_t fork_seq);
 /* Return true if a copy with this plain size and this time is worth reading for the row. */
-bool restore_copy_may_fit(const struct catalog_row *, bool has_hash, uint64_t size,
+bool recovery_copy_may_fit(const struct catalog_row *, bool has_hash, uint64_t size,
     uint64_t mtime_ns);
 /* Return true if a file may still be a copy of the version, although its read has failed. */
-bool restore_copy_may_exist(bool is_recorded, enum cause);
+bool recovery_copy_may_exist(bool is_recorded, enum cause);
 
 /* ---- the primary and its rows (destination.c) ---- */
 
 /* Return true if a server has written to the primary, and no catalog knows all of these writes. */
-bool restore_has_unknown_writes(const struct restore_destination *);
+bool recovery_has_unknown_writes(const struct recovery_destination *);
 
 /* The primary has a file that is not the chosen version. */
 struct other_file_facts {
@@ -73,18 +73,19 @@ struct other_file_facts {
 };
 
 /* Return true if the file stays as a write that no backup has got. Else it is set aside. */
-bool restore_keeps_other_file(const struct restore_destination *, const struct other_file_facts *);
+bool recovery_keeps_other_file(const struct recovery_destination *,
+    const struct other_file_facts *);
 
 /* A copy of a file that the rules redirect. */
 struct redirect_facts {
     bool is_recorded;    /* the manifest has this very version */
     bool is_at_own_path; /* or the row's content file; not a prior, nor a file with another name */
     bool is_on_target;
-    bool has_forked; /* so the backup will not follow the restored primary */
+    bool has_forked; /* so the backup will not follow the recovered primary */
 };
 
 /* Return true if the primary needs no file, once this copy is verified. */
-bool restore_leaves_on_backup(const struct redirect_facts *);
+bool recovery_leaves_on_backup(const struct redirect_facts *);
 
 /* No version of a wanted file has come back. */
 struct missing_facts {
@@ -97,11 +98,11 @@ struct missing_facts {
 
 enum missing_action {
     MISSING_KEEP_ROW,           /* so no prune takes a copy */
-    MISSING_KEEP_UNCERTAIN_ROW, /* only for a repeated restore */
+    MISSING_KEEP_UNCERTAIN_ROW, /* only for a repeated recovery */
     MISSING_DROP_ROW,
 };
 
-enum missing_action restore_decide_missing(const struct missing_facts *);
+enum missing_action recovery_decide_missing(const struct missing_facts *);
 
 /* The files of the primary that have no row at the end. */
 enum leftover_rule {
@@ -110,15 +111,15 @@ enum leftover_rule {
     LEFTOVERS_ASIDE,
 };
 
-enum leftover_rule restore_leftover_rule(const struct restore_destination *, bool is_exact);
+enum leftover_rule recovery_leftover_rule(const struct recovery_destination *, bool is_exact);
 
 /* Return true if every file has come back in its newest version. */
-bool restore_is_complete(const uint64_t notes[NOTE_KINDS]);
+bool recovery_is_complete(const uint64_t notes[NOTE_KINDS]);
 /*
- * Return true if each file of the backup that has no restored row is left out on purpose. A missing
+ * Return true if each file of the backup that has no recovered row is left out on purpose. A missing
  * file does not matter if no backup has a trace of it, as when all of them exclude the file.
  */
-bool restore_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
-    const struct restore_source *);
+bool recovery_explains_extras(const uint64_t notes[NOTE_KINDS], bool has_missed_copy,
+    const struct recovery_source *);
 
 #endif

@@ -5,16 +5,16 @@
  * manifest lists. Other items still lead to content, which the hash of an authentic row then
  * verifies.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/mac.h"
 #include "actors/past/past.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 
 #include <sys/param.h>
 
 static void
-note_forgery(struct restore_run *self, struct restore_source *source, const char *path,
+note_forgery(struct recovery_run *self, struct recovery_source *source, const char *path,
     const char *what)
 {
     char *detail = memory_print("%s '%s'", what, source->name);
@@ -31,12 +31,13 @@ is_obsolete(const struct item *item, const struct message_segment *head)
 {
     const bool has_ended = item->row.until > 0 && item->row.until <= head->recovery_seq;
 
-    return restore_role(item, head) == ROLE_NONE || (has_ended && head->recovery_ns > 0);
+    return recovery_role(item, head) == ROLE_NONE || (has_ended && head->recovery_ns > 0);
 }
 
 /* With --at, no present row is used, and an intruder may have changed the key since. */
 bool
-authenticate_item(struct restore_run *self, struct restore_source *source, const struct item *item)
+authenticate_item(struct recovery_run *self, struct recovery_source *source,
+    const struct item *item)
 {
     char *path;
 
@@ -57,7 +58,7 @@ authenticate_item(struct restore_run *self, struct restore_source *source, const
 
 /* A point without a MAC is no forgery: a scan of the primary drops the MAC for a while. */
 bool
-authenticate_point(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
+authenticate_point(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber)
 {
     const struct message_segment *head = &source->manifest.head;
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
@@ -85,7 +86,7 @@ authenticate_point(struct restore_run *self, struct restore_source *source, stru
 }
 
 bool
-authenticate_page(struct restore_run *self, struct restore_source *source,
+authenticate_page(struct recovery_run *self, struct recovery_source *source,
     const struct history_page *page, const struct history_query *query)
 {
     if (!mac_is_required(self->conf) || past_is_authentic(page, query, self->conf->keys, 0))

@@ -8,16 +8,16 @@
  *
  * A bucket's settings are in its kit, so a new machine must open the bucket without them.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/kit.h"
 #include "actors/encryption/root_keys.h"
-#include "actors/restore/location.h"
+#include "actors/recovery/location.h"
 #include "backends/shorthand.h"
 #include "base/names/shell.h"
 
 static void
-note_kit(struct restore_run *self, const struct restore_source *source, const char *text)
+note_kit(struct recovery_run *self, const struct recovery_source *source, const char *text)
 {
     char *detail = memory_print("'%s': %s", source->name, text);
 
@@ -111,7 +111,7 @@ try_way_back(void *arg)
 }
 
 static void
-check_bucket(struct restore_run *self, const struct restore_source *source, struct fiber *fiber)
+check_bucket(struct recovery_run *self, const struct recovery_source *source, struct fiber *fiber)
 {
     const char *ca_file = source->backup->bucket->ca_file;
     struct way_back way = { source->backup, kit_keys(self->conf), location_of(source->backup),
@@ -139,8 +139,8 @@ check_bucket(struct restore_run *self, const struct restore_source *source, stru
 enum outcome
 kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
-    struct restore_run *self = run;
-    struct restore_source *source = arg;
+    struct recovery_run *self = run;
+    struct recovery_source *source = arg;
     struct kit kit;
 
     if (!kit_keys(self->conf))
@@ -161,7 +161,7 @@ kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
 
 /* Say what is wrong with a disk that the drill has not read; NULL if the copy opens it. */
 static const char *
-judge_absent(const struct restore_run *self, uint64_t last_key)
+judge_absent(const struct recovery_run *self, uint64_t last_key)
 {
     const uint64_t present_key = kit_key_id(self->conf);
 
@@ -173,7 +173,7 @@ judge_absent(const struct restore_run *self, uint64_t last_key)
 }
 
 static void
-note_absent(struct restore_run *self, const struct message_disk_key *disk)
+note_absent(struct recovery_run *self, const struct message_disk_key *disk)
 {
     const char *flaw = judge_absent(self, disk->key);
     char *text;
@@ -191,7 +191,7 @@ note_absent(struct restore_run *self, const struct message_disk_key *disk)
 }
 
 static void
-check_disks(struct restore_run *self, const struct restore_source *source)
+check_disks(struct recovery_run *self, const struct recovery_source *source)
 {
     struct message_disk_key present = { .backup = view_of(source->name) };
     struct view rest = bytes_view(&self->disk_keys);
@@ -214,7 +214,7 @@ check_disks(struct restore_run *self, const struct restore_source *source)
 }
 
 static void
-check_key_copy(struct restore_run *self)
+check_key_copy(struct recovery_run *self)
 {
     struct report report;
 
@@ -231,7 +231,7 @@ check_key_copy(struct restore_run *self)
 }
 
 void
-kits_check_keys(struct restore_run *self)
+kits_check_keys(struct recovery_run *self)
 {
     const struct conf *conf = self->conf;
     char *advice = NULL;

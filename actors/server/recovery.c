@@ -1,12 +1,12 @@
 /*
- * restore - the supervisor's part of a restore or a drill (actors/restore/restore.h).
+ * recovery - the supervisor's part of a recovery or a drill (actors/recovery/recovery.h).
  *
- *     lock ──▶ backups, restore ──▶ `restoring` ──▶ files ──▶ catalog ──▶ marker ──▶ no `restoring`
+ *     lock ──▶ backups, recovery ──▶ `recovering` ──▶ files ──▶ catalog ──▶ marker ──▶ no `recovering`
  *
- * The catalog has a single commit, and no server starts while .knarr/restoring exists. So a restore
+ * The catalog has a single commit, and no server starts while .knarr/recovering exists. So a recovery
  * may end at any moment, and the same command goes on.
  */
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/catalog/catalog.h"
 #include "actors/encryption/key_store.h"
 #include "actors/journal/journal.h"
@@ -27,9 +27,9 @@
 
 enum { STOP_MS = 1000 };
 
-struct offline_restore {
-    struct restore_destination target; /* first: the actor hands back a pointer to it */
-    struct restore_options *options;
+struct offline_recovery {
+    struct recovery_destination target; /* first: the actor hands back a pointer to it */
+    struct recovery_options *options;
     struct server server;
     struct report worker_failure;
     uint64_t promoted_s; /* of our fence; or 0 */
@@ -41,11 +41,11 @@ server_drill(struct server *s, struct envelope *envelope)
     const struct message *drill = envelope_message(envelope);
     struct report report;
 
-    if (!s->restore)
-        s->restore = actor_start(&restore_actor, "restore",
-            &(struct restore_args){ .conf = s->conf, .is_beside_server = true }, &report);
-    if (s->restore)
-        inbox_post(s->inbox, "restore", drill, envelope_body(envelope));
+    if (!s->recovery)
+        s->recovery = actor_start(&recovery_actor, "recovery",
+            &(struct recovery_args){ .conf = s->conf, .is_beside_server = true }, &report);
+    if (s->recovery)
+        inbox_post(s->inbox, "recovery", drill, envelope_body(envelope));
     else
         inbox_post(s->inbox, "router",
             &(struct message){ .tag = PAGE_RESPONSE,
@@ -59,7 +59,7 @@ server_drill(struct server *s, struct envelope *envelope)
 /* ---- the primary --------------------------------------------------------------------------- */
 
 static enum outcome
-open_catalog(struct offline_restore *self, struct report *report)
+open_catalog(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
     const enum outcome outcome =
@@ -70,9 +70,9 @@ open_catalog(struct offline_restore *self, struct report *report)
                            : outcome;
 }
 
-/* Return the command that continues this restore. The caller frees the text. */
+/* Return the command that continues this recovery. The caller frees the text. */
 static char *
-print_command(const struct restore_options *options)
+print_command(const struct recovery_options *options)
 {
     char time[MOMENT_BYTES];
 
@@ -84,16 +84,16 @@ print_command(const struct restore_options *options)
 }
 
 /*
- * Record the start of the restore, and mark the primary. A new place needs its guard before the
+ * Record the start of the recovery, and mark the primary. A new place needs its guard before the
  * first file.
  */
 static enum outcome
-begin_changes(struct restore_destination *target, struct report *report)
+begin_changes(struct recovery_destination *target, struct report *report)
 {
-    struct offline_restore *self = (struct offline_restore *) target;
+    struct offline_recovery *self = (struct offline_recovery *) target;
     const struct conf *conf = self->server.conf;
     char *command = print_command(self->options);
-    enum outcome outcome = workspace_set_restoring(&self->server.workspace, command, report);
+    enum outcome outcome = workspace_set_recovering(&self->server.workspace, command, report);
     struct place place = target->place;
 
     free(command);
@@ -107,7 +107,7 @@ begin_changes(struct restore_destination *target, struct report *report)
 }
 
 static enum outcome
-load_workspace(struct offline_restore *self, struct report *report)
+load_workspace(struct offline_recovery *self, struct report *report)
 {
     struct server *s = &self->server;
     enum outcome outcome = primary_load_known(s->conf, &s->workspace, &self->target.known, report);
@@ -124,12 +124,12 @@ load_workspace(struct offline_restore *self, struct report *report)
 }
 
 /*
- * Return true if the catalog knows every write on the primary. The catalog of a restore lacks the
- * writes that the restore has only kept, until a start scans the primary. Such a restore leaves
- * PLACE_SEQ in place, so that a repeated restore keeps these writes, too.
+ * Return true if the catalog knows every write on the primary. The catalog of a recovery lacks the
+ * writes that the recovery has only kept, until a start scans the primary. Such a recovery leaves
+ * PLACE_SEQ in place, so that a repeated recovery keeps these writes, too.
  */
 static bool
-describes_primary(const struct restore_destination *target, struct report *report)
+describes_primary(const struct recovery_destination *target, struct report *report)
 {
     if (ownership_decide_start(&target->known, target->args.place, &target->place, report) ==
         START_UNRECORDED)
@@ -139,9 +139,9 @@ describes_primary(const struct restore_destination *target, struct report *repor
 }
 
 static enum outcome
-open_target(struct offline_restore *self, struct report *report)
+open_target(struct offline_recovery *self, struct report *report)
 {
-    struct restore_destination *target = &self->target;
+    struct recovery_destination *target = &self->target;
     struct server *s = &self->server;
     const struct conf_backend *primary = &s->conf->primary;
     enum outcome outcome = server_take_lease(s, true, report);
@@ -164,22 +164,22 @@ open_target(struct offline_restore *self, struct report *report)
 }
 
 /*
- * Commit the restored catalog, and end the restore. While a file is missing, a pending removal
+ * Commit the recovered catalog, and end the recovery. While a file is missing, a pending removal
  * could take its last relative from a backup.
  */
 static enum outcome
-commit(struct offline_restore *self, struct report *report)
+commit(struct offline_recovery *self, struct report *report)
 {
-    struct restore_destination *target = &self->target;
-    enum outcome outcome = journal_expect_restored(target->catalog, target->passed_seq, report);
+    struct recovery_destination *target = &self->target;
+    enum outcome outcome = journal_expect_recovered(target->catalog, target->passed_seq, report);
 
     /* A rewound bucket shows an earlier marker, and our own fence must not stop the new server. */
     target->marker.promoted_s = MAX(target->marker.promoted_s, self->promoted_s);
     if (!target->is_complete)
         catalog_forget_passed(target->catalog, catalog_head(target->catalog));
     if (outcome == DONE)
-        outcome = primary_commit_restore(self->server.conf, target, report);
-    return outcome == DONE ? workspace_set_restoring(&self->server.workspace, NULL, report)
+        outcome = primary_commit_recovery(self->server.conf, target, report);
+    return outcome == DONE ? workspace_set_recovering(&self->server.workspace, NULL, report)
                            : outcome;
 }
 
@@ -202,7 +202,7 @@ check_key(const struct conf *conf, struct report *report)
 
 /* Raise the number `promoted` in the backup's marker. With --at, an intruder's key is no obstacle. */
 static enum outcome
-mark_promoted(struct offline_restore *self, struct report *report)
+mark_promoted(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
     const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
@@ -229,7 +229,7 @@ mark_promoted(struct offline_restore *self, struct report *report)
  * so we only stop if another attempt can succeed.
  */
 static enum outcome
-fence(struct offline_restore *self, struct report *report)
+fence(struct offline_recovery *self, struct report *report)
 {
     const enum outcome outcome = mark_promoted(self, report);
 
@@ -240,14 +240,14 @@ fence(struct offline_restore *self, struct report *report)
     return DONE;
 }
 
-/* Refuse to turn a primary with files back unasked. An interrupted restore goes on. */
+/* Refuse to turn a primary with files back unasked. An interrupted recovery goes on. */
 static enum outcome
-check_overwrite(const struct offline_restore *self, struct report *report)
+check_overwrite(const struct offline_recovery *self, struct report *report)
 {
     char command[256];
 
     if (self->target.place.is_empty || self->options->overwrites ||
-        workspace_read_text(self->target.directory, RESTORING, command, sizeof command) == 0)
+        workspace_read_text(self->target.directory, RECOVERING, command, sizeof command) == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
         "the primary has files. To set aside those that are newer than that time, add --overwrite. "
@@ -256,7 +256,7 @@ check_overwrite(const struct offline_restore *self, struct report *report)
 
 /* Find out whether the named backup is a bucket whose own versions reach back to the time. */
 static enum outcome
-examine_bucket(struct offline_restore *self, struct report *report)
+examine_bucket(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
     const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
@@ -268,16 +268,16 @@ examine_bucket(struct offline_restore *self, struct report *report)
     backend_args_of(conf, backup, &args);
     outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, report);
     self->target.can_rewind = backup->bucket->as_of_ns > 0;
-    backup->bucket->as_of_ns = 0; /* the restore reads the present manifest first */
+    backup->bucket->as_of_ns = 0; /* the recovery reads the present manifest first */
     return outcome;
 }
 
 /* Open the places, and start the actors. A drill needs no workspace, so its disk may be dead. */
 static enum outcome
-start(struct offline_restore *self, struct report *report)
+start(struct offline_recovery *self, struct report *report)
 {
     struct server *s = &self->server;
-    struct restore_args args = { s->conf,
+    struct recovery_args args = { s->conf,
         .destination = self->options->is_drill ? NULL : &self->target };
     enum outcome outcome = check_key(s->conf, report);
 
@@ -299,13 +299,13 @@ start(struct offline_restore *self, struct report *report)
         outcome = replication_start_backups(s, report);
     if (outcome != DONE)
         return outcome;
-    s->restore = actor_start(&restore_actor, "restore", &args, report);
-    return s->restore ? DONE : REFUSED;
+    s->recovery = actor_start(&recovery_actor, "recovery", &args, report);
+    return s->recovery ? DONE : REFUSED;
 }
 
 /* Show a summary; the last summary only after the commit. True: ask again, with `*after`. */
 static bool
-take_summary(struct offline_restore *self, struct envelope *envelope, char **after,
+take_summary(struct offline_recovery *self, struct envelope *envelope, char **after,
     enum outcome *outcome, struct report *report)
 {
     const struct message_page_response *m = &envelope_message(envelope)->page_response;
@@ -315,7 +315,7 @@ take_summary(struct offline_restore *self, struct envelope *envelope, char **aft
 
     *outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     if (!m->more)
-        actor_stop(&self->server.restore);
+        actor_stop(&self->server.recovery);
     if (*outcome == DONE && !m->more && !self->options->is_drill)
         *outcome = commit(self, report);
     if (*outcome != DONE || !message_next(&body, &summary))
@@ -330,7 +330,7 @@ take_summary(struct offline_restore *self, struct envelope *envelope, char **aft
 
 /* Read the DISK_KEYs if the drill needs them. A drill also works without a catalog. */
 static void
-read_disk_keys(const struct offline_restore *self, struct body *body)
+read_disk_keys(const struct offline_recovery *self, struct body *body)
 {
     struct bytes packed = { NULL, 0, 0 };
     struct catalog *catalog = NULL;
@@ -345,7 +345,7 @@ read_disk_keys(const struct offline_restore *self, struct body *body)
 }
 
 static enum outcome
-run(struct offline_restore *self, struct report *report)
+run(struct offline_recovery *self, struct report *report)
 {
     enum outcome outcome = DONE;
     char *after = memory_new(1);
@@ -355,7 +355,7 @@ run(struct offline_restore *self, struct report *report)
     for (bool has_more = true; has_more;) {
         struct envelope *envelope = NULL;
 
-        inbox_post(self->server.inbox, "restore",
+        inbox_post(self->server.inbox, "recovery",
             &(struct message){ .tag = DRILL,
                 .drill = { 1, self->options->reads_all, view_of(self->options->backup),
                     view_of(after), self->options->key_copy } },
@@ -370,13 +370,13 @@ run(struct offline_restore *self, struct report *report)
 }
 
 static void
-stop(struct offline_restore *self)
+stop(struct offline_recovery *self)
 {
     struct server *s = &self->server;
     uint64_t by_ms;
 
     actors_stop_by(clock_ms() + PRIMARY_TIMEOUT_MS);
-    actor_stop(&s->restore);
+    actor_stop(&s->recovery);
     by_ms = clock_ms() + STOP_MS;
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         self->options->has_hung |= !actor_stop_by(&s->backups[i], by_ms);
@@ -389,9 +389,9 @@ stop(struct offline_restore *self)
 }
 
 enum outcome
-serve_restore(struct conf *conf, struct restore_options *options, struct report *report)
+serve_recovery(struct conf *conf, struct recovery_options *options, struct report *report)
 {
-    struct offline_restore *self = memory_new(sizeof *self);
+    struct offline_recovery *self = memory_new(sizeof *self);
     enum outcome outcome;
 
     if (conf->keys)
@@ -402,7 +402,7 @@ serve_restore(struct conf *conf, struct restore_options *options, struct report 
         .workspace = { .lock = -1, .primary = -1 },
         .signals = -1,
         .inbox = inbox_open("supervisor") };
-    self->target = (struct restore_destination){ .kind = backend_kind_of(conf, &conf->primary),
+    self->target = (struct recovery_destination){ .kind = backend_kind_of(conf, &conf->primary),
         .is_consistent = options->is_consistent && options->at_ns == 0,
         .time = { options->at_ns, options->is_consistent },
         .takes_unlisted = options->takes_unlisted,

@@ -4,7 +4,7 @@
  * A manifest may have thousands of small segments, which manifest_open() reads one by one. Each
  * read would cost a round trip to a bucket, or a flush of a busy disk.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,7 +13,7 @@
 enum { AHEAD = 32, SMALL_BYTES = 128 << 10 };
 
 struct ahead {
-    const struct restore_source *source;
+    const struct recovery_source *source;
     uint64_t first; /* the number of the first slot; 0: none */
     uint64_t last;  /* the highest listed number; 0: no listing */
     struct slot {
@@ -86,7 +86,7 @@ ahead_directory(struct backend *backend)
 }
 
 enum outcome
-segments_read(const struct restore_source *source, struct fiber *fiber, const char *index,
+segments_read(const struct recovery_source *source, struct fiber *fiber, const char *index,
     struct manifest *manifest, struct report *report)
 {
     static const struct backend_kind kind = { .traits = IS_PERSISTENT,

@@ -1,7 +1,7 @@
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/key_store.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -18,18 +18,18 @@ enum {
     ABANDONED_MS = 10000, /* without a request for the next summary */
 };
 
-struct restore {
+struct recovery {
     struct host *host;
-    struct restore_args args;
-    struct conf *conf;       /* held */
-    struct restore_run *run; /* or NULL */
-    uint64_t request;        /* that waits for the next summary; or 0 */
-    char next[24];           /* `after` of the client's next request */
-    uint64_t due_ms;         /* to answer the request; without a request, to end the run */
+    struct recovery_args args;
+    struct conf *conf;        /* held */
+    struct recovery_run *run; /* or NULL */
+    uint64_t request;         /* that waits for the next summary; or 0 */
+    char next[24];            /* `after` of the client's next request */
+    uint64_t due_ms;          /* to answer the request; without a request, to end the run */
 };
 
 bool
-run_check(struct restore_run *self, enum outcome outcome, const struct report *report)
+run_check(struct recovery_run *self, enum outcome outcome, const struct report *report)
 {
     if (self->outcome == DONE && outcome != DONE) {
         self->outcome = outcome;
@@ -52,7 +52,7 @@ drill_needs_catalog(const struct conf *conf, uint64_t key_copy)
 static void
 on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *report)
 {
-    struct restore_run *self = owner;
+    struct recovery_run *self = owner;
 
     (void) arg;
     run_check(self, outcome, report);
@@ -62,7 +62,7 @@ on_job_ended(void *owner, void *arg, enum outcome outcome, const struct report *
 }
 
 static void
-start_job(struct restore_run *self, fiber_job *job, void *arg)
+start_job(struct recovery_run *self, fiber_job *job, void *arg)
 {
     self->job_count++;
     fiber_start(&self->jobs, job, on_job_ended, arg);
@@ -70,7 +70,7 @@ start_job(struct restore_run *self, fiber_job *job, void *arg)
 
 /* Wait until at most so many jobs are left. True: the run goes on. */
 static bool
-await_jobs(struct restore_run *self, size_t most)
+await_jobs(struct recovery_run *self, size_t most)
 {
     while (self->job_count > most && pool_wait(&self->waiter, NO_DEADLINE))
         ;
@@ -78,7 +78,7 @@ await_jobs(struct restore_run *self, size_t most)
 }
 
 static bool
-for_each_backup(struct restore_run *self, fiber_job *job)
+for_each_backup(struct recovery_run *self, fiber_job *job)
 {
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count && self->outcome == DONE; i++)
         if (self->sources[i].answers)
@@ -88,7 +88,7 @@ for_each_backup(struct restore_run *self, fiber_job *job)
 
 /* Make the choice for each path of a list. A parent is complete before its children begin. */
 static bool
-for_each_path(struct restore_run *self, enum path_list list)
+for_each_path(struct recovery_run *self, enum path_list list)
 {
     char path[PATH_BYTES_MAX + 1] = "";
     struct report ignored;
@@ -111,7 +111,7 @@ for_each_path(struct restore_run *self, enum path_list list)
 /* ---- the steps ----------------------------------------------------------------------------- */
 
 static bool
-make_inventory(struct restore_run *self, struct report *report)
+make_inventory(struct recovery_run *self, struct report *report)
 {
     return for_each_backup(self, source_load) &&
         run_check(self, sources_load_catalog(self, report), report) &&
@@ -129,7 +129,7 @@ sample_stride(struct amount all)
 
 /* Read the sample of a drill in one go, so that its time predicts the time for all files. */
 static bool
-read_sample(struct restore_run *self)
+read_sample(struct recovery_run *self)
 {
     self->stride = 1;
     self->summary.planned_ms = clock_ms();
@@ -137,11 +137,11 @@ read_sample(struct restore_run *self)
 }
 
 /*
- * Warn if the key file lacks the server's key. The server has its key in memory, but a restore
+ * Warn if the key file lacks the server's key. The server has its key in memory, but a recovery
  * needs the file.
  */
 static void
-check_key_file(struct restore_run *self)
+check_key_file(struct recovery_run *self)
 {
     struct report report;
 
@@ -155,7 +155,7 @@ check_key_file(struct restore_run *self)
  * fails again with fresh manifests.
  */
 static void
-recheck(struct restore_run *self, struct report *report)
+recheck(struct recovery_run *self, struct report *report)
 {
     char path[PATH_BYTES_MAX + 1] = "";
 
@@ -170,23 +170,23 @@ recheck(struct restore_run *self, struct report *report)
 }
 
 static enum outcome
-refuse_empty(const struct restore_run *self, struct report *report)
+refuse_empty(const struct recovery_run *self, struct report *report)
 {
     const char *unseen = json_string_value(json_array_get(self->summary.names[NOTE_BACKUP], 0));
 
     if (self->summary.counts[NOTE_FORGED] > 0)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "nothing can be restored: no file is signed with your root key%s%.250s. The files are "
+            "nothing can be recovered: no file is signed with your root key%s%.250s. The files are "
             "forged, belong to another key, or are older than the encryption. If you trust the "
             "backups: "
             "knarr recover --unverified",
             unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "nothing can be restored: the backups that were seen have no file and no recovery point");
+        "nothing can be recovered: the backups that were seen have no file and no recovery point");
 }
 
 static enum outcome
-check_scope(const struct restore_run *self, struct report *report)
+check_scope(const struct recovery_run *self, struct report *report)
 {
     const char *path = run_scope(self);
     char uri[URI_BYTES_MAX + 1];
@@ -200,7 +200,7 @@ check_scope(const struct restore_run *self, struct report *report)
 }
 
 static void
-take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
+take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report)
 {
     uint64_t needed_bytes;
 
@@ -220,7 +220,7 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
     if (self->summary.counts[NOTE_FORGED] == 0)
         run_check(self, check_scope(self, report), report);
     if (!self->base && self->summary.planned.files == 0 &&
-        (self->summary.counts[NOTE_FORGED] > 0 || !restore_has_unknown_writes(self->destination)))
+        (self->summary.counts[NOTE_FORGED] > 0 || !recovery_has_unknown_writes(self->destination)))
         run_check(self, refuse_empty(self, report), report);
     if (self->destination && self->outcome == DONE)
         run_check(self, destination_begin(self, needed_bytes, report), report);
@@ -239,7 +239,7 @@ take_steps(struct restore_run *self, struct fiber *fiber, struct report *report)
 static enum outcome
 run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
-    struct restore_run *self = owner;
+    struct recovery_run *self = owner;
 
     (void) arg;
     self->waiter = (struct waiter){ .pool = host_pool(self->host), .fiber = fiber };
@@ -249,17 +249,17 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     return DONE;
 }
 
-static struct restore_run *
-run_new(const struct restore *restore, const struct message_drill *m, struct view disk_keys)
+static struct recovery_run *
+run_new(const struct recovery *recovery, const struct message_drill *m, struct view disk_keys)
 {
-    struct restore_run *self = memory_new(sizeof *self);
+    struct recovery_run *self = memory_new(sizeof *self);
     struct report report;
 
-    self->host = restore->host;
-    self->conf = restore->conf;
-    self->destination = restore->args.destination;
-    self->is_beside_server = restore->args.is_beside_server;
-    self->worker_failure = restore->args.worker_failure;
+    self->host = recovery->host;
+    self->conf = recovery->conf;
+    self->destination = recovery->args.destination;
+    self->is_beside_server = recovery->args.is_beside_server;
+    self->worker_failure = recovery->args.worker_failure;
     self->key_copy = m->key;
     bytes_add(&self->disk_keys, disk_keys);
     self->stride = m->all;
@@ -274,9 +274,9 @@ run_new(const struct restore *restore, const struct message_drill *m, struct vie
 }
 
 static void
-run_free(struct restore_run **run)
+run_free(struct recovery_run **run)
 {
-    struct restore_run *self = *run;
+    struct recovery_run *self = *run;
 
     if (!self)
         return;
@@ -294,14 +294,14 @@ run_free(struct restore_run **run)
 /* ---- the actor ----------------------------------------------------------------------------- */
 
 static void
-send_answer(struct restore *self, struct message_page_response m, struct body *take)
+send_answer(struct recovery *self, struct message_page_response m, struct body *take)
 {
     host_post(self->host, self->args.is_beside_server ? "router" : "supervisor",
         &(struct message){ .tag = PAGE_RESPONSE, .page_response = m }, take);
 }
 
 static void
-send_busy(struct restore *self, uint64_t request, const char *reason)
+send_busy(struct recovery *self, uint64_t request, const char *reason)
 {
     send_answer(self,
         (struct message_page_response){ .request = request,
@@ -312,9 +312,9 @@ send_busy(struct restore *self, uint64_t request, const char *reason)
 }
 
 static void
-send_summary(struct restore *self)
+send_summary(struct recovery *self)
 {
-    const struct restore_run *run = self->run;
+    const struct recovery_run *run = self->run;
     char *json = summary_print(run);
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
@@ -342,7 +342,7 @@ static void
 on_drill(void *arg, struct envelope *envelope)
 {
     const struct message_drill *m = &envelope_message(envelope)->drill;
-    struct restore *self = arg;
+    struct recovery *self = arg;
 
     if (self->run && (self->request || !view_is(m->after, self->next))) {
         send_busy(self, m->id, "another drill is running. An interrupted drill ends within 10 s");
@@ -358,7 +358,7 @@ on_drill(void *arg, struct envelope *envelope)
 static void
 on_accessed(void *arg, struct envelope *envelope)
 {
-    struct restore_run *run = ((struct restore *) arg)->run;
+    struct recovery_run *run = ((struct recovery *) arg)->run;
 
     for (unsigned i = SOURCE_BACKUPS; run && i < run->source_count; i++)
         if (run->sources[i].route.backup == envelope_message(envelope)->accessed.backup)
@@ -368,7 +368,7 @@ on_accessed(void *arg, struct envelope *envelope)
 static void
 on_reconfigure(void *arg, struct envelope *envelope)
 {
-    struct restore *self = arg;
+    struct recovery *self = arg;
 
     (void) envelope;
     if (self->request)
@@ -379,10 +379,10 @@ on_reconfigure(void *arg, struct envelope *envelope)
 }
 
 static void
-restore_after_batch(void *arg)
+recovery_after_batch(void *arg)
 {
-    struct restore *self = arg;
-    struct restore_run *run = self->run;
+    struct recovery *self = arg;
+    struct recovery_run *run = self->run;
     const uint64_t began_ms = clock_ms();
 
     if (!run)
@@ -399,13 +399,13 @@ restore_after_batch(void *arg)
 }
 
 static enum outcome
-restore_open(void *arg, struct host *host, const void *args, struct report *report)
+recovery_open(void *arg, struct host *host, const void *args, struct report *report)
 {
-    struct restore *self = arg;
+    struct recovery *self = arg;
 
     (void) report;
     self->host = host;
-    self->args = *(const struct restore_args *) args;
+    self->args = *(const struct recovery_args *) args;
     assert(
         !self->args.destination || !self->args.is_beside_server); /* the primary has one writer */
     self->conf = conf_hold(self->args.conf);
@@ -413,9 +413,9 @@ restore_open(void *arg, struct host *host, const void *args, struct report *repo
 }
 
 static void
-restore_close(void *arg)
+recovery_close(void *arg)
 {
-    struct restore *self = arg;
+    struct recovery *self = arg;
 
     run_free(&self->run);
     conf_free(&self->conf);
@@ -427,11 +427,11 @@ static const struct handler handlers[] = {
     { RECONFIGURE, on_reconfigure },
 };
 
-const struct actor_kind restore_actor = {
-    .name = "restore",
-    .size = sizeof(struct restore),
-    .open = restore_open,
-    .close = restore_close,
-    .after_batch = restore_after_batch,
+const struct actor_kind recovery_actor = {
+    .name = "recovery",
+    .size = sizeof(struct recovery),
+    .open = recovery_open,
+    .close = recovery_close,
+    .after_batch = recovery_after_batch,
     HANDLERS(handlers),
 };

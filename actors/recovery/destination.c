@@ -12,12 +12,12 @@
  *
  * The next start scans the primary, and hides the rows without a file (journal/replay/rebuild.c).
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
 #include "backends/place/walk.h"
@@ -26,20 +26,20 @@
 #include <sys/param.h>
 
 static struct blocking
-primary_of(const struct restore_run *self, struct fiber *fiber)
+primary_of(const struct recovery_run *self, struct fiber *fiber)
 {
     return source_place(&self->sources[SOURCE_PRIMARY], fiber);
 }
 
 /* Return true if the path must equal a certain moment, so that no other file may stay there. */
 static bool
-is_exact(const struct restore_run *self, const char *path)
+is_exact(const struct recovery_run *self, const char *path)
 {
     return run_wants_point(self, view_of(path)) || run_time(self);
 }
 
 static enum outcome
-change_primary(struct restore_run *self, struct fiber *fiber, struct change change,
+change_primary(struct recovery_run *self, struct fiber *fiber, struct change change,
     struct report *report)
 {
     assert(self->destination->catalog); /* no change precedes destination_begin() */
@@ -49,7 +49,7 @@ change_primary(struct restore_run *self, struct fiber *fiber, struct change chan
 
 /* Return true if the primary has something at the path. A failure ends the run. */
 static bool
-lookup_primary(struct restore_run *self, struct fiber *fiber, struct lookup *here)
+lookup_primary(struct recovery_run *self, struct fiber *fiber, struct lookup *here)
 {
     struct report report;
     enum outcome outcome;
@@ -66,7 +66,7 @@ lookup_primary(struct restore_run *self, struct fiber *fiber, struct lookup *her
 
 /* Return true if the primary has the files of another workspace than the sources. */
 static bool
-has_other_workspace(const struct restore_run *self)
+has_other_workspace(const struct recovery_run *self)
 {
     const struct place *place = &self->destination->place;
     const char *found = place->marker.workspace, *wanted = self->line->marker.workspace;
@@ -76,10 +76,10 @@ has_other_workspace(const struct restore_run *self)
 
 /* Open the primary. Refuse the files of another workspace, and a disk that is too small. */
 enum outcome
-destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report *report)
+destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct report *report)
 {
-    struct restore_destination *destination = self->destination;
-    struct restore_source *primary = &self->sources[SOURCE_PRIMARY];
+    struct recovery_destination *destination = self->destination;
+    struct recovery_source *primary = &self->sources[SOURCE_PRIMARY];
     struct backend_args args = destination->args;
     const bool is_empty_disk =
         destination->place.is_empty && (destination->kind->traits & HAS_NO_NETWORK);
@@ -111,7 +111,7 @@ destination_begin(struct restore_run *self, uint64_t needed_bytes, struct report
 /* ---- setting aside ------------------------------------------------------------------------- */
 
 static enum outcome
-set_aside(struct restore_run *self, struct fiber *fiber, const char *path,
+set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
     const struct entry *entry, struct report *report)
 {
     char *name = aside_name(path, ++self->number);
@@ -131,10 +131,10 @@ set_aside(struct restore_run *self, struct fiber *fiber, const char *path,
     return outcome;
 }
 
-typedef enum outcome walk_callback(struct restore_run *, struct walk *, struct report *);
+typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct report *);
 
 static enum outcome
-walk_primary(struct restore_run *self, struct fiber *fiber, const char *path,
+walk_primary(struct recovery_run *self, struct fiber *fiber, const char *path,
     walk_callback *callback, struct report *report)
 {
     const struct blocking primary = primary_of(self, fiber);
@@ -152,7 +152,7 @@ walk_primary(struct restore_run *self, struct fiber *fiber, const char *path,
 }
 
 static enum outcome
-set_file_aside(struct restore_run *self, struct walk *walk, struct report *report)
+set_file_aside(struct recovery_run *self, struct walk *walk, struct report *report)
 {
     return walk->entry.is_directory
         ? DONE
@@ -160,7 +160,7 @@ set_file_aside(struct restore_run *self, struct walk *walk, struct report *repor
 }
 
 enum outcome
-destination_make_way(struct restore_run *self, struct fiber *fiber, const char *path,
+destination_make_way(struct recovery_run *self, struct fiber *fiber, const char *path,
     struct report *report)
 {
     struct lookup here = { .path = path };
@@ -229,7 +229,7 @@ verify_by_id(struct attempt *attempt, unsigned source, uint64_t content_id)
 static bool
 verify_at_holder(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     struct catalog_redirected known;
     struct catalog_backup backup;
 
@@ -255,13 +255,13 @@ is_taken(const struct attempt *attempt, uint64_t content_id)
 }
 
 /*
- * Return true if a target of the rules has the right file, and will follow the restored primary.
+ * Return true if a target of the rules has the right file, and will follow the recovered primary.
  * `content_id` is then the id of that file, or 0 for a file at its path.
  */
 static bool
 verify_at_target(struct attempt *attempt, uint64_t *content_id)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     const uint64_t targets =
         rules_redirect_targets(run->conf, attempt->path, attempt->version->size);
     struct copy_address found[COPIES_MAX];
@@ -269,7 +269,7 @@ verify_at_target(struct attempt *attempt, uint64_t *content_id)
     bool is_verified = false;
 
     for (size_t i = 0; i < count; free(found[i++].path)) {
-        const struct restore_source *source = &run->sources[found[i].source];
+        const struct recovery_source *source = &run->sources[found[i].source];
         const uint64_t found_id = redirected_id(view_of(found[i].path));
         const struct redirect_facts facts = { .is_recorded = found[i].is_recorded,
             .is_at_own_path = (found_id != 0 && found_id <= INT64_MAX) ||
@@ -278,7 +278,7 @@ verify_at_target(struct attempt *attempt, uint64_t *content_id)
                 source->backup && (targets >> (source->backup - run->conf->backups) & 1),
             .has_forked = source_has_forked(source) };
 
-        if (is_verified || !restore_leaves_on_backup(&facts))
+        if (is_verified || !recovery_leaves_on_backup(&facts))
             continue;
         is_verified =
             fetch_from(attempt, &(struct copy_address){ found[i].source, found[i].path, false }) &&
@@ -295,7 +295,7 @@ verify_at_target(struct attempt *attempt, uint64_t *content_id)
 static void
 note_redirect(struct attempt *attempt, bool stays_on_backup, uint64_t content_id)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     const struct catalog_row *row = &attempt->row;
     struct report report;
 
@@ -349,16 +349,16 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
 static bool
 keeps_other_file(struct attempt *attempt, const struct lookup *here)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     char byte;
     struct reading first = { .path = attempt->path, .into = &byte, .length = 1 };
     struct report report;
     enum outcome outcome;
 
-    if (!restore_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
+    if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
         return false;
     outcome = blocking_read(primary_of(run, attempt->fiber), &first, &report);
-    return restore_keeps_other_file(run->destination,
+    return recovery_keeps_other_file(run->destination,
         &(struct other_file_facts){ .version_seq = attempt->version->seq,
             .version_mtime_ns = attempt->version->mtime_ns,
             .mtime_ns = here->entry.mtime_ns,
@@ -373,7 +373,7 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
 static bool
 keeps_present_file(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     const struct extraction *extraction = run->destination->extraction;
     const struct message_item *version = attempt->version;
     struct present_file present;
@@ -438,7 +438,7 @@ destination_put_file(struct attempt *attempt)
 void
 destination_put_directory(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     struct report report;
     enum outcome outcome;
 
@@ -499,13 +499,13 @@ is_expected_to_lack(const struct attempt *attempt)
 void
 destination_put_missing(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     struct catalog *catalog = run->destination->catalog;
     const bool is_occupied =
         lookup_primary(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
     const bool has_other_version = is_on_a_backup(attempt);
     const enum missing_action action =
-        restore_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
+        recovery_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
             .may_have_copy = attempt->may_have_copy || has_other_version,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
@@ -531,7 +531,7 @@ destination_put_missing(struct attempt *attempt)
 
 /* Replace the row by a tombstone with seq 0, which removes no copy from a backup. */
 void
-destination_remove_row(struct restore_run *self, const char *path)
+destination_remove_row(struct recovery_run *self, const char *path)
 {
     struct catalog_row row;
 
@@ -548,10 +548,10 @@ destination_remove_row(struct restore_run *self, const char *path)
 
 /* Keep or set aside an entry of the primary, if the entry has no row. */
 static enum outcome
-handle_leftover(struct restore_run *self, struct walk *walk, struct report *report)
+handle_leftover(struct recovery_run *self, struct walk *walk, struct report *report)
 {
-    const struct restore_destination *destination = self->destination;
-    const enum leftover_rule rule = restore_leftover_rule(destination, is_exact(self, walk->path));
+    const struct recovery_destination *destination = self->destination;
+    const enum leftover_rule rule = recovery_leftover_rule(destination, is_exact(self, walk->path));
     struct catalog_row row;
     enum outcome outcome;
 
@@ -575,24 +575,24 @@ handle_leftover(struct restore_run *self, struct walk *walk, struct report *repo
 }
 
 /*
- * Record the restore in the catalog, and the backups whose extra files the restore explains. A
+ * Record the recovery in the catalog, and the backups whose extra files the recovery explains. A
  * recovery may be a trial, so the other backups of the old server stay untouched.
  */
 static void
-note_backups(struct restore_run *self)
+note_backups(struct recovery_run *self)
 {
     const struct conf *conf = self->conf;
     const bool seeks_files = self->summary.counts[NOTE_MISSING] > self->expected_count &&
         history_may_lack_older_file(self);
 
-    journal_note_restore(self->destination->catalog);
+    journal_note_recovery(self->destination->catalog);
     for (size_t b = 0; b < conf->backup_count && self->destination->pauses_others; b++)
         if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
             journal_note_paused(self->destination->catalog, conf->backups[b].name);
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
 
-        if (restore_explains_extras(self->summary.counts, self->has_missed_copy, source))
+        if (recovery_explains_extras(self->summary.counts, self->has_missed_copy, source))
             journal_note_seen(self->destination->catalog, source->marker.id);
         journal_note_may_have_missing(self->destination->catalog, source->name,
             seeks_files && !source->answers);
@@ -603,9 +603,9 @@ note_backups(struct restore_run *self)
 
 /* Handle the files without a row, complete the directories, and flush the primary. */
 enum outcome
-destination_finish(struct restore_run *self, struct fiber *fiber, struct report *report)
+destination_finish(struct recovery_run *self, struct fiber *fiber, struct report *report)
 {
-    struct restore_destination *destination = self->destination;
+    struct recovery_destination *destination = self->destination;
     enum outcome outcome = destination->place.is_empty || destination->extraction
         ? DONE
         : walk_primary(self, fiber, "/", handle_leftover, report);
@@ -624,7 +624,7 @@ destination_finish(struct restore_run *self, struct fiber *fiber, struct report 
     if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0) /* see describes_primary() */
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
-    destination->is_complete = restore_is_complete(self->summary.counts);
+    destination->is_complete = recovery_is_complete(self->summary.counts);
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
     history_conclude(self);

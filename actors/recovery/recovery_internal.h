@@ -1,7 +1,7 @@
 /*
- * restore_internal - one run of a restore or a drill, shared by
+ * recovery_internal - one run of a recovery or a drill, shared by
  *
- *     restore.c      the actor, and the order of the steps
+ *     recovery.c      the actor, and the order of the steps
  *     sources.c      reads markers, manifests, the catalog and the journal
  *     segments.c     reads a manifest ahead
  *     authenticate.c checks MACs
@@ -15,13 +15,13 @@
  *     decide.c       the decisions of these parts, as pure functions
  *     summary.c      what the operator reads
  */
-#ifndef ACTORS_RESTORE_RESTORE_INTERNAL_H
-#define ACTORS_RESTORE_RESTORE_INTERNAL_H
+#ifndef ACTORS_RECOVERY_RECOVERY_INTERNAL_H
+#define ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 
 #include "actors/backup/backup.h"
 #include "actors/backup/history/query.h"
 #include "actors/catalog/catalog.h"
-#include "actors/restore/restore.h"
+#include "actors/recovery/recovery.h"
 #include "actors/verifier/proxy.h"
 #include "base/clock.h"
 #include "base/names/object.h"
@@ -37,7 +37,7 @@
  */
 enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
 
-struct restore_source {
+struct recovery_source {
     const char *name;
     const struct conf_backend *backup; /* or NULL */
     struct proxy_route route;
@@ -115,7 +115,7 @@ struct copy_address {
 
 /* One attempt to bring a version back. */
 struct attempt {
-    struct restore_run *run;
+    struct recovery_run *run;
     struct fiber *fiber;
     const char *path;
     const struct message_item *version;
@@ -172,16 +172,16 @@ struct summary {
     uint64_t moment_ns, recovery_ns;
     bool has_right_key_copy;
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
-    int log;                                   /* RESTORE_LOG, or -1 */
+    int log;                                   /* RECOVERY_LOG, or -1 */
     uint64_t log_bytes, name_bytes;
 };
 
-struct restore_run {
+struct recovery_run {
     struct host *host;
     const struct conf *conf;
-    struct restore_destination *destination; /* NULL: a drill */
+    struct recovery_destination *destination; /* NULL: a drill */
     bool is_beside_server;
-    const char *worker_failure; /* as in struct restore_args */
+    const char *worker_failure; /* as in struct recovery_args */
     uint64_t key_copy;          /* as in DRILL */
     struct bytes disk_keys;     /* its body */
     unsigned kit_count;         /* of the backups whose kit the key opens */
@@ -189,18 +189,18 @@ struct restore_run {
     uint64_t stride;            /* a sample reads one of so many files */
     uint64_t turn;              /* counts the files, from a random start */
 
-    struct restore_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
+    struct recovery_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
     unsigned source_count;
-    const struct restore_source *named, *line,
+    const struct recovery_source *named, *line,
         *base; /* each may be NULL; `line` has the latest history */
-    const struct restore_source
+    const struct recovery_source
         *snapshot_base; /* its recovery point has OpenViking's snapshot; or NULL */
     uint64_t fork_seq;  /* of the merged fork; else UINT64_MAX */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
     uint64_t under_way;         /* missing or older files whose first transfer had not ended */
     bool has_missed_copy;       /* a backup may have a copy at the path of any other such file */
-    uint64_t expected_count;    /* missing files that no further restore needs to look for */
+    uint64_t expected_count;    /* missing files that no further recovery needs to look for */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */
@@ -215,33 +215,33 @@ struct restore_run {
 };
 
 static inline struct blocking
-source_place(const struct restore_source *source, struct fiber *fiber)
+source_place(const struct recovery_source *source, struct fiber *fiber)
 {
     return (struct blocking){ source->place.kind, source->place.backend, fiber };
 }
 
 /* Return true if the source has changes of a fork, which are left out. */
 static inline bool
-source_has_forked(const struct restore_source *source)
+source_has_forked(const struct recovery_source *source)
 {
     return source->limit != UINT64_MAX;
 }
 
 static inline bool
-run_takes_unlisted(const struct restore_run *self)
+run_takes_unlisted(const struct recovery_run *self)
 {
     return self->destination && self->destination->takes_unlisted;
 }
 
 static inline bool
-run_is_consistent(const struct restore_run *self)
+run_is_consistent(const struct recovery_run *self)
 {
     return self->destination && self->destination->is_consistent;
 }
 
 /* Return true if only a recovery point counts for the path. */
 static inline bool
-run_wants_point(const struct restore_run *self, struct view path)
+run_wants_point(const struct recovery_run *self, struct view path)
 {
     return run_is_consistent(self) || (self->snapshot_base && path_is_in_snapshot(path));
 }
@@ -255,7 +255,7 @@ attempt_stored_attributes(const struct attempt *self)
 
 /* Return the path of the only file or tree that the run wants; "/": all. */
 static inline const char *
-run_scope(const struct restore_run *self)
+run_scope(const struct recovery_run *self)
 {
     return self->destination && self->destination->extraction ? self->destination->extraction->path
                                                               : "/";
@@ -263,79 +263,80 @@ run_scope(const struct restore_run *self)
 
 /* Return true for the paths in that tree, and for its parents. */
 static inline bool
-run_covers(const struct restore_run *self, const char *path)
+run_covers(const struct recovery_run *self, const char *path)
 {
     return path_overlaps(view_of(path), view_of(run_scope(self)));
 }
 
 /* Return the time of --at, or NULL. */
-static inline const struct restore_time *
-run_time(const struct restore_run *self)
+static inline const struct recovery_time *
+run_time(const struct recovery_run *self)
 {
     return self->destination && self->destination->time.at_ns > 0 ? &self->destination->time : NULL;
 }
 
 /* Return true if the backup may say what the files of the earlier time were. */
 static inline bool
-source_tells_past(const struct restore_run *run, const struct restore_source *source)
+source_tells_past(const struct recovery_run *run, const struct recovery_source *source)
 {
     return source->has_rows && !source->has_forged_past && (!run->named || source == run->named);
 }
 
-/* restore.c. Any outcome but DONE ends the run. True: the run goes on. */
-bool run_check(struct restore_run *, enum outcome, const struct report *);
+/* recovery.c. Any outcome but DONE ends the run. True: the run goes on. */
+bool run_check(struct recovery_run *, enum outcome, const struct report *);
 
-/* sources.c. The argument of a job is a struct restore_source. */
-enum outcome sources_open(struct restore_run *, struct view preferred, struct report *);
-void sources_close(struct restore_run *);
+/* sources.c. The argument of a job is a struct recovery_source. */
+enum outcome sources_open(struct recovery_run *, struct view preferred, struct report *);
+void sources_close(struct recovery_run *);
 fiber_job source_load, source_find_unlisted;
 /* Fail the run for each unseen backup that the settings let acknowledge a write alone. */
-void sources_warn_of_acknowledged(struct restore_run *);
-enum outcome sources_load_catalog(struct restore_run *, struct report *);
-void source_add_earlier(struct restore_run *, struct restore_source *, const struct message_item *);
-enum outcome source_read_stored(const struct restore_source *, struct fiber *, struct reading *,
+void sources_warn_of_acknowledged(struct recovery_run *);
+enum outcome sources_load_catalog(struct recovery_run *, struct report *);
+void source_add_earlier(struct recovery_run *, struct recovery_source *,
+    const struct message_item *);
+enum outcome source_read_stored(const struct recovery_source *, struct fiber *, struct reading *,
     struct report *);
 /* Return the bytes of a file that take no space on a backup's disk. A bucket cannot tell. */
-uint64_t sources_count_holes(struct restore_run *, const char *path);
+uint64_t sources_count_holes(struct recovery_run *, const char *path);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
-bool source_await_retry(struct restore_run *, struct restore_source *, struct fiber *,
+bool source_await_retry(struct recovery_run *, struct recovery_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
 
 /* segments.c: as manifest_open(). */
-enum outcome segments_read(const struct restore_source *, struct fiber *, const char *index,
+enum outcome segments_read(const struct recovery_source *, struct fiber *, const char *index,
     struct manifest *, struct report *);
 
 /* authenticate.c */
 /* Return true if the item's row may count. A row with a wrong MAC is named. */
-bool authenticate_item(struct restore_run *, struct restore_source *, const struct item *);
-bool authenticate_point(struct restore_run *, struct restore_source *, struct fiber *);
+bool authenticate_item(struct recovery_run *, struct recovery_source *, const struct item *);
+bool authenticate_point(struct recovery_run *, struct recovery_source *, struct fiber *);
 /* Return true if the backup may say what the page says. Else the backup is named. */
-bool authenticate_page(struct restore_run *, struct restore_source *, const struct history_page *,
+bool authenticate_page(struct recovery_run *, struct recovery_source *, const struct history_page *,
     const struct history_query *);
 
 /* kits.c */
 fiber_job kits_read;
-void kits_check_keys(struct restore_run *); /* after the kits */
+void kits_check_keys(struct recovery_run *); /* after the kits */
 
 /* history.c */
-enum outcome history_choose(struct restore_run *, struct report *); /* sets `line` and the bases */
-enum rank history_rank(const struct restore_run *, unsigned source, uint64_t seq, enum row_role,
+enum outcome history_choose(struct recovery_run *, struct report *); /* sets `line` and the bases */
+enum rank history_rank(const struct recovery_run *, unsigned source, uint64_t seq, enum row_role,
     struct view path);
-bool history_may_lack_older_file(const struct restore_run *);
-void history_conclude(struct restore_run *); /* sets the destination's marker */
+bool history_may_lack_older_file(const struct recovery_run *);
+void history_conclude(struct recovery_run *); /* sets the destination's marker */
 
 /* earlier.c */
-enum outcome earlier_load(struct restore_run *, struct fiber *, struct report *);
-struct history_span earlier_span(const struct restore_run *, struct restore_source *);
+enum outcome earlier_load(struct recovery_run *, struct fiber *, struct report *);
+struct history_span earlier_span(const struct recovery_run *, struct recovery_source *);
 fiber_job earlier_renew_guard; /* replaces a source's foreign guard, so that the backup goes on */
 
 /* inventory.c. A failure ends the run. */
-/* PATHS_LATER, children first: the directories of a restore, or the sample of a drill. */
+/* PATHS_LATER, children first: the directories of a recovery, or the sample of a drill. */
 enum path_list { PATHS_ALL, PATHS_SUSPECT, PATHS_LATER };
 enum search_scope { AT_PATH, BY_HASH, BY_TIME };
 enum { COPIES_MAX = 64 };
 
-struct inventory *inventory_new(struct restore_run *);
+struct inventory *inventory_new(struct recovery_run *);
 void inventory_free(struct inventory **);
 void inventory_forget_rows(struct inventory *);
 /* The row has the client's path. `at` is the path of the copy. */
@@ -369,23 +370,23 @@ bool attempt_has_recorded_copy(const struct attempt *);
 void attempt_fill_row(struct attempt *); /* sets the row from the version */
 
 /* destination.c */
-enum outcome destination_begin(struct restore_run *, uint64_t needed_bytes, struct report *);
+enum outcome destination_begin(struct recovery_run *, uint64_t needed_bytes, struct report *);
 bool destination_put_file(struct attempt *);
 void destination_put_directory(struct attempt *);
 void destination_put_missing(struct attempt *);
-void destination_remove_row(struct restore_run *, const char *path);
+void destination_remove_row(struct recovery_run *, const char *path);
 /* Set aside whatever lies at the path. */
-enum outcome destination_make_way(struct restore_run *, struct fiber *, const char *path,
+enum outcome destination_make_way(struct recovery_run *, struct fiber *, const char *path,
     struct report *);
-enum outcome destination_finish(struct restore_run *, struct fiber *, struct report *);
+enum outcome destination_finish(struct recovery_run *, struct fiber *, struct report *);
 
 /* summary.c. `path` or `detail` may be NULL. */
-void summary_note(struct restore_run *, enum note_kind, const char *path, const char *detail);
-void summary_warn(struct restore_run *, const char *format, ...)
+void summary_note(struct recovery_run *, enum note_kind, const char *path, const char *detail);
+void summary_warn(struct recovery_run *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 bool summary_has_faults(const struct summary *);
-void summary_open_log(struct restore_run *);
-char *summary_print(const struct restore_run *); /* JSON; the caller frees the text */
+void summary_open_log(struct recovery_run *);
+char *summary_print(const struct recovery_run *); /* JSON; the caller frees the text */
 void summary_fini(struct summary *);
 
 #endif

@@ -3,19 +3,19 @@
  *
  * The runs in a marker are the history of a source (backends/place/marker.h). Two histories fork
  * if each has changes that the other lacks: two servers have run, a snapshot has taken new writes,
- * or a backup has missed a restore. Only seqs of one line are comparable.
+ * or a backup has missed a recovery. Only seqs of one line are comparable.
  *
  *     the catalog   a named backup   the line                   changes of a fork
  *     -----------   --------------   ------------------------   -------------------------------
  *     survives      any              the catalog's              left out; merged if that is named
  *     is lost       yes              the backup's               left out
- *     is lost       no               of the last restore        left out; else the run is refused
+ *     is lost       no               of the last recovery        left out; else the run is refused
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 #include "base/names/moment.h"
 #include "transport/folder.h"
 
@@ -24,12 +24,12 @@
 enum { EPOCH_SHIFT = 32 };
 
 /*
- * Return the last change that the source knows of. Only a restore ends the last run, and only on
+ * Return the last change that the source knows of. Only a recovery ends the last run, and only on
  * the primary. If a backup could claim such an end, all its old rows would look newer than the
  * catalog.
  */
 static uint64_t
-last_seq_of(const struct restore_source *source)
+last_seq_of(const struct recovery_source *source)
 {
     const struct server_run *last = marker_last_run(&source->marker);
 
@@ -40,7 +40,7 @@ last_seq_of(const struct restore_source *source)
 
 /* Return the last change of a server's run. */
 static uint64_t
-end_of(const struct restore_source *source, const struct server_run *server_run)
+end_of(const struct recovery_source *source, const struct server_run *server_run)
 {
     if (server_run == marker_last_run(&source->marker))
         return last_seq_of(source);
@@ -52,7 +52,7 @@ end_of(const struct restore_source *source, const struct server_run *server_run)
  * any workspace.
  */
 static bool
-are_related(const struct restore_source *one, const struct restore_source *other)
+are_related(const struct recovery_source *one, const struct recovery_source *other)
 {
     return !one->marker.workspace[0] || !other->marker.workspace[0] ||
         strcmp(one->marker.workspace, other->marker.workspace) == 0;
@@ -60,7 +60,7 @@ are_related(const struct restore_source *one, const struct restore_source *other
 
 /* Return the last change that both histories have. */
 static uint64_t
-shared_seq(const struct restore_source *one, const struct restore_source *other)
+shared_seq(const struct recovery_source *one, const struct recovery_source *other)
 {
     if (!are_related(one, other)) /* whatever runs a forged marker lists */
         return 0;
@@ -78,7 +78,7 @@ shared_seq(const struct restore_source *one, const struct restore_source *other)
 
 /* Return true if the first history has all changes of the second history. */
 static bool
-includes(const struct restore_source *one, const struct restore_source *other)
+includes(const struct recovery_source *one, const struct recovery_source *other)
 {
     return are_related(one, other) && last_seq_of(other) <= shared_seq(one, other);
 }
@@ -90,7 +90,7 @@ includes(const struct restore_source *one, const struct restore_source *other)
  * runs.
  */
 static void
-trace_catalog(struct restore_run *self)
+trace_catalog(struct recovery_run *self)
 {
     const struct known_primary *known = &self->destination->known;
     struct marker *own = &self->sources[SOURCE_PRIMARY].marker;
@@ -99,7 +99,7 @@ trace_catalog(struct restore_run *self)
 
     *own = self->destination->place.marker;
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
 
         if (!source->has_rows || marker_find_run(own, known->run_id))
             continue;
@@ -121,7 +121,7 @@ trace_catalog(struct restore_run *self)
 
 /* Return the last change that the source can show. A marker has no MAC. */
 static uint64_t
-verified_seq_of(const struct restore_run *self, const struct restore_source *source)
+verified_seq_of(const struct recovery_run *self, const struct recovery_source *source)
 {
     if (!source->backup || !mac_is_required(self->conf))
         return last_seq_of(source);
@@ -133,36 +133,36 @@ verified_seq_of(const struct restore_run *self, const struct restore_source *sou
  * both, guess the source with the highest change. Verified changes come first, so a forged marker
  * cannot make the other backups look forked.
  */
-static const struct restore_source *
-find_line(const struct restore_run *self, bool *is_guess)
+static const struct recovery_source *
+find_line(const struct recovery_run *self, bool *is_guess)
 {
-    const struct restore_source *const first = &self->sources[SOURCE_BACKUPS],
-                                       *const end = &self->sources[self->source_count];
-    const struct restore_source *line =
+    const struct recovery_source *const first = &self->sources[SOURCE_BACKUPS],
+                                        *const end = &self->sources[self->source_count];
+    const struct recovery_source *line =
         self->sources[SOURCE_PRIMARY].has_rows ? self->sources : self->named;
 
     *is_guess = !line || !line->has_rows;
     if (*is_guess)
         line = NULL;
-    for (const struct restore_source *source = first; source < end; source++) {
+    for (const struct recovery_source *source = first; source < end; source++) {
         const bool is_later = !line || verified_seq_of(self, source) > verified_seq_of(self, line);
 
         if (source->has_rows && is_later && (*is_guess || includes(source, line)))
             line = source;
     }
-    for (const struct restore_source *source = first; line && source < end; source++)
+    for (const struct recovery_source *source = first; line && source < end; source++)
         if (source->has_rows && last_seq_of(source) > last_seq_of(line) && includes(source, line))
             line = source;
     return line;
 }
 
 static enum outcome
-handle_fork(struct restore_run *self, struct restore_source *source, bool is_guess,
+handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_guess,
     struct report *report)
 {
-    const struct restore_source *line = self->line;
+    const struct recovery_source *line = self->line;
     const enum fork_action action =
-        restore_decide_fork(&(struct fork_facts){ .is_named = source == self->named,
+        recovery_decide_fork(&(struct fork_facts){ .is_named = source == self->named,
             .has_catalog = self->sources[SOURCE_PRIMARY].has_rows,
             .is_line_guessed = is_guess,
             .is_related = are_related(line, source),
@@ -187,7 +187,8 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
         return DONE;
     if (action == FORK_SKIP_CHANGES)
         summary_warn(self,
-            "'%s' has changes of another server, or from before a snapshot or a restore. These are "
+            "'%s' has changes of another server, or from before a snapshot or a recovery. These "
+            "are "
             "left out. To add them: knarr recover --from %s",
             source->name, source->name);
     else
@@ -206,20 +207,20 @@ handle_fork(struct restore_run *self, struct restore_source *source, bool is_gue
  * backup may have a redirected file that the slow target still lacks.
  */
 static bool
-is_ahead_of_named(const struct restore_run *self, const struct restore_source *source)
+is_ahead_of_named(const struct recovery_run *self, const struct recovery_source *source)
 {
     return run_is_consistent(self) && self->named && self->named->recovery_ns > 0 &&
         source->excluded_seq > self->named->recovery_seq;
 }
 
 /* Return the backup with the newest usable recovery point, or NULL. */
-static const struct restore_source *
-find_recovery_point(const struct restore_run *self, bool needs_snapshot)
+static const struct recovery_source *
+find_recovery_point(const struct recovery_run *self, bool needs_snapshot)
 {
-    const struct restore_source *best = NULL;
+    const struct recovery_source *best = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
         const bool has_point = source->has_rows && !source->has_forgery &&
             source->recovery_ns > 0 && source->recovery_seq <= source->limit &&
             !(needs_snapshot && source->lacks_snapshot);
@@ -234,7 +235,7 @@ find_recovery_point(const struct restore_run *self, bool needs_snapshot)
 
 /* The date of a recovery point says nothing about a folder whose watcher has lagged. */
 static void
-note_folder_lag(struct restore_run *self, uint64_t folder_ns)
+note_folder_lag(struct recovery_run *self, uint64_t folder_ns)
 {
     char time[MOMENT_BYTES];
     char *text = memory_print("the watcher has lagged since %s",
@@ -247,13 +248,13 @@ note_folder_lag(struct restore_run *self, uint64_t folder_ns)
 
 /*
  * Choose the base, and set the floor of each source. Until the next start, the rows that the last
- * restore has passed over still count as later.
+ * recovery has passed over still count as later.
  */
 static void
-choose_base(struct restore_run *self)
+choose_base(struct recovery_run *self)
 {
-    const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY],
-                                *newest = find_recovery_point(self, false);
+    const struct recovery_source *catalog = &self->sources[SOURCE_PRIMARY],
+                                 *newest = find_recovery_point(self, false);
     const uint64_t passed_seq =
         catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
     const bool is_catalog_behind = newest && self->fork_seq == UINT64_MAX &&
@@ -261,13 +262,13 @@ choose_base(struct restore_run *self)
 
     self->base =
         !catalog->has_rows || run_is_consistent(self) || is_catalog_behind ? newest : catalog;
-    for (struct restore_source *source = self->sources;
+    for (struct recovery_source *source = self->sources;
          self->base && source < self->sources + self->source_count; source++) {
         source->floor = self->base == newest ? newest->recovery_seq : shared_seq(catalog, source);
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
             source->floor = passed_seq - 1;
     }
-    self->snapshot_base = restore_keeps_own_snapshot(self->destination,
+    self->snapshot_base = recovery_keeps_own_snapshot(self->destination,
                               self->base == catalog && self->fork_seq == UINT64_MAX, passed_seq)
         ? NULL
         : find_recovery_point(self, true);
@@ -279,20 +280,20 @@ choose_base(struct restore_run *self)
 }
 
 /*
- * Refuse a run without a usable backup. A restore from no manifest would only begin an empty
+ * Refuse a run without a usable backup. A recovery from no manifest would only begin an empty
  * workspace, unless the primary still has its files.
  */
 static enum outcome
-check_sources(const struct restore_run *self, struct report *report)
+check_sources(const struct recovery_run *self, struct report *report)
 {
     const json_t *first = json_array_get(self->summary.names[NOTE_BACKUP], 0);
-    const bool has_own_files = restore_has_unknown_writes(self->destination);
+    const bool has_own_files = recovery_has_unknown_writes(self->destination);
     const bool needs_manifest = !run_takes_unlisted(self) && !has_own_files &&
         !(self->destination && self->destination->catalog);
     bool is_seen = false;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
         const bool has_manifest = !source->has_gap || source->highest > 0 || source->has_forgery ||
             (run_time(self) && source->manifest.head.arrival > 0);
 
@@ -302,14 +303,14 @@ check_sources(const struct restore_run *self, struct report *report)
     }
     if (!first && self->summary.counts[NOTE_AWAY] > 0)
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "nothing can be restored now: '%.100s' is away, and no other backup has the files",
+            "nothing can be recovered now: '%.100s' is away, and no other backup has the files",
             json_string_value(json_array_get(self->summary.names[NOTE_AWAY], 0)));
     if (has_own_files && first)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "nothing can be restored: %.280s. If that backup is lost, too: knarr backup remove "
+            "nothing can be recovered: %.280s. If that backup is lost, too: knarr backup remove "
             "%.64s --force. Once no backup is left, a start takes the primary's files as they are",
             json_string_value(first), self->sources[SOURCE_BACKUPS].name);
-    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be restored: %.400s%s",
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be recovered: %.400s%s",
         first ? json_string_value(first)
               : "the configuration has no backup on a disk, in a bucket or at a worker",
         is_seen && !self->is_beside_server
@@ -322,12 +323,12 @@ check_sources(const struct restore_run *self, struct report *report)
  * got all older rows can name the missing files.
  */
 static void
-warn_of_filling(struct restore_run *self)
+warn_of_filling(struct recovery_run *self)
 {
-    const struct restore_source *filling = NULL;
+    const struct recovery_source *filling = NULL;
 
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
 
         if (source->has_rows && !source->has_gap && !source->is_filling)
             return;
@@ -342,7 +343,7 @@ warn_of_filling(struct restore_run *self)
 
 /* Name the backups whose rows stand without a recovery point. A backup may have omitted rows. */
 static void
-note_unconfirmed(struct restore_run *self)
+note_unconfirmed(struct recovery_run *self)
 {
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count && mac_is_required(self->conf); i++)
         if (self->sources[i].has_rows)
@@ -350,7 +351,7 @@ note_unconfirmed(struct restore_run *self)
 }
 
 enum outcome
-history_choose(struct restore_run *self, struct report *report)
+history_choose(struct recovery_run *self, struct report *report)
 {
     enum outcome outcome = check_sources(self, report);
     bool is_guess;
@@ -383,12 +384,12 @@ history_choose(struct restore_run *self, struct report *report)
 }
 
 enum rank
-history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum row_role role,
+history_rank(const struct recovery_run *self, unsigned index, uint64_t seq, enum row_role role,
     struct view path)
 {
     const bool is_of_snapshot = self->snapshot_base && path_is_in_snapshot(path);
     const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
-    const struct restore_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
+    const struct recovery_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
     const struct rank_facts facts = { .role = role,
         .is_left_out = !source->has_rows || seq > source->limit,
         .is_from_base = source == (is_of_snapshot ? self->snapshot_base : self->base),
@@ -396,10 +397,10 @@ history_rank(const struct restore_run *self, unsigned index, uint64_t seq, enum 
         .is_own_fork = !source->backup && seq > self->fork_seq,
         .wants_point = run_wants_point(self, path) };
 
-    return restore_rank(&facts);
+    return recovery_rank(&facts);
 }
 
-/* ---- the history of the restored primary --------------------------------------------------- */
+/* ---- the history of the recovered primary --------------------------------------------------- */
 
 /* Add a server's run to the marker. The run with the highest change stays the last. */
 static void
@@ -414,14 +415,14 @@ insert_server_run(struct marker *own, struct server_run server_run)
 }
 
 static void
-add_server_runs(struct marker *own, const struct restore_source *source, uint64_t restored_seq)
+add_server_runs(struct marker *own, const struct recovery_source *source, uint64_t recovered_seq)
 {
     for (size_t i = 0; i < source->marker.run_count; i++) {
         struct server_run server_run = source->marker.runs[i];
         const struct server_run *found = marker_find_run(own, server_run.id);
         struct server_run *known = found ? &own->runs[found - own->runs] : NULL;
 
-        server_run.until = MIN(end_of(source, &source->marker.runs[i]), restored_seq) + 1;
+        server_run.until = MIN(end_of(source, &source->marker.runs[i]), recovered_seq) + 1;
         if (known) {
             known->until = MAX(known->until, server_run.until);
             run_limit_explained(known, server_run.explained_until);
@@ -437,9 +438,9 @@ add_server_runs(struct marker *own, const struct restore_source *source, uint64_
  * so cannot be one of the older copies, unless it is an excluded file under a new name.
  */
 bool
-history_may_lack_older_file(const struct restore_run *self)
+history_may_lack_older_file(const struct recovery_run *self)
 {
-    const struct restore_source *newest = find_recovery_point(self, false);
+    const struct recovery_source *newest = find_recovery_point(self, false);
     const uint64_t lacking = self->summary.counts[NOTE_MISSING] + self->summary.counts[NOTE_OLDER] -
         self->expected_count;
 
@@ -447,14 +448,14 @@ history_may_lack_older_file(const struct restore_run *self)
 }
 
 /*
- * Return the first change after the newest complete state that the restore has seen. An older file
+ * Return the first change after the newest complete state that the recovery has seen. An older file
  * that has not come back was removed by a client, or left out on request.
  */
 static uint64_t
-explained_until(const struct restore_run *self)
+explained_until(const struct recovery_run *self)
 {
-    const struct restore_source *catalog = &self->sources[SOURCE_PRIMARY];
-    const struct restore_source *newest = find_recovery_point(self, false);
+    const struct recovery_source *catalog = &self->sources[SOURCE_PRIMARY];
+    const struct recovery_source *newest = find_recovery_point(self, false);
     const struct server_run *last = marker_last_run(&catalog->marker);
     uint64_t until = newest ? newest->recovery_seq + 1 : NOTHING_EXPLAINED;
 
@@ -462,23 +463,23 @@ explained_until(const struct restore_run *self)
         return NOTHING_EXPLAINED;
     if (catalog->has_rows && journal_passed_seq(self->destination->catalog) == 0)
         until = MAX(until, last_seq_of(catalog) + 1);
-    else if (catalog->has_rows && last) /* a repeated restore knows what the first one knew */
+    else if (catalog->has_rows && last) /* a repeated recovery knows what the first one knew */
         until = MAX(until, last->explained_until);
     return MIN(until - 1, self->fork_seq) + 1;
 }
 
 /*
- * Build the marker of the restored primary. Each run ends with the last change that the restore has
+ * Build the marker of the recovered primary. Each run ends with the last change that the recovery has
  * seen. So the next start compares the backups that were read. An unseen backup with later changes
  * is ahead, and stays untouched.
  */
 void
-history_conclude(struct restore_run *self)
+history_conclude(struct recovery_run *self)
 {
-    struct restore_destination *destination = self->destination;
-    uint64_t restored_seq = 0;
+    struct recovery_destination *destination = self->destination;
+    uint64_t recovered_seq = 0;
 
-    for (const struct restore_source *source = self->sources;
+    for (const struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++) {
         const uint64_t seq =
             source->backup ? MAX(source->highest, source->marker.seq) : last_seq_of(source);
@@ -487,12 +488,12 @@ history_conclude(struct restore_run *self)
         if (source->has_rows &&
             (source->backup ||
                 (destination->is_complete && !destination->is_consistent && !run_time(self))))
-            restored_seq = MAX(restored_seq, MIN(seq, source->limit));
+            recovered_seq = MAX(recovered_seq, MIN(seq, source->limit));
     }
-    for (const struct restore_source *source = self->sources;
+    for (const struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++)
         if (source->has_rows && !source_has_forked(source) && are_related(self->line, source)) {
-            add_server_runs(&destination->marker, source, restored_seq);
+            add_server_runs(&destination->marker, source, recovered_seq);
             destination->marker.promoted_s =
                 MAX(destination->marker.promoted_s, source->marker.promoted_s);
             if (source->marker.workspace[0])

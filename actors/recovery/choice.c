@@ -4,10 +4,10 @@
  * Only a tombstone of the catalog removes a path. In a manifest, a removal may have overtaken the
  * write that made the file obsolete. So such a file comes back, and is named.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/journal/journal.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 
 struct choice {
     struct attempt attempt;
@@ -21,7 +21,7 @@ static void
 complete_hash(const struct choice *self, struct message_item *row)
 {
     for (const struct candidate *other = self->all; other < self->end; other++)
-        if (restore_takes_hash(row, other, self->attempt.run->fork_seq)) {
+        if (recovery_takes_hash(row, other, self->attempt.run->fork_seq)) {
             row->hash = other->row.hash;
             row->size = other->row.size;
         }
@@ -41,13 +41,13 @@ complete_attributes(const struct choice *self, struct message_item *row)
 }
 
 /*
- * Restore a file, or verify its content in a drill. For a file outside the sample, a drill believes
+ * Recover a file, or verify its content in a drill. For a file outside the sample, a drill believes
  * the manifest.
  */
 static bool
 bring_file(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
 
     attempt_fill_row(attempt);
     if (run->destination)
@@ -59,7 +59,7 @@ bring_file(struct attempt *attempt)
 static bool
 is_removed_before_base(const struct choice *self, const struct candidate *version)
 {
-    const struct restore_source *base = self->attempt.run->base;
+    const struct recovery_source *base = self->attempt.run->base;
 
     for (const struct candidate *other = self->all; other < self->end; other++)
         if (other->rank == RANK_BASE)
@@ -126,9 +126,9 @@ is_pending(struct choice *self)
     return is_announced && !attempt_has_recorded_copy(&self->attempt);
 }
 
-/* Return true if an earlier restore has missed files, and could not look for them on some backup. */
+/* Return true if an earlier recovery has missed files, and could not look for them on some backup. */
 static bool
-continues_search(const struct restore_run *run)
+continues_search(const struct recovery_run *run)
 {
     for (unsigned i = SOURCE_BACKUPS; run->destination && i < run->source_count; i++)
         if (journal_may_have_missing(run->destination->catalog, run->sources[i].name))
@@ -155,7 +155,7 @@ static void
 note_lack(struct choice *self, const struct candidate *taken)
 {
     struct attempt *attempt = &self->attempt;
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     const uint64_t seq = self->lacking->row.seq;
     bool is_under_way;
 
@@ -187,7 +187,7 @@ static void
 note_file(const struct choice *self)
 {
     const struct attempt *attempt = &self->attempt;
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     struct summary *summary = &run->summary;
 
     summary->found.files++;
@@ -206,7 +206,7 @@ note_file(const struct choice *self)
 static void
 choose(struct choice *self)
 {
-    struct restore_run *run = self->attempt.run;
+    struct recovery_run *run = self->attempt.run;
     const struct candidate *taken;
 
     assert(self->all < self->end);
@@ -228,7 +228,7 @@ choose(struct choice *self)
 enum outcome
 choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
 {
-    struct restore_run *run = owner;
+    struct recovery_run *run = owner;
     struct choice self = { .attempt = { .run = run, .fiber = fiber, .path = path } };
     struct bytes found = { NULL, 0, 0 };
 
@@ -236,7 +236,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     inventory_candidates(run->inventory, path, &found);
     self.end = (void *) bytes_more(&found, 1);
     self.all = (void *) found.at;
-    if (restore_wants_path(self.all, (size_t) (self.end - self.all)) &&
+    if (recovery_wants_path(self.all, (size_t) (self.end - self.all)) &&
         (!run->is_recheck || inventory_has_suspect(run->inventory, path, self.all->row.seq)))
         choose(&self);
     else if (run->destination)

@@ -1,18 +1,18 @@
 /*
- * restored - prints the progress and the result of a restore or a drill.
+ * recovered - prints the progress and the result of a recovery or a drill.
  *
- *     restored 1,234 files, 5.0 GiB, from 'b', 'c' in 0:41
+ *     recovered 1,234 files, 5.0 GiB, from 'b', 'c' in 0:41
  *     the primary has 1,234 files, 5.0 GiB, as of 2026-05-12 10:02:03
  *     missing (1): no backup that was seen has a right copy
  *         viking://resources/a.zip
  */
-#ifndef CLI_OUTPUT_RESTORED_H
-#define CLI_OUTPUT_RESTORED_H
+#ifndef CLI_OUTPUT_RECOVERED_H
+#define CLI_OUTPUT_RECOVERED_H
 
 #include "cli/output/progress.h"
 
 /* Start with the first fields, and zeros. */
-struct restored {
+struct recovered {
     const char *workspace; /* NULL: a drill */
     bool wants_json;
     bool is_only_files; /* `workspace` gets the files themselves */
@@ -24,9 +24,9 @@ struct restored {
     bool is_ok;           /* the result has come, and nothing lacks */
 };
 
-/* Print a report of progress, or the result.  The callback of knarr_drill() and serve_restore(). */
-bool restored_show(void *restored, const char *json);
+/* Print a report of progress, or the result.  The callback of knarr_drill() and serve_recovery(). */
+bool recovered_show(void *recovered, const char *json);
 /* Return the closing sentence of a drill that has failed. */
-const char *restored_failure(const struct restored *);
+const char *recovered_failure(const struct recovered *);
 
 #endif

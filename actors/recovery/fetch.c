@@ -8,11 +8,11 @@
  * named. With encryption it takes no backup's file at all, unless the operator has asked for
  * unlisted files.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/mac.h"
 #include "actors/encryption/stream.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 
 #include <sys/param.h>
 
@@ -20,7 +20,7 @@ enum { PIECE_BYTES = 1 << 20 };
 
 struct transfer {
     struct attempt *attempt;
-    struct restore_source *source;
+    struct recovery_source *source;
     struct reading reading;
     struct attributes attributes; /* of the copy */
     struct bytes piece;           /* as it was read, and then plain */
@@ -118,7 +118,7 @@ open_copy(struct transfer *self, struct report *report)
         row->mode = entry->has_no_mode ? 0644 : entry->mode & 0777;
     }
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
-    if (!restore_copy_may_fit(row, has_hash, size, entry->mtime_ns))
+    if (!recovery_copy_may_fit(row, has_hash, size, entry->mtime_ns))
         return refuse(self, report);
     if (self->attempt->version->excluded && is_believed(self))
         take_attributes(self->attempt, attributes_view(&self->attributes));
@@ -196,7 +196,7 @@ static enum outcome
 write_all(struct transfer *self, struct report *report)
 {
     struct attempt *attempt = self->attempt;
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     enum outcome outcome;
 
     self->upload.change = (struct change){ .kind = PUT,
@@ -227,11 +227,11 @@ static void
 note_failure(const struct transfer *self, bool is_recorded, const struct report *report)
 {
     struct attempt *attempt = self->attempt;
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     const bool is_bad = report->cause == CAUSE_DAMAGED || cause_is_absent(report->cause);
     const bool is_archived = report->cause == CAUSE_ARCHIVED;
 
-    attempt->may_have_copy |= restore_copy_may_exist(is_recorded, report->cause);
+    attempt->may_have_copy |= recovery_copy_may_exist(is_recorded, report->cause);
     attempt->has_archived_copy |= is_archived;
     if (!is_recorded && !is_archived)
         return;
@@ -304,7 +304,7 @@ attempt_has_recorded_copy(const struct attempt *attempt)
 static bool
 may_take_prior(const struct attempt *attempt, unsigned source)
 {
-    const struct restore_run *run = attempt->run;
+    const struct recovery_run *run = attempt->run;
 
     return !run->sources[source].has_gap || run->base || run_time(run);
 }
@@ -317,7 +317,7 @@ may_take_prior(const struct attempt *attempt, unsigned source)
 bool
 fetch_kept(struct attempt *attempt, unsigned index)
 {
-    struct restore_source *source = &attempt->run->sources[index];
+    struct recovery_source *source = &attempt->run->sources[index];
     const bool is_earlier = run_time(attempt->run);
     const bool takes_other_forms = is_earlier && attempt->run->conf->keys &&
         source_tells_past(attempt->run, source) && !mac_is_required(attempt->run->conf);
@@ -396,7 +396,7 @@ fetch_redirected(struct attempt *attempt)
 bool
 fetch_anywhere(struct attempt *attempt)
 {
-    struct restore_run *run = attempt->run;
+    struct recovery_run *run = attempt->run;
     bool tried[SOURCE_BACKUPS + BACKUPS_MAX] = { [SOURCE_JOURNAL] = true };
     struct copy_address own = { .path = view_dup(view_of(attempt->path)) };
     const bool is_replaced = run_time(run) && !attempt_has_recorded_copy(attempt);

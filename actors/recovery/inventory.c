@@ -4,7 +4,7 @@
  * The file has no name, and lies in $TMPDIR or /var/tmp. Nearly all content is at its own path, so
  * the indexes for a search by content are made only at the first need.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/policy/rules.h"
 
@@ -78,7 +78,7 @@ static const char *const queries[QUERIES] = {
 };
 
 struct inventory {
-    struct restore_run *run;
+    struct recovery_run *run;
     sqlite3 *db;
     sqlite3_stmt *statements[QUERIES];
     uint64_t count; /* of rows */
@@ -147,7 +147,7 @@ rank_of(sqlite3_context *context, int count, sqlite3_value **values)
 }
 
 struct inventory *
-inventory_new(struct restore_run *run)
+inventory_new(struct recovery_run *run)
 {
     struct inventory *self = memory_new(sizeof *self);
 
@@ -313,7 +313,7 @@ inventory_has_suspect(struct inventory *self, const char *path, uint64_t seq)
 
 /* Return the space that a file takes on the primary. Only a large file is worth a question. */
 static uint64_t
-space_for(struct restore_run *run, const char *path, uint64_t size)
+space_for(struct recovery_run *run, const char *path, uint64_t size)
 {
     enum { SPARSE_MIN_BYTES = 8 << 20 };
     const bool may_keep_holes =

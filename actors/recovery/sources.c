@@ -2,14 +2,14 @@
  * sources - everything that may have rows or content: the backups, and what is left of the primary,
  * the catalog and the journal. A backup that fails is named, and the run goes on without it.
  */
-#include "actors/restore/restore_internal.h"
+#include "actors/recovery/recovery_internal.h"
 
 #include "actors/backup/intake/intake.h"
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
-#include "actors/restore/decide.h"
+#include "actors/recovery/decide.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
 #include "base/bucket/escaping.h"
@@ -32,7 +32,7 @@ enum {
 
 /* Return the index of a backup in the configuration. */
 static unsigned
-backup_index(const struct restore_run *self, const struct restore_source *source)
+backup_index(const struct recovery_run *self, const struct recovery_source *source)
 {
     return (unsigned) (source->backup - self->conf->backups);
 }
@@ -40,9 +40,9 @@ backup_index(const struct restore_run *self, const struct restore_source *source
 /* ---- opening ------------------------------------------------------------------------------- */
 
 static void
-add_backup(struct restore_run *self, const struct conf_backend *backup)
+add_backup(struct recovery_run *self, const struct conf_backend *backup)
 {
-    struct restore_source *source = &self->sources[self->source_count++];
+    struct recovery_source *source = &self->sources[self->source_count++];
     char name[MAILBOX_NAME_BYTES];
     struct report ignored;
 
@@ -52,7 +52,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
     source->answers = true;
     source->route = (struct proxy_route){ .host = self->host,
         .backup = backup->serial,
-        .for_restore = true,
+        .for_recovery = true,
         .is_far = !(place_kind(backup->kind)->traits & HAS_NO_NETWORK),
         .is_unassigned = !self->is_beside_server,
         .silence_ms = self->is_beside_server ? SILENCE_MS : FIRST_ANSWER_MS };
@@ -66,7 +66,7 @@ add_backup(struct restore_run *self, const struct conf_backend *backup)
 }
 
 static enum outcome
-open_redone(struct restore_source *source, const char *directory, struct report *report)
+open_redone(struct recovery_source *source, const char *directory, struct report *report)
 {
     source->redone.kind = backend_kind_find("local");
     return source->redone.kind->open(&source->redone.backend,
@@ -76,7 +76,7 @@ open_redone(struct restore_source *source, const char *directory, struct report 
 
 /* Open the backups as sources. The named backup comes first, and then the disks. */
 enum outcome
-sources_open(struct restore_run *self, struct view preferred, struct report *report)
+sources_open(struct recovery_run *self, struct view preferred, struct report *report)
 {
     const struct conf_backend *const all = self->conf->backups,
                                      *end = all + self->conf->backup_count;
@@ -109,10 +109,10 @@ sources_open(struct restore_run *self, struct view preferred, struct report *rep
 }
 
 void
-sources_close(struct restore_run *self)
+sources_close(struct recovery_run *self)
 {
-    for (struct restore_source *source = self->sources; source < self->sources + self->source_count;
-         source++) {
+    for (struct recovery_source *source = self->sources;
+         source < self->sources + self->source_count; source++) {
         manifest_close(&source->manifest);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
@@ -126,7 +126,7 @@ sources_close(struct restore_run *self)
  * have crashed halfway, so each part of the path can have either spelling.
  */
 static enum outcome
-read_escaped(const struct restore_source *source, struct fiber *fiber, struct reading *reading,
+read_escaped(const struct recovery_source *source, struct fiber *fiber, struct reading *reading,
     struct report *report)
 {
     const struct blocking place = source_place(source, fiber);
@@ -156,7 +156,7 @@ read_escaped(const struct restore_source *source, struct fiber *fiber, struct re
 }
 
 enum outcome
-source_read_stored(const struct restore_source *source, struct fiber *fiber,
+source_read_stored(const struct recovery_source *source, struct fiber *fiber,
     struct reading *reading, struct report *report)
 {
     if (source->redone.backend && blocking_read(source->redone, reading, report) == DONE)
@@ -167,10 +167,10 @@ source_read_stored(const struct restore_source *source, struct fiber *fiber,
 }
 
 uint64_t
-sources_count_holes(struct restore_run *self, const char *path)
+sources_count_holes(struct recovery_run *self, const char *path)
 {
     for (unsigned i = 0; i < self->source_count; i++) {
-        const struct restore_source *source = &self->sources[i];
+        const struct recovery_source *source = &self->sources[i];
         struct lookup lookup = { .path = path };
 
         if (source->answers && source->backup && !source->backup->bucket &&
@@ -194,7 +194,7 @@ lacks_marker(const char *directory)
 
 /* Return true if a drill excuses the backup. A disk that is there and fails has no excuse. */
 static bool
-is_away(const struct restore_run *self, const struct restore_source *source, enum cause cause)
+is_away(const struct recovery_run *self, const struct recovery_source *source, enum cause cause)
 {
     struct view rest = bytes_view(&self->disk_keys);
     bool may_be_away = false;
@@ -210,7 +210,7 @@ is_away(const struct restore_run *self, const struct restore_source *source, enu
 
 /* Stop asking a backup, and warn once. */
 static void
-give_up(struct restore_run *self, struct restore_source *source, const struct report *why)
+give_up(struct recovery_run *self, struct recovery_source *source, const struct report *why)
 {
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
@@ -233,13 +233,13 @@ give_up(struct restore_run *self, struct restore_source *source, const struct re
  * Return true if the backup has answered before, or if its worker may not have found the run yet.
  */
 static bool
-may_reconnect(const struct restore_run *self, const struct restore_source *source)
+may_reconnect(const struct recovery_run *self, const struct recovery_source *source)
 {
     return source->has_rows || (!self->is_beside_server && backup_has_worker(source->backup));
 }
 
 bool
-source_await_retry(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+source_await_retry(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     uint64_t *until_ms, const struct report *why)
 {
     if (!source->backup || (why->cause != CAUSE_NETWORK && why->cause != CAUSE_TIMEOUT))
@@ -253,7 +253,7 @@ source_await_retry(struct restore_run *self, struct restore_source *source, stru
             clock_ms() + BACKOFF_MS);
 }
 
-/* Return what the operator can do to let a restore read this backup. The caller frees the text. */
+/* Return what the operator can do to let a recovery read this backup. The caller frees the text. */
 static char *
 print_way_to(const struct conf_backend *backup)
 {
@@ -268,12 +268,12 @@ print_way_to(const struct conf_backend *backup)
 }
 
 void
-sources_warn_of_acknowledged(struct restore_run *self)
+sources_warn_of_acknowledged(struct recovery_run *self)
 {
-    const struct restore_source *const end = &self->sources[self->source_count];
+    const struct recovery_source *const end = &self->sources[self->source_count];
     uint64_t unseen = 0;
 
-    for (const struct restore_source *source = &self->sources[SOURCE_BACKUPS]; source < end;
+    for (const struct recovery_source *source = &self->sources[SOURCE_BACKUPS]; source < end;
          source++)
         unseen |= (uint64_t) (!source->has_rows && !source->answers) << backup_index(self, source);
     unseen = rules_sole_acknowledgers(self->conf, unseen);
@@ -298,7 +298,7 @@ sources_warn_of_acknowledged(struct restore_run *self)
  * secret, and all sources name equal content alike.
  */
 static void
-add_row(struct restore_run *self, struct restore_source *source, struct message_item row,
+add_row(struct recovery_run *self, struct recovery_source *source, struct message_item row,
     enum row_role role, enum presence presence, const char *at)
 {
     const struct form form = form_keyed(self->conf);
@@ -330,7 +330,7 @@ add_row(struct restore_run *self, struct restore_source *source, struct message_
 }
 
 void
-source_add_earlier(struct restore_run *self, struct restore_source *source,
+source_add_earlier(struct recovery_run *self, struct recovery_source *source,
     const struct message_item *row)
 {
     add_row(self, source, *row, ROLE_EARLIER, COPY_ABSENT, NULL);
@@ -340,7 +340,7 @@ source_add_earlier(struct restore_run *self, struct restore_source *source,
 static bool
 is_only_history(const struct item *item, const struct message_segment *head)
 {
-    return item_is_prior(item) && !item->row.moved && restore_role(item, head) == ROLE_NONE;
+    return item_is_prior(item) && !item->row.moved && recovery_role(item, head) == ROLE_NONE;
 }
 
 static enum presence
@@ -353,7 +353,7 @@ presence_of(const struct item *item)
 
 /* Remember the newest file that this source excludes and the named backup gets. */
 static void
-note_excluded(const struct restore_run *self, struct restore_source *source,
+note_excluded(const struct recovery_run *self, struct recovery_source *source,
     const struct message_item *row)
 {
     char *path = view_dup(row->path);
@@ -365,7 +365,8 @@ note_excluded(const struct restore_run *self, struct restore_source *source,
 
 /* Add the version of a copy in a versioned bucket, as content of the object's path. */
 static void
-add_object_version(struct restore_run *self, struct restore_source *source, const struct item *item)
+add_object_version(struct recovery_run *self, struct recovery_source *source,
+    const struct item *item)
 {
     char *replaced = item_replaced_version(item);
     const char *at = replaced ? replaced : item->path;
@@ -385,7 +386,7 @@ add_object_version(struct restore_run *self, struct restore_source *source, cons
 
 /* Add the content file of a redirected row. */
 static void
-add_content_file(struct restore_run *self, struct restore_source *source, const struct item *item)
+add_content_file(struct recovery_run *self, struct recovery_source *source, const struct item *item)
 {
     const bool is_recorded = item->row.state == ITEM_APPLIED && !item_is_prior(item);
     struct message_item row = item->row;
@@ -401,7 +402,7 @@ add_content_file(struct restore_run *self, struct restore_source *source, const 
  * encryption it is only a file that may have the content of a real row.
  */
 static enum row_role
-role_of_copy(const struct restore_run *self, const struct item *item, enum row_role role)
+role_of_copy(const struct recovery_run *self, const struct item *item, enum row_role role)
 {
     const bool is_version =
         role != ROLE_NONE && item->copy.seq < item->row.seq && !mac_is_required(self->conf);
@@ -414,12 +415,12 @@ role_of_copy(const struct restore_run *self, const struct item *item, enum row_r
  * older copy, and a removal.
  */
 static void
-add_item(struct restore_run *self, struct restore_source *source, const struct item *item,
+add_item(struct recovery_run *self, struct recovery_source *source, const struct item *item,
     const struct message_segment *head)
 {
     const struct copy *copy = &item->copy;
     const enum row_role role =
-        authenticate_item(self, source, item) ? restore_role(item, head) : ROLE_NONE;
+        authenticate_item(self, source, item) ? recovery_role(item, head) : ROLE_NONE;
     struct message_item row = item->row;
     uint8_t hash[CONTENT_HASH_BYTES];
     char prior[PRIOR_PATH_BYTES];
@@ -457,7 +458,7 @@ add_item(struct restore_run *self, struct restore_source *source, const struct i
 
 /* Read the marker of a backup. Only the named backup may lack its marker. */
 static enum outcome
-read_marker(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+read_marker(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
     char text[MARKER_TEXT_BYTES];
@@ -484,7 +485,7 @@ read_marker(struct restore_run *self, struct restore_source *source, struct fibe
 }
 
 static void
-add_items(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+add_items(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct manifest *manifest)
 {
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
@@ -510,7 +511,7 @@ add_items(struct restore_run *self, struct restore_source *source, struct fiber 
  * memory.
  */
 static enum outcome
-read_manifest(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+read_manifest(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
     const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
@@ -548,7 +549,7 @@ read_manifest(struct restore_run *self, struct restore_source *source, struct fi
  * the log by now, if the disk allows changes.
  */
 static void
-warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fiber *fiber)
+warn_of_gaps(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber)
 {
     struct report ignored, unread = { CAUSE_NONE, "" };
 
@@ -567,7 +568,7 @@ warn_of_gaps(struct restore_run *self, struct restore_source *source, struct fib
 
 /* Check the guard: with a wrong key, every file would look damaged. earlier.c has its own check. */
 static enum outcome
-check_guard(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+check_guard(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
     const enum outcome outcome = form_check_guard(self->conf, backup_index(self, source),
@@ -581,10 +582,10 @@ check_guard(struct restore_run *self, struct restore_source *source, struct fibe
 
 /*
  * Read a bucket again as its own versions had it, because an intruder can forge a manifest. The
- * present manifest only tells whether the bucket lagged, and which changes the restore undoes.
+ * present manifest only tells whether the bucket lagged, and which changes the recovery undoes.
  */
 static enum outcome
-rewind_bucket(struct restore_run *self, struct restore_source *source, struct fiber *fiber,
+rewind_bucket(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
     const struct history_span present = source->manifest.index
@@ -612,8 +613,8 @@ rewind_bucket(struct restore_run *self, struct restore_source *source, struct fi
 enum outcome
 source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
-    struct restore_run *self = run;
-    struct restore_source *source = arg;
+    struct recovery_run *self = run;
+    struct recovery_source *source = arg;
     uint64_t until_ms = 0;
     enum outcome outcome;
 
@@ -664,7 +665,7 @@ is_foreign(const struct walk *walk)
  * manifest may list only an earlier version.
  */
 static bool
-handle_file(struct restore_run *self, struct restore_source *source, const char *path)
+handle_file(struct recovery_run *self, struct recovery_source *source, const char *path)
 {
     const bool takes = run_takes_unlisted(self);
     const bool is_listed = inventory_lists(self->inventory, path);
@@ -687,8 +688,8 @@ handle_file(struct restore_run *self, struct restore_source *source, const char 
 enum outcome
 source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
-    struct restore_source *source = arg;
-    const struct restore_run *self = run;
+    struct recovery_source *source = arg;
+    const struct recovery_run *self = run;
     const bool is_short = !source->has_gap && source->marker.seq > source->highest;
     bool has_left_out = false;
     struct walk walk;
@@ -736,7 +737,7 @@ item_of(const struct catalog_row *row)
 static bool
 add_catalog_row(void *run, const struct catalog_row *row)
 {
-    struct restore_run *self = run;
+    struct recovery_run *self = run;
     const struct message_item item = item_of(row);
 
     if (row->kind != REMOVE || row->seq > 0)
@@ -752,8 +753,8 @@ add_catalog_row(void *run, const struct catalog_row *row)
 static void
 add_record(void *run, const struct catalog_row *row, const char *stage, struct view content)
 {
-    struct restore_run *self = run;
-    struct restore_source *journal = &self->sources[SOURCE_JOURNAL];
+    struct recovery_run *self = run;
+    struct recovery_source *journal = &self->sources[SOURCE_JOURNAL];
     char path[32];
     struct report report;
 
@@ -772,9 +773,9 @@ add_record(void *run, const struct catalog_row *row, const char *stage, struct v
  * last small files.
  */
 enum outcome
-sources_load_catalog(struct restore_run *self, struct report *report)
+sources_load_catalog(struct recovery_run *self, struct report *report)
 {
-    struct restore_source *journal = &self->sources[SOURCE_JOURNAL];
+    struct recovery_source *journal = &self->sources[SOURCE_JOURNAL];
     struct catalog *catalog = self->destination ? self->destination->catalog : NULL, *empty = NULL;
     enum outcome outcome;
 
