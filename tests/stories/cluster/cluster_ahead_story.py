@@ -33,7 +33,7 @@ def await_ahead(rig, name):
             return expect(rig, "node_ahead", name, "the node '%s' is ahead" % name)
 
     until(lambda: "ahead: has acknowledged" in rig.run("cluster", "status").stdout.decode(), "the table names the node")
-    has(until(remedy, "all commands name the node as ahead"), "promote %s --accept-loss" % name)
+    has(until(remedy, "all commands name the node as ahead"), "cluster switch %s --accept-loss" % name)
 
 
 @in_cluster(with_worker)
