@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """`knarr recover --location` with a bucket of a real S3 service."""
 
+import os
 import signal
 import time
 
@@ -33,6 +34,10 @@ def from_a_bucket(site):
         site.start()
         site.write("box", "content")
         site.in_sync()
+        os.environ["OLD_SECRET"] = service.secret
+        site.knarr("recover", "--to", "beside")
+        del os.environ["OLD_SECRET"]
+        same(tree(site.path("beside", RESOURCES)), {b"box": b"content"})
         key, url = copy_key(site), "%s/%s/one" % (service.url, service.bucket)
         burn(site, signal.SIGKILL)
         site.server_environment.clear()

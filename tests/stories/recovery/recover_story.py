@@ -422,7 +422,7 @@ def interrupted(site):
     os.waitid(os.P_PID, restoring.pid, os.WSTOPPED)
     restoring.send_signal(signal.SIGINT)
     restoring.send_signal(signal.SIGCONT)
-    has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "the same command goes on from here")
+    has(restoring.communicate(timeout=END_SECONDS)[1].decode(), "Run the same command again")
     start_is_refused(site, "only a part of its files", "knarr recover --from b")
     a = os.stat(site.path("data/viking/default/resources/a")).st_ino
     site.knarr("recover", "--from", "b")
