@@ -111,8 +111,8 @@ def suffer(ann, original):
     ann.marks_time()
     ann.does("rm Pictures/1.jpg")
     until(lambda: ann.shell.run("knarr sync wait && ! knarr stat Pictures/1.jpg")[0] == 0, "the removal has followed")
-    has(ann.types('knarr ls Pictures --at "$before"'), "1.jpg")
-    ann.types('knarr get Pictures/1.jpg ~/Pictures/1.jpg --at "$before"')
+    has(ann.types("knarr ls --deleted -r ~/Pictures"), "1.jpg")
+    ann.types('knarr get ~/Pictures/1.jpg ~/Pictures/1.jpg --at "$before"')
     ann.is_protected(4)
     same(ann.does(CONTENTS % "Pictures"), original)
 
