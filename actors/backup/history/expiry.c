@@ -128,19 +128,23 @@ is_version(struct manifest *manifest, const struct message_item *row)
 /*
  * Return true if only a few versions on one side of this version have ended on the same day. A
  * version counts once its end is durable, because a crash could otherwise make this one outermost
- * again.
+ * again. If we meet an end that is not durable yet, the answer `may_change`.
  */
 static bool
 is_outermost(struct backup *self, const char *path, const struct message_item *row,
-    bool (*next)(struct manifest *, const char *, uint64_t, struct item *))
+    bool (*next)(struct manifest *, const char *, uint64_t, struct item *), bool *may_change)
 {
     struct item other = { .row.arrival = row->arrival };
     unsigned count = 0;
 
     while (count < DAILY_VERSIONS && next(&self->manifest, path, other.row.arrival, &other) &&
-        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS &&
-        other.row.end_arrival <= self->whole.saved.arrival)
+        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS) {
+        if (other.row.end_arrival > self->whole.saved.arrival) {
+            *may_change = true;
+            break;
+        }
         count += is_version(&self->manifest, &other.row);
+    }
     item_fini(&other);
     return count < DAILY_VERSIONS;
 }
@@ -174,14 +178,16 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
             is_in_force(&manifest->head, &old->row) || item_is_in_whole(old, &self->whole.saved),
         .is_of_snapshot = path_is_in_snapshot(old->row.origin),
         .is_left_out = old->row.until < MAX(old->row.seq, 1) };
+    bool may_change = false;
     uint64_t until_ns;
 
     if (is_version(manifest, &old->row)) {
         const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
 
-        facts.is_first = is_within_term && is_outermost(self, path, &old->row, history_row_before);
+        facts.is_first =
+            is_within_term && is_outermost(self, path, &old->row, history_row_before, &may_change);
         facts.is_last = is_within_term && !facts.is_first &&
-            is_outermost(self, path, &old->row, history_row_after);
+            is_outermost(self, path, &old->row, history_row_after, &may_change);
     } else if (!facts.is_passed && is_unfinished(self, path)) {
         return r->now_ns + 1; /* the content may still arrive, or lie at the path without an item */
     } else if (!self->expiry.has_adopted) {
@@ -189,7 +195,7 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
         expiry_note_vanished(self);
         return r->now_ns + 1;
     }
-    until_ns = thinning_of_version(r, &facts);
+    until_ns = MIN(thinning_of_version(r, &facts), may_change ? r->now_ns + 1 : NEVER_NS);
     return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);
 }
 
