@@ -62,7 +62,7 @@ async function refresh() {
     hour.show(past, state);
     byId("key").hidden = true;
     byId("forget").hidden = !key.get();
-    if (!isOpen || isDue)
+    if (state.is_up && (!isOpen || isDue))
         await files.findWatched();
     if (!isOpen)
         files.show();

@@ -348,6 +348,8 @@ def hangs(site):
         finally:
             site.servers[-1].send_signal(signal.SIGCONT)
         shows(tab, "h1", "Everything is everywhere")
+        # A request that was under way when the server stopped ends with 503.
+        same([line["message"] for line in tab.get_log("browser") if " 503 " not in line["message"]], [])
 
 
 def replaces(site):
