@@ -162,6 +162,8 @@ def after_a_recovery(site):
     stays_paused(site)
     plug_in(site)
     stays_paused(site)
+    said = wait(site, "--on", "usb", code=1)
+    assert "left and returned" not in said, said
     site.knarr("sync", "resume", "usb")
     catches_up(site, "new")
 
