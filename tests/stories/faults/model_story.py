@@ -230,6 +230,16 @@ def begin_fault(site, chance):
     site.steer(chance.choice(("one", "two")) + ".control", fault)
 
 
+def piece_of(knarr, uri, offset):
+    """Return b"" if the backup with the file was too slow. The server then tells us to ask again."""
+    knarr.request("READ", uri, offset, knarr.chunk, 0, 0, 0, 0)
+    try:
+        return knarr.receive("CONTENT")[2]
+    except Error as failure:
+        assert failure.retry and failure.cause == "timeout", failure
+        return b""
+
+
 def found_in(clients, lane):
     """Download the lane's tree from the server."""
     knarr, entries, body, after, has_more = clients.knarr, {}, b"", "", True
@@ -244,8 +254,7 @@ def found_in(clients, lane):
     for path, (mode, size, is_directory) in lane.parse_entries(body).items():
         content = None if is_directory else b""
         while content is not None and len(content) < size:
-            knarr.request("READ", lane.uri(path), len(content), knarr.chunk, 0, 0, 0, 0)
-            content += knarr.receive("CONTENT")[2]
+            content += until(lambda: piece_of(knarr, lane.uri(path), len(content)), "a piece of " + path)
         entries[path] = (mode, content)
     return entries
 
