@@ -321,7 +321,7 @@ static void
 end_recovery(void)
 {
     struct loss *loss = &self->pending->loss;
-    struct snapshot restored = { 0 };
+    struct snapshot recovered = { 0 };
 
     read_named("returned\tviking:/", &loss->returned);
     read_named("missing\tviking:/", &loss->missing);
