@@ -365,8 +365,7 @@ note_excluded(const struct recovery_run *self, struct recovery_source *source,
 
 /* Add the version of a copy in a versioned bucket, as content of the object's path. */
 static void
-add_object_version(struct recovery_run *self, struct recovery_source *source,
-    const struct item *item)
+add_old_object(struct recovery_run *self, struct recovery_source *source, const struct item *item)
 {
     char *replaced = item_replaced_version(item);
     const char *at = replaced ? replaced : item->path;
@@ -497,7 +496,7 @@ add_items(struct recovery_run *self, struct recovery_source *source, struct fibe
                 continue;
             self->summary.done.files += source == &self->sources[SOURCE_BACKUPS];
             add_item(self, source, &pages.item, &manifest->head);
-            add_object_version(self, source, &pages.item);
+            add_old_object(self, source, &pages.item);
         }
         fiber_pause(fiber);
     }
