@@ -102,7 +102,7 @@ folder_state_name(const struct folder *folder)
         return "watching";
     if (folder->code == HEALTH_FOLDER_COMPARING)
         return "comparing";
-    return folder->state.held > 0 ? "held" : "failing";
+    return folder->state.held > 0 ? "waiting" : "failing";
 }
 
 void

@@ -417,7 +417,7 @@ struct knarr_backup_status {
 
     /* Numbers of files. */
     uint64_t older;     /* while "filling": existed before the backup; `pending` is the remainder */
-    uint64_t held;      /* unknown to the primary; neither served nor removed */
+    uint64_t unknown;   /* never on the primary; neither served nor removed */
     uint64_t missing;   /* disappeared from the primary without a client's request */
     uint64_t set_aside; /* replaced by a repair, and kept until a prune */
     uint64_t left_out;  /* older than the backup, and excluded by "history": false */
@@ -466,7 +466,7 @@ enum knarr_outcome knarr_status(struct knarr *, const char *uri,
 
 /* A file that is not as the catalog says. */
 struct knarr_finding {
-    const char *kind; /* "missing", "damaged", "held", ... */
+    const char *kind; /* "missing", "damaged", "unknown", ... */
     const char *path, *uri;
     uint64_t size;
     uint64_t since_ns; /* when the server first met the fault */
@@ -475,7 +475,7 @@ struct knarr_finding {
 };
 
 /* List the open findings of a backup, or of "primary". */
-enum knarr_outcome knarr_findings(struct knarr *, const char *place,
+enum knarr_outcome knarr_findings(struct knarr *, const char *storage,
     bool (*found)(void *context, const struct knarr_finding *), void *context,
     struct knarr_result *);
 
@@ -559,15 +559,15 @@ enum knarr_outcome knarr_reload(struct knarr *,
     struct knarr_result *);
 
 /*
- * Let a backup use the current content of its place, even with another disk or with files of
- * another server. No file is deleted. `forced`: accept even if redirected files in the old place
+ * Let a backup use the current content of its directory or bucket, even with another disk or with files of
+ * another server. No file is deleted. `forced`: accept even if redirected files on the old disk
  * are lost. The server also reloads the configuration.
  */
 enum knarr_outcome knarr_accept(struct knarr *, const char *backup, bool forced,
     struct knarr_result *);
 
 /*
- * Begin to move existing files to the places that the current rules name, and return at once.
+ * Begin to move existing files to where the current rules put them, and return at once.
  * Without `begin`, only report the progress. result->is_busy is true during the work, and
  * result->count is the number of misplaced files. The cause "permission_denied" means that the work
  * has ended, but some directories could not be listed.

@@ -234,7 +234,7 @@ static const char *const refill_words[] = { "background", "lazy", NULL };
 /* Only for the comparison: the reader finds these settings in several objects. */
 static const struct key backup_keys[] = {
     { ROW_TEXT("backend", conf_backend, kind, NULL) },
-    { ROW_TEXT("place", conf_backend, place, NULL) },
+    { ROW_TEXT("location", conf_backend, place, NULL) },
     { ROW_NUMBER("max_bytes", conf_backend, max_bytes, 0, 0, INT64_MAX, NULL) },
     { ROW_WORD("refill", conf_backend, refill, refill_words) },
     { ROW_FLAG("history", conf_backend, has_history, true) },

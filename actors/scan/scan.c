@@ -170,7 +170,7 @@ classify_entry(const struct comparison *self)
     const struct entry *entry = &self->entry;
 
     if (expected->kind == EXPECT_NOTHING)
-        return FINDING_HELD;
+        return FINDING_UNKNOWN;
     if (expected->kind == EXPECT_ANYTHING)
         return NO_DIFFERENCE;
     if (entry->is_directory != (expected->kind == EXPECT_DIRECTORY))
@@ -352,7 +352,7 @@ confirm(struct comparison *self, enum finding_kind kind)
     if (kind == NO_DIFFERENCE || is_optional || !is_row_unchanged(self))
         return NO_DIFFERENCE;
     if (before->kind == EXPECT_NOTHING)
-        return FINDING_HELD;
+        return FINDING_UNKNOWN;
     return before->kind == EXPECT_VERSION && kind != FINDING_UNREAD && kind != FINDING_ARCHIVED
         ? FINDING_BAD_VERSION
         : kind;

@@ -142,7 +142,7 @@ print_fault(void *context, const struct knarr_finding *finding)
     }
     json_open(&self->json, NULL, '{');
     json_text(&self->json, "kind", finding->kind);
-    json_text(&self->json, "place", self->place);
+    json_text(&self->json, "storage", self->place);
     json_text(&self->json, "path", finding->path);
     json_text(&self->json, "uri", finding->uri);
     json_number(&self->json, "since_ns", finding->since_ns);
@@ -201,7 +201,7 @@ print_key(struct verify *self, struct view place, const struct message_counter *
         return;
     }
     json_open(&self->json, NULL, '{');
-    json_view(&self->json, "place", place);
+    json_view(&self->json, "storage", place);
     json_view(&self->json, "key", m->subject);
     json_flag(&self->json, "current", view_is(m->name, "current"));
     json_number(&self->json, "files", m->value);
@@ -258,7 +258,7 @@ print_places(struct verify *self)
     struct message message;
     bool is_healthy = self->faults == 0;
 
-    open_list(self, "places");
+    open_list(self, "scanned");
     for (struct view rest = bytes_view(&self->answer); message_next(&rest, &message);)
         if (message.tag == VERIFIED) {
             print_place(self, &message.verified);

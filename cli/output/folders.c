@@ -30,7 +30,7 @@ folders_print_json(const struct folders *folders, struct json *json, const char 
         json_flag(json, "external", folder->state.is_external);
         json_text(json, "state", folder_state_name(folder));
         json_number(json, "complete_ns", folder->state.current_ns);
-        json_number(json, "held", folder->state.held);
+        json_number(json, "waiting", folder->state.held);
         json_number(json, "lost", folder->state.lost);
         json_close(json, '}');
     }

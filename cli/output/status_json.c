@@ -89,7 +89,7 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_number(json, "excluded", status->excluded);
     json_number(json, "promised", status->promised);
     json_number(json, "older", status->older);
-    json_number(json, "held", status->held);
+    json_number(json, "unknown", status->unknown);
     json_number(json, "set_aside", status->set_aside);
     json_number(json, "missing", status->missing);
     json_number(json, "faults", status->faults);

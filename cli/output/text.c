@@ -180,7 +180,7 @@ static const struct {
         { "filling", "syncing", "behind", "paused", "away", "pending", "starting", "comparing",
             "WARN" } },
     { RED,
-        { "stalled", "down", "quarantined", "failing", "failed", "alarm", "held", "stopped",
+        { "stalled", "down", "quarantined", "failing", "failed", "alarm", "waiting", "stopped",
             "UNHEALTHY", "FAIL" } },
 };
 

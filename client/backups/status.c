@@ -58,7 +58,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .read_stale = m->read_stale,
         .read_rested = m->read_rested,
         .older = m->older,
-        .held = m->held,
+        .unknown = m->unknown,
         .set_aside = m->set_aside,
         .faults = m->faults,
         .scanned_s = m->scanned_s,

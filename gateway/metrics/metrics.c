@@ -42,7 +42,7 @@ static const struct {
         "Paths in quarantine after too many failures." },
     { "knarr_backup_refused_paths", "gauge", OF(refused), 1, "backup",
         "Paths that the backup refuses." },
-    { "knarr_backup_held_files", "gauge", OF(held), 1, "backup",
+    { "knarr_backup_unknown_files", "gauge", OF(unknown), 1, "backup",
         "Files that the primary never had: knarr backup prune lists them." },
     { "knarr_backup_missing_files", "gauge", OF(missing), 1, "backup",
         "Files that are gone from the primary, though no client removed them." },
@@ -205,9 +205,9 @@ static void
 print_findings(struct bytes *out, const struct monitor_view *view)
 {
     static const char *const metrics[][2] = {
-        { "knarr_place_healthy", "0: a problem has this place as its subject." },
-        { "knarr_place_findings", "Missing, damaged or unknown files: knarr verify lists them." },
-        { "knarr_place_scan_timestamp_seconds",
+        { "knarr_storage_healthy", "0: a problem has this place as its subject." },
+        { "knarr_storage_findings", "Missing, damaged or unknown files: knarr verify lists them." },
+        { "knarr_storage_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
     };
     const uint64_t primary[] = { health_is_ok_for(&view->health, "primary"),
@@ -215,13 +215,13 @@ print_findings(struct bytes *out, const struct monitor_view *view)
 
     for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
         exposition_metric(out, metrics[m][0], "gauge", metrics[m][1]);
-        exposition_sample(out, metrics[m][0], (double) primary[m], "place", "primary", NULL);
+        exposition_sample(out, metrics[m][0], (double) primary[m], "storage", "primary", NULL);
         for (size_t b = 0; b < view->count; b++) {
             const struct knarr_backup_status *status = &view->backups[b]->status;
             const uint64_t backup[] = { health_is_ok_for(&view->health, status->backup),
                 status->faults, status->scanned_s };
 
-            exposition_sample(out, metrics[m][0], (double) backup[m], "place", status->backup,
+            exposition_sample(out, metrics[m][0], (double) backup[m], "storage", status->backup,
                 NULL);
         }
     }
@@ -252,13 +252,13 @@ print_space(struct bytes *out, const char *name, const char *place, const struct
     double bytes)
 {
     if (space->total_bytes > 0)
-        exposition_sample(out, name, bytes, "place", place, NULL);
+        exposition_sample(out, name, bytes, "storage", place, NULL);
 }
 
 static void
 print_spaces(struct bytes *out, const struct monitor_view *view)
 {
-    static const char left[] = "knarr_place_free_bytes", size[] = "knarr_place_size_bytes";
+    static const char left[] = "knarr_storage_free_bytes", size[] = "knarr_storage_size_bytes";
 
     exposition_metric(out, left, "gauge", "Space that is left on a local disk.");
     print_space(out, left, "primary", view->primary, (double) view->primary->free_bytes);

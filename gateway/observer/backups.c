@@ -45,7 +45,7 @@ counts_json(const struct knarr_backup_status *status)
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
         (json_int_t) status->pending, "pending_bytes", (json_int_t) status->pending_bytes, "older",
         (json_int_t) status->older, "quarantined", (json_int_t) status->quarantined, "refused",
-        (json_int_t) status->refused, "held", (json_int_t) status->held, "missing",
+        (json_int_t) status->refused, "unknown", (json_int_t) status->unknown, "missing",
         (json_int_t) status->missing, "set_aside", (json_int_t) status->set_aside, "left_out",
         (json_int_t) status->left_out);
 }

@@ -6,9 +6,9 @@ tests:
     input_series:
       - series: 'knarr_problem{instance="a", code="pause_unsafe", subject="usb", remedy="knarr backup resume usb"}'
         values: "_ 1x9 stale"
-      - series: 'knarr_place_free_bytes{instance="a", place="primary"}'
+      - series: 'knarr_storage_free_bytes{instance="a", storage="primary"}'
         values: "5x22"
-      - series: 'knarr_place_size_bytes{instance="a", place="primary"}'
+      - series: 'knarr_storage_size_bytes{instance="a", storage="primary"}'
         values: "100x22"
       - series: 'knarr_quorum_missed_total{instance="a"}'
         values: "0x4 1x18"
@@ -41,9 +41,9 @@ tests:
             exp_annotations:
               summary: "A sync of the journal takes more than 100 ms on a"
       - eval_time: 11m
-        alertname: KnarrPlaceAlmostFull
+        alertname: KnarrStorageAlmostFull
         exp_alerts:
-          - exp_labels: { severity: warning, instance: a, place: primary }
+          - exp_labels: { severity: warning, instance: a, storage: primary }
             exp_annotations:
               summary: "primary has 5% of its space left"
   - name: a disk that is away raises no alert

@@ -274,7 +274,7 @@ prune(const struct message_lag *lag)
         world_fail("I13 missing",
             "%.*s has %" PRIu64 " files that are gone from the primary, and nobody removed them",
             VIEW(lag->backup), lag->missing);
-    if (lag->held + lag->set_aside == 0)
+    if (lag->unknown + lag->set_aside == 0)
         return false;
     sim_send(view_of("op"),
         &(struct message){ .tag = PRUNE, .prune = { .id = REMEDY_ID, .backup = lag->backup } },

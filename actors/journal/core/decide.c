@@ -93,13 +93,13 @@ decide_extra_file(struct extra_file_facts f)
 
     if (f.has_row || (!is_aside && !f.is_accepted && !f.is_known_to_recovery))
         return FINDING_LOST;
-    return is_aside || f.has_aside_name || was_left_out ? FINDING_ASIDE : FINDING_HELD;
+    return is_aside || f.has_aside_name || was_left_out ? FINDING_ASIDE : FINDING_UNKNOWN;
 }
 
 bool
 decide_may_prune(enum finding_kind kind)
 {
-    return kind == FINDING_HELD || kind == FINDING_ASIDE || kind == FINDING_BAD_VERSION;
+    return kind == FINDING_UNKNOWN || kind == FINDING_ASIDE || kind == FINDING_BAD_VERSION;
 }
 
 bool

@@ -231,5 +231,5 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->left_out = feed->record.older_files;
     lag->set_aside = catalog_finding_count(self->catalog, self->ids[b], FINDING_ASIDE);
     lag->missing = catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST);
-    lag->held = catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD);
+    lag->unknown = catalog_finding_count(self->catalog, self->ids[b], FINDING_UNKNOWN);
 }

@@ -119,9 +119,9 @@ feed_note_filled(struct journal *self, unsigned b)
 
     feed->record.listed = feed->record.series;
     LOG(INFO, "backup_filled",
-        "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " held=%" PRIu64 " missing=%" PRIu64,
+        "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " unknown=%" PRIu64 " missing=%" PRIu64,
         self->backups[b].name, feed->counts.bytes, feed->failed,
-        catalog_finding_count(self->catalog, self->ids[b], FINDING_HELD),
+        catalog_finding_count(self->catalog, self->ids[b], FINDING_UNKNOWN),
         catalog_finding_count(self->catalog, self->ids[b], FINDING_LOST));
     journal_touch(self);
     waits_review(self, b);

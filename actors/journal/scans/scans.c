@@ -371,10 +371,10 @@ note_on_primary(struct journal *self, const char *path, enum finding_kind kind,
     struct catalog_redirected redirected;
 
     if ((catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_released) ||
-        (kind == FINDING_HELD && m->is_directory))
+        (kind == FINDING_UNKNOWN && m->is_directory))
         return;
     finding_note(self, 0, path,
-        kind == FINDING_HELD            ? FINDING_ADDED
+        kind == FINDING_UNKNOWN         ? FINDING_ADDED
             : kind == FINDING_DIFFERENT ? FINDING_CHANGED
                                         : kind,
         m->size);
@@ -387,7 +387,7 @@ static void
 take_seen(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
     struct scanning *scan = scanning_of(self, place);
-    const bool is_difference = m->kind <= FINDING_HELD || m->kind == FINDING_ARCHIVED;
+    const bool is_difference = m->kind <= FINDING_UNKNOWN || m->kind == FINDING_ARCHIVED;
     enum finding_kind kind = is_difference ? (enum finding_kind) m->kind : FINDING_KINDS;
     struct catalog_row row;
 
@@ -402,8 +402,8 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         kind != FINDING_BAD_VERSION && m->origin.length == 0) {
         feed_note_bad_copy(self, place - 1, path, kind);
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
-        finding_note(self, place, path, kind == FINDING_HELD ? FINDING_ASIDE : kind, m->size);
-    } else if (kind == FINDING_HELD && place > 0) {
+        finding_note(self, place, path, kind == FINDING_UNKNOWN ? FINDING_ASIDE : kind, m->size);
+    } else if (kind == FINDING_UNKNOWN && place > 0) {
         if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
             extras_found(self, place - 1, path, m->size,
                 m->is_directory       ? EXTRA_DIRECTORY
@@ -421,11 +421,12 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
 static bool
 is_plain_extra(struct journal *self, unsigned place, const char *path, const struct message_seen *m)
 {
-    const enum finding_kind kind = m->kind == FINDING_HELD && m->has_header && m->header.length == 0
+    const enum finding_kind kind =
+        m->kind == FINDING_UNKNOWN && m->has_header && m->header.length == 0
         ? catalog_finding_at(self->catalog, place_id(self, place), path)
         : FINDING_KINDS;
 
-    return kind == FINDING_ASIDE || kind == FINDING_HELD;
+    return kind == FINDING_ASIDE || kind == FINDING_UNKNOWN;
 }
 
 /* Return true if the scan would have reported the finding, had the fault still been there. */
@@ -448,7 +449,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     case FINDING_ARCHIVED:
     case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
     case FINDING_LOST:
-    case FINDING_HELD:
+    case FINDING_UNKNOWN:
         return !has_row && !self->has_unknown_maps &&
             !journal_has_unlisted_directories(self->catalog);
     default: return order->depth > SCAN_EXTRAS;

@@ -14,7 +14,7 @@ print_backup_json(const struct conf *conf, const struct conf_backend *backup, st
     json_open(json, NULL, '{');
     json_text(json, "name", backup->name);
     json_text(json, "backend", backup->kind);
-    json_text(json, "place", backup_has_worker(backup) ? "" : backup->place);
+    json_text(json, "location", backup_has_worker(backup) ? "" : backup->place);
     if (backup_has_worker(backup))
         json_nothing(json, "keep_days");
     else

@@ -29,17 +29,17 @@ find_down(void *context, const struct knarr_backup_status *status)
 }
 
 struct extras {
-    uint64_t held, versions, lost, set_aside;
+    uint64_t unknown, versions, lost, set_aside;
     struct json json;
 };
 
-/* Return true for a file that the server removes at a prune: set aside, held, or a bad version. */
+/* Return true for a file that the server removes at a prune: set aside, unknown, or a bad version. */
 static bool
 is_prunable(const struct knarr_finding *file)
 {
     const bool is_set_aside = !file->is_fault;
 
-    return is_set_aside || strcmp(file->kind, "held") == 0 ||
+    return is_set_aside || strcmp(file->kind, "unknown") == 0 ||
         strcmp(file->kind, "bad_version") == 0;
 }
 
@@ -57,7 +57,7 @@ print_extra(void *context, const struct knarr_finding *file)
     else if (strcmp(file->kind, "bad_version") == 0)
         self->versions++;
     else if (file->is_fault)
-        self->held++;
+        self->unknown++;
     else
         self->set_aside++;
     if (!options.json) {
@@ -81,11 +81,11 @@ print_sum(const struct extras *self, const char *name)
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
             "removed by a client, or left out. To remove them: knarr backup prune %s --yes",
             self->set_aside, name);
-    if (self->held > 0)
+    if (self->unknown > 0)
         text_advice(stdout,
             "%" PRIu64
-            " held: the primary never had them.  To remove them: knarr backup prune %s --yes",
-            self->held, name);
+            " unknown: the primary never had them.  To remove them: knarr backup prune %s --yes",
+            self->unknown, name);
     if (self->lost > 0)
         text_advice(stdout,
             "%" PRIu64 " missing on the primary, and no removal is recorded.  See knarr status",
@@ -95,7 +95,7 @@ print_sum(const struct extras *self, const char *name)
             "%" PRIu64
             " damaged among the kept versions.  To give them up: knarr backup prune %s --yes",
             self->versions, name);
-    if (self->versions + self->held + self->lost + self->set_aside == 0)
+    if (self->versions + self->unknown + self->lost + self->set_aside == 0)
         printf("'%s' has no file to prune.\n", name);
     text_advice(stdout, "This list is from the last scan.  For a new scan: knarr verify");
 }

@@ -35,9 +35,9 @@ groups:
         annotations:
           summary: "A sync of the journal takes more than 100 ms on {{ $labels.instance }}"
 
-      - alert: KnarrPlaceAlmostFull
-        expr: knarr_place_free_bytes / knarr_place_size_bytes < 0.1
+      - alert: KnarrStorageAlmostFull
+        expr: knarr_storage_free_bytes / knarr_storage_size_bytes < 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.place }} has {{ $value | humanizePercentage }} of its space left"
+          summary: "{{ $labels.storage }} has {{ $value | humanizePercentage }} of its space left"

@@ -185,7 +185,7 @@ an_extra_file_counts_as_lost_if_a_client_may_have_written_the_file(void)
     } cases[] = {
         { "a row records the write", { .has_row = true, .is_accepted = true }, FINDING_LOST },
         { "the origin is unknown", { .is_accepted = true, .is_first_comparison = true },
-            FINDING_HELD },
+            FINDING_UNKNOWN },
         { "knarr has set the file aside", { .is_accepted = true, .has_aside_name = true },
             FINDING_ASIDE },
         { "the recovery has not seen this place",
@@ -196,7 +196,7 @@ an_extra_file_counts_as_lost_if_a_client_may_have_written_the_file(void)
             { .earlier = FINDING_LOST, .is_explained = true }, FINDING_LOST },
         { "the recovery has left the file out",
             { .is_known_to_recovery = true, .is_first_comparison = true }, FINDING_ASIDE },
-        { "the file came after the recovery", { .is_known_to_recovery = true }, FINDING_HELD },
+        { "the file came after the recovery", { .is_known_to_recovery = true }, FINDING_UNKNOWN },
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
@@ -211,7 +211,7 @@ a_prune_removes_no_lost_file_and_no_copy(void)
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
         prunable += decide_may_prune(kind);
     check(prunable == 3 && decide_may_prune(FINDING_BAD_VERSION) &&
-        decide_may_prune(FINDING_HELD) && decide_may_prune(FINDING_ASIDE));
+        decide_may_prune(FINDING_UNKNOWN) && decide_may_prune(FINDING_ASIDE));
 }
 
 static void
@@ -241,7 +241,7 @@ each_finding_gets_its_remedy(void)
         { "an unreadable file may be right", { .kind = FINDING_UNREAD, .is_requested = true },
             REMEDY_NONE },
         { "only a prune removes a held file",
-            { .kind = FINDING_HELD, .is_copy = true, .is_requested = true }, REMEDY_NONE },
+            { .kind = FINDING_UNKNOWN, .is_copy = true, .is_requested = true }, REMEDY_NONE },
         { "a new file is adopted", { .kind = FINDING_ADDED, .adopts = true }, REMEDY_ADOPT },
         { "an edit is adopted", { .kind = FINDING_CHANGED, .adopts = true }, REMEDY_ADOPT },
         { "damage must not reach the backups", { .kind = FINDING_DAMAGED, .adopts = true },

@@ -486,12 +486,12 @@ a_prune_forgets_a_held_file_that_has_got_a_row(void)
                               .state = PLACE_OPENING } },
         &body);
     done_on_the_primary(PUT, "/d/b", "");
-    check(page_response().held == 1);
+    check(page_response().unknown == 1);
     journal_send((struct message){ .tag = PRUNE_FILES,
         .prune_files = { .request = 1, .place = view_of("b1") } });
     check(journal_receive(to_router)->tag == ADMIN_RESPONSE &&
         envelope_message(journal_received)->admin_response.outcome == DONE &&
-        page_response().held == 0);
+        page_response().unknown == 0);
     journal_end();
 }
 

@@ -105,7 +105,7 @@ def only_the_leader(rig):
 
     rig.signal(leader, signal.SIGSTOP)
     api_now = Gateway(rig, rig.write("file", b"new"), "http")
-    until(lambda: 'knarr_place_healthy{place="%s"} 0' % leader in api_now.expect(200, "GET", "/metrics").body.decode(),
+    until(lambda: 'knarr_storage_healthy{storage="%s"} 0' % leader in api_now.expect(200, "GET", "/metrics").body.decode(),
           "the metrics show the missing node")
     shown = json.loads(api_now.expect(200, "GET", "/api/v1/observer/backups").body)["result"]["backups"]
     same([(node["kind"], node["is_healthy"]) for node in shown if node["name"] == leader], [("standby", False)])

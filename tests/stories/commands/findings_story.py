@@ -43,7 +43,7 @@ def same_words(site):
     has(check(site), *words)
     has(site.knarr("status", ROOT + "a"), "stalled", "b1: pending", *words)
     has(site.knarr("doctor", code=1), *words)
-    wanted = {'knarr_place_findings{place="b1"}': 1, 'knarr_place_healthy{place="primary"}': 0, "knarr_ok": 0}
+    wanted = {'knarr_storage_findings{storage="b1"}': 1, 'knarr_storage_healthy{storage="primary"}': 0, "knarr_ok": 0}
     metrics_with(site, lambda samples: wanted.items() <= samples.items(), wanted)
     for route in "backups", "system":
         has(ask(site, "GET", "/api/v1/observer/" + route).body.decode(), *words)
@@ -290,7 +290,7 @@ def unknown_file(site):
     begin(site)
     put(site, "a", b"x")
     replace(at(site, "b1", "stray"), "x")
-    same(verify(site), {("stray", "b1"): "held"})
+    same(verify(site), {("stray", "b1"): "unknown"})
     has(check(site), "knarr backup prune b1")
     site.knarr("backup", "prune", "b1", "--yes")
     same(os.path.exists(at(site, "b1", "stray")), False)

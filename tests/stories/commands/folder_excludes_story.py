@@ -71,7 +71,7 @@ def by_hand(site):
     watching(site, {**MANY, **MINE})
     edit_by_hand(site, "d?/")
     has(site.refused("wait"), "4 excluded paths are held")
-    has(site.knarr("folder", "list"), "held")
+    has(site.knarr("folder", "list"), "waiting")
     edit_by_hand(site)
     same(copied(site), sorted({**MANY, **MINE}))
     with stopped(site):

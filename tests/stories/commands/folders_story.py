@@ -158,7 +158,7 @@ def commands(site):
     same([(one["path"], one["state"], one["complete_ns"] > 0) for one in listed], [(site.path("source"), "watching", True)])
     if not AT_WORKERS:
         same(json.loads(site.knarr("backup", "list", "--json")),
-             [{"name": "b1", "backend": "local", "place": site.path("b1"), "keep_days": 30, "encrypted": False}])
+             [{"name": "b1", "backend": "local", "location": site.path("b1"), "keep_days": 30, "encrypted": False}])
         has(site.knarr("backup", "list"), "b1", site.path("b1"))
     has(site.knarr("folder", "remove", "source"), "Its copy stays")
     until(lambda: not children(site), "the watcher ends")

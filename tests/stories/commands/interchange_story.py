@@ -68,7 +68,7 @@ def it_starts_as_it_is(site):
     site.in_sync()
     same(tree(site.path("b1/default/resources")),
          {b"had.txt": b"had", b"lagging.txt": b"lagging", b"unsent.txt": b"unsent", b"removed.txt": b"b1's"})
-    same(site.status()["held"], 1)
+    same(site.status()["unknown"], 1)
     restart(site)
     same(site.logged().count("adopted directories"), 1)
 

@@ -159,7 +159,7 @@ def journey(version, site):
     same("work/e/later.yaml" in site.on_primary(), not has_redirects)
 
     self.knarr_imports()
-    same(site.status("b")["held"], 0)
+    same(site.status("b")["unknown"], 0)
 
 
 main([("OpenViking %s hands its workspace to knarr, and gets it back" % version, functools.partial(journey, version))

@@ -59,7 +59,7 @@ def edit(path, content):
 
 
 def faults(listed):
-    return {(one["uri"].removeprefix(ROOT), one["place"]): one["kind"] for one in listed}
+    return {(one["uri"].removeprefix(ROOT), one["storage"]): one["kind"] for one in listed}
 
 
 def verify(site, *options):
@@ -109,13 +109,13 @@ def backups_repaired(site):
     edit(at(site, "b2", "edited"), b"theirs")
     with open(at(site, "b1", "extra"), "w") as file:
         file.write("unknown")
-    same(repair(site, left={("extra", "b1"): "held"}),
+    same(repair(site, left={("extra", "b1"): "unknown"}),
          {("small", "b1"): "damaged", ("large", "b2"): "damaged", ("d", "b1"): "missing", ("d/gone", "b1"): "missing",
           ("edited", "b2"): "different"})
     wanted = tree(at(site, PRIMARY))
     same(tree(at(site, "b1")) == {**wanted, b"extra": b"unknown"}, True)
     same([content for name, content in tree(at(site, "b2")).items() if wanted.get(name) != content], [b"theirs"])
-    same((site.status("b1")["held"], site.status("b2")["set_aside"]), (1, 2))
+    same((site.status("b1")["unknown"], site.status("b2")["set_aside"]), (1, 2))
 
 
 def primary_repaired(site):

@@ -118,7 +118,7 @@ def compared(site, service):
         os.rmdir(wrong + "/empty")
         found = {("a", "store"): "different", ("d/e/a", "store"): "missing", ("d-e", "b1"): "different",
                  ("e/a", "b1"): "different", ("empty", "b1"): "missing"}
-        held = {("d/f", "store"): "held"}
+        held = {("d/f", "store"): "unknown"}
         same(verify(site), found | held)
         same(repair(site, left=held), found)
         for name, count in ("store", "2 files"), ("b1", "1 file"):  # other bytes are set aside

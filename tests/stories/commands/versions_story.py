@@ -166,7 +166,7 @@ def on_a_disk(site):
     site.start()
     site.knarr("backup", "accept", "b")
     site.in_sync()
-    same(site.status("b")["held"], 0)
+    same(site.status("b")["unknown"], 0)
     site.knarr("verify", "--content")
     site.knarr("backup", "prune", "b", "--yes")
     same(site.stop(), 0)
@@ -756,8 +756,8 @@ def dropped_tombstone(site):
     site.start()
     swap_disks(site, "newer", "drawer")
     until(lambda: not os.path.exists(site.path("b/default/resources/d")), "the file is a version")
-    until(lambda: site.status("b")["held"] == 1, "the edited file is held")
-    same([(file["uri"], file["state"]) for file in json.loads(site.knarr("backup", "prune", "b", "--json"))], [(ROOT + "edited", "held")])
+    until(lambda: site.status("b")["unknown"] == 1, "the edited file is held")
+    same([(file["uri"], file["state"]) for file in json.loads(site.knarr("backup", "prune", "b", "--json"))], [(ROOT + "edited", "unknown")])
     same(site.run("cat", "d/removed", "--at", before).stdout, b"d/removed")
 
 

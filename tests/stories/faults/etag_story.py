@@ -224,7 +224,7 @@ def scan_findings(site, service):
         replace_with_same_metadata(service, "default/resources/d/" + name, data)
     lines = [line.split() for line in site.knarr("verify", code=1).splitlines() if "viking://" in line]
     same({words[-1].split("/")[-1]: words[0] for words in lines},
-         {"gone": "missing", "extra": "held", "small": "damaged", "staged": "different", "in-parts": "different"})
+         {"gone": "missing", "extra": "unknown", "small": "damaged", "staged": "different", "in-parts": "different"})
     service.ask("DELETE", "/%s/openviking/default/resources/d-x/extra" % service.bucket)
     site.knarr("verify", "--repair")
     site.knarr("verify")

@@ -174,7 +174,7 @@ def travels(pauses):
         becomes(site, "away")
         has(site.knarr("status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
-            'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_place_healthy{place="b1"} 1')), "the metrics")
+            'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_storage_healthy{storage="b1"} 1')), "the metrics")
         clock_story.set_clock(site, "+8d")
         has(site.knarr("status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
         site.refused("wait", "--timeout", "0.5")

@@ -65,11 +65,11 @@ def lag(site):
     one_down(site)
     state = 'knarr_backup_state{backup="b2",kind="flaky",state="%s"}'
     wanted = {state % "down": 1, 'knarr_backup_pending_changes{backup="b1"}': 0}
-    found = metrics_with(site, lambda samples: wanted.items() <= samples.items() and 'knarr_place_free_bytes{place="b1"}' in samples, wanted)
+    found = metrics_with(site, lambda samples: wanted.items() <= samples.items() and 'knarr_storage_free_bytes{storage="b1"}' in samples, wanted)
     same((found[state % "idle"], found['knarr_backup_lag_seconds{backup="b2"}'] > 0), (0, True))
     same((found['knarr_backup_pending_changes{backup="b1"}'], found['knarr_backup_pending_changes{backup="b2"}'] > 0,
           found['knarr_backup_pending_bytes{backup="b2"}']), (0, True, 5))
-    same((0 < found['knarr_place_free_bytes{place="b1"}'] < found['knarr_place_size_bytes{place="b1"}'],
+    same((0 < found['knarr_storage_free_bytes{storage="b1"}'] < found['knarr_storage_size_bytes{storage="b1"}'],
           found["openviking_service_readiness"]), (True, 1))
 
 

@@ -201,7 +201,7 @@ def missing_is_given_up(site):
     has(restore(site, code=1), "missing (1)")
     stays_untouched(site, "off")
     site.knarr("backup", "accept", "off")
-    until(lambda: site.status("off")["held"] == 1, "the file is held")
+    until(lambda: site.status("off")["unknown"] == 1, "the file is held")
     site.knarr("backup", "prune", "off", "--yes")
     until(lambda: names_on(site, "off") == ["stays"], "the prune removes the file")
     site.in_sync()
@@ -599,7 +599,7 @@ def accepted_from_elsewhere(site):
     site.configure([disk(site, "a"), disk(site, "b", 30)])
     site.knarr("backup", "accept", "b")
     site.in_sync()
-    same((site.status("b")["held"], names_on(site, "b")), (1, ["foreign", "one", "three", "two"]))
+    same((site.status("b")["unknown"], names_on(site, "b")), (1, ["foreign", "one", "three", "two"]))
 
 
 stories = [

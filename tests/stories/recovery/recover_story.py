@@ -231,7 +231,7 @@ def unnoticed(site):
     site.steer("b.control", "change fail refused permission_denied")
     site.knarr("rm", ROOT + "gone")
     site.knarr("rm", "-r", ROOT + "removed")
-    has(site.knarr("verify", "--repair", code=1), "3 repaired", "left: held", "b: not seen")
+    has(site.knarr("verify", "--repair", code=1), "3 repaired", "left: unknown", "b: not seen")
     same(sorted(files_in(primary)), ["a", "d/e/large", "d/empty"])
     site.steer("b.control", "")
 
@@ -309,7 +309,7 @@ def only_the_backup_has(site, *names):
             file.write(name)
     site.knarr("backup", "accept", "b")  # so the next start compares the backup
     site.start()
-    until(lambda: site.status("b")["held"] == len(names), "the comparison finds the difference")
+    until(lambda: site.status("b")["unknown"] == len(names), "the comparison finds the difference")
     site.in_sync()
 
 
@@ -320,13 +320,13 @@ def pruned(site):
     whole = tree(site.path("b"))
     only_the_backup_has(site, "x", "d/new/y")
     listed = json.loads(site.knarr("backup", "prune", "b", "--json"))
-    same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "held"), (ROOT + "x", "held")])
+    same([(file["uri"], file["state"]) for file in listed], [(ROOT + "d/new/y", "unknown"), (ROOT + "x", "unknown")])
     same(site.stop(), 0)
     has(site.refused("backup", "prune", "b", "--yes"), "is the server running?")
     site.start()
     site.in_sync()
     same(json.loads(site.knarr("backup", "prune", "b", "--json")), listed)
-    has(site.knarr("backup", "prune", "b"), ROOT + "x", "2 held: the primary never had them")
+    has(site.knarr("backup", "prune", "b"), ROOT + "x", "2 unknown: the primary never had them")
     has(site.knarr("backup", "prune", "b", "--yes"), "2 files are removed from 'b'")
     site.in_sync()
     same(tree(site.path("b")), whole)

@@ -276,7 +276,7 @@ def rotated(site):
     for name, size in sizes.items():
         same(site.knarr("read", ROOT + name), "x" * size)
     found = json.loads(site.knarr("key", "audit", "--json"))["keys"]
-    same([(f["place"], f["files"], f["current"]) for f in found], [("primary", 4, True), ("one", 4, True)])
+    same([(f["storage"], f["files"], f["current"]) for f in found], [("primary", 4, True), ("one", 4, True)])
 
 
 def audit_of_unreadable_file(site):

@@ -432,7 +432,7 @@ def beside_photos(site):
     for when in ("without our account", "beside our account"):
         site.knarr("backup", "accept", "b")
         site.in_sync()
-        same(site.status("b")["held"], 0, when)
+        same(site.status("b")["unknown"], 0, when)
     has(site.knarr("backup", "prune", "b", "--yes"), "0 files are removed")
     site.in_sync()
     same(tree(site.path("b")), {**theirs, **tree(site.path("data/viking"))})
@@ -449,7 +449,7 @@ def mirror(site):
     site.configure([backup("b", site.path("b"))])
     site.start()
     until(lambda: "backup_filled backup=b" in site.logged(), "the log says so")
-    has(site.logged(), " sent_bytes=0 failed=0 held=1 missing=0")
+    has(site.logged(), " sent_bytes=0 failed=0 unknown=1 missing=0")
     site.write(ROOT + "b", "two", "--wait")
     same(tree(site.path("b/default/resources")), {b"a": b"one", b"b": b"two", b"only": b"here"})
 

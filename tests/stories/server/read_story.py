@@ -212,7 +212,7 @@ def half_way(site):
 
 
 def not_served(site, name):
-    same(site.status("b1")["held"], 1)
+    same(site.status("b1")["unknown"], 1)
     for consistency in ("fresh", "any", "600000"):
         has(site.refused("read", ROOT + name, "--consistency", consistency), "NOT_FOUND")
 
