@@ -22,7 +22,7 @@ enum outcome change_check(const char *backend_name, const struct change *, struc
 static inline enum outcome
 report_cancelled(struct report *report)
 {
-    return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+    return report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
 }
 
 /* The state of an upload so far. */

@@ -102,7 +102,7 @@ open_socket(struct knarr *self, struct report *report)
     set_number(self->monitor, ZMQ_LINGER, 0);
     if (!(self->nodes && view_begins(view_of(self->endpoint), "ipc://")) && !take_keys(self))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "the keys for %s are not three keys of CURVE", self->endpoint);
+            "the keys for %s are not valid CURVE keys", self->endpoint);
     zmq_socket_monitor(self->socket, monitor,
         ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
     if (zmq_connect(self->monitor, monitor) || zmq_connect(self->socket, self->endpoint))

@@ -78,7 +78,7 @@ how_closed(const struct knarr *self)
 {
     return *self->server || strncmp(self->endpoint, "tcp://", 6) != 0
         ? "closed the connection"
-        : "closed the connection at once, as it does where keys are wrong or missing";
+        : "closed the connection at once, which usually means that keys are wrong or missing";
 }
 
 static int

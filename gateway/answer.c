@@ -283,8 +283,7 @@ answer_late(struct request *request, struct knarr_result *result, const char *ur
     char reason[sizeof result->reason];
 
     snprintf(reason, sizeof reason,
-        "not all backups have %.300s after %.1f s; it is safe on the "
-        "primary, and follows",
+        "not all backups have %.300s after %.1f s; it is safe on the primary, and will be copied",
         uri, (double) waited_ms / 1000);
     memcpy(result->reason, reason, sizeof reason);
     answer_cause(request, CAUSE_TIMEOUT, result, uri);

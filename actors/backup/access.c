@@ -271,7 +271,7 @@ change(struct backup *self, struct access *access, const struct message_access *
 
     if (m->kind > RENAME || !may_change(m->path) || (m->kind == RENAME && !may_change(m->to)))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%s: only rows change the files of a worker", args.name);
+            "%s: a worker's files can change only through replication", args.name);
     args.is_trial = true;
     outcome = kind->open(&backend, &args, report);
     if (outcome != DONE)

@@ -575,7 +575,8 @@ apply_row(struct job *job, struct report *report)
     if (row_is_done(&job->facts))
         return DONE;
     if (path_is_internal(job->item.row.path))
-        return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a row has an internal name");
+        return report_set(report, REFUSED, CAUSE_INVALID_PATH,
+            "a change names one of knarr's own files");
     return job->backup->rounds.is_full ? apply_unannounced(job, report) : change_path(job, report);
 }
 

@@ -41,7 +41,7 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     manifest_check_missing(manifest, backup_place(self, fiber));
     if (!await_end(self, fiber, is_rewriting_manifest))
         return report_set(report, RETRY, CAUSE_DAMAGED,
-            "the manifest is damaged, and is not written again yet");
+            "the manifest is damaged, and has not been rewritten yet");
     if (manifest->refusal.text[0]) /* the new segments may be readable */
         manifest_check(manifest, backup_place(self, fiber));
     self->rounds.reported_ms = 0;

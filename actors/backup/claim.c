@@ -181,7 +181,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
 
     /* The check may have taken long. Then a new actor has the place, and writes the marker. */
     if (host_is_stopping(self->host))
-        return report_set(report, RETRY, CAUSE_BUSY, "%s: this backup ends",
+        return report_set(report, RETRY, CAUSE_BUSY, "%s: this backup is stopping",
             self->args.backend.name);
     memcpy(wanted.id, found.marker.id, sizeof wanted.id);
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
@@ -302,8 +302,8 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
         (strcmp(found.id, claim->places.backups[claim->index].id) == 0 ||
             strcmp(found.workspace, claim->places.primary.workspace) == 0))
         return DONE;
-    return report_set(report, RETRY, CAUSE_NETWORK, "%s is not open%s%s", self->args.backend.name,
-        self->down.text[0] ? ": " : "", self->down.text);
+    return report_set(report, RETRY, CAUSE_NETWORK, "backup '%s' is not open%s%s",
+        self->args.backend.name, self->down.text[0] ? ": " : "", self->down.text);
 }
 
 /* ---- an open place ------------------------------------------------------------------------- */
@@ -344,7 +344,7 @@ claim_check_path(struct backup *self, struct report *report)
 
     if (directory < 0 || args->place[0] != '/' || leads_here(directory, args->place))
         return DONE;
-    return report_set(report, RETRY, CAUSE_IO, "%s: %.200s is another directory now", args->name,
+    return report_set(report, RETRY, CAUSE_IO, "%s: the directory %.200s was replaced", args->name,
         args->place);
 }
 

@@ -192,7 +192,7 @@ receive(struct backup *self, uint64_t session, struct view item, struct envelope
         return job;
     job_free(job);
     backup_fail(self,
-        &(struct report){ CAUSE_INVALID_ARGUMENT, "the server has sent an invalid row" });
+        &(struct report){ CAUSE_INVALID_ARGUMENT, "the server has sent an invalid change" });
     return NULL;
 }
 
@@ -567,7 +567,7 @@ job_await_round(struct job *job, struct report *report)
     rounds_want(self, job->offer.awaited);
     while (self->rounds.flushed < round)
         if (!job_await_news(job))
-            return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+            return report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
     if (!job->offer.awaited)
         fiber_pause(job->fiber);
     return DONE;

@@ -587,7 +587,7 @@ job_await_flush(struct job *job, bool in_manifest, struct report *report)
             rounds->is_urgent |= pass > 0;
             rounds_want(job->backup, true);
             if (!job_await_news(job))
-                return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+                return report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
         }
     }
     return DONE;

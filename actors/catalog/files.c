@@ -114,7 +114,7 @@ enter(struct catalog *catalog, struct fiber *fiber, const char *path, bool is_li
         mutex_unlock(&self->lock);
         fiber_pause(fiber);
     }
-    return report_set(report, RETRY, CAUSE_BUSY, "the server stops");
+    return report_set(report, RETRY, CAUSE_BUSY, "the server is stopping");
 }
 
 /*

@@ -187,9 +187,8 @@ explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, str
     else if (self->record.id == 0)
         NOT_LEADER("several nodes have files. Choose the first leader: knarr cluster switch NODE");
     else
-        NOT_LEADER(
-            "no complete node runs. Start %s with the same disk as before. If those disks are "
-            "lost: knarr cluster switch %s --accept-loss",
+        NOT_LEADER("no node with all changes is running. Start %s with the same disk as before. If "
+                   "those disks are lost: knarr cluster switch %s --accept-loss",
             missing, only_running(self, conf));
 }
 
@@ -208,7 +207,7 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
         NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr status",
             conf->nodes[self->leader].name, conf->nodes[node].name);
     else if (node != NO_NODE && cluster_has_other_key(self, node))
-        NOT_LEADER("'%s' has another cluster key than the leader '%s'. Copy the leader's "
+        NOT_LEADER("'%s' does not have the same cluster key as the leader '%s'. Copy the leader's "
                    "cluster.key_file, and restart the node",
             conf->nodes[node].name, conf->nodes[self->leader].name);
     else if (self->leader != NO_NODE && self->leader != node)

@@ -72,7 +72,7 @@ key_store_check_file(const struct conf *conf, struct report *report)
     outcome = file_read(conf, &keys, report);
     if (outcome == DONE && !root_keys_include(keys, keys_id(conf->keys, 0)))
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.300s has another key than the server", conf->key_file);
+            "the key in %.300s is not the server's key", conf->key_file);
     keys_free(&keys);
     return outcome;
 }

@@ -108,12 +108,11 @@ take_answer(struct job *job, struct envelope *answer, struct report *why)
     if (m->cause == CAUSE_CONFLICT)
         return report_set(why, RETRY, CAUSE_CONFLICT, "%.*s", VIEW(m->reason));
     if (m->cause == CAUSE_DAMAGED || m->cause == CAUSE_ARCHIVED)
-        return report_set(why, m->outcome, m->cause, "its content is kept elsewhere: %.*s",
+        return report_set(why, m->outcome, m->cause, "it is redirected to a backup: %.*s",
             VIEW(m->reason));
     if (m->outcome != DONE)
         return report_set(why, RETRY, CAUSE_NETWORK,
-            "its content is kept elsewhere, and cannot be had from there now: %.*s",
-            VIEW(m->reason));
+            "it is redirected to a backup that is not available now: %.*s", VIEW(m->reason));
     if (bytes.length > reading->length || !is_same(job, m))
         return report_set(why, RETRY, CAUSE_DAMAGED, "the copy on a backup is damaged");
     if (bytes.length > 0)
@@ -166,8 +165,8 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
 
     if (m->absent.length > 0)
         report_set(why, RETRY, CAUSE_NETWORK,
-            "its content is kept by %.*s, which is not configured any more, or is a disk that is "
-            "not plugged in",
+            "it is redirected to a backup that is no longer configured, or whose disk is not "
+            "plugged in (%.*s)",
             VIEW(m->absent));
     for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
          i++) {
@@ -185,7 +184,7 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
         if (i + 1 < count && end == count)
             backups[end++] = backups[i];
         outcome = report_set(why, RETRY, CAUSE_TIMEOUT,
-            "its content is kept elsewhere, and does not come from there");
+            "it is redirected to a backup that does not answer");
     }
     return outcome;
 }
@@ -217,7 +216,7 @@ read_backups(struct job *job, enum outcome failure)
         struct envelope *located = locate(job, failure != DONE);
 
         if (!located)
-            return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+            return report_set(job->report, RETRY, CAUSE_BUSY, "the server is stopping");
         if (job->choice == READ_BACKUPS) /* also for a row that clients do not see */
             job->file.recorded = fingerprint_from(envelope_message(located)->located.wanted);
         outcome = ask_backups(job, located, &why);
@@ -339,7 +338,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
         LOG(WARN, "edited", "path=%s", log_quote(reading->path));
     if (!is_unreadable)
         outcome = report_set(job->report, REFUSED, CAUSE_DAMAGED,
-            "%s %s, and no backup delivers the recorded version. See knarr verify",
+            "%s %s, and no backup can supply a good copy. See knarr verify",
             path_excerpt(reading->path).text,
             is_missing      ? "is missing on the primary"
                 : is_edited ? "was changed by another program"

@@ -243,7 +243,7 @@ route(struct job *job)
         NULL);
     job->routed = job_await(job, 0, UINT64_MAX);
     if (!job->routed)
-        return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+        return report_set(job->report, RETRY, CAUSE_BUSY, "the server is stopping");
     routed = &envelope_message(job->routed)->routed;
     job->receipt.seq = routed->seq;
     if (routed->ahead)
@@ -560,7 +560,7 @@ read_from(struct job *job, size_t turn)
         const enum turn_result result = is_cached ? TURN_HIT : ask_for_copy(job, source);
 
         if (fiber_is_cancelled(job->fiber))
-            return report_set(job->report, RETRY, CAUSE_BUSY, "the server stops");
+            return report_set(job->report, RETRY, CAUSE_BUSY, "the server is stopping");
         count_turn(job, source, result);
         if (result == TURN_CONFLICT)
             return RETRY;
@@ -653,7 +653,7 @@ source_read_version(struct sources *self, struct fiber *fiber, const struct mess
     bytes_free(&packed);
     answer = job_await(&(struct job){ .all = self, .fiber = fiber }, 0, UINT64_MAX);
     if (!answer)
-        return report_set(report, RETRY, CAUSE_BUSY, "the server stops");
+        return report_set(report, RETRY, CAUSE_BUSY, "the server is stopping");
     m = &envelope_message(answer)->backup_response;
     outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     take_bytes(reading, answer);

@@ -338,8 +338,8 @@ on_reload(void *arg, struct envelope *envelope)
         return;
     if (m->restarts && (!sender_is_owner(envelope) || sender_may_be_gateway(envelope))) {
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "only root and the server's user may restart the server, and plain TCP shows no user. "
-            "Run the command with sudo, or stop the server first");
+            "only root and the server's user may restart the server, and plain TCP does not "
+            "identify the user. Run the command with sudo, or stop the server first");
         request_answer(r, REFUSED, &report);
         return;
     }

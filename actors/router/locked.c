@@ -87,7 +87,8 @@ answer_too_large(struct request *r, uint64_t size)
 {
     struct report report;
 
-    report_set(&report, REFUSED, CAUSE_TOO_LARGE, "no file has %" PRIu64 " bytes", size);
+    report_set(&report, REFUSED, CAUSE_TOO_LARGE, "a file cannot be as large as %" PRIu64 " bytes",
+        size);
     request_answer(r, REFUSED, &report);
 }
 
@@ -224,7 +225,7 @@ granted_write(struct request *r)
 
     if (outcome == DONE && has_lost_mode(r, &old))
         outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
-            "The file got another mode while it was written: %.400s", r->uri);
+            "The file's mode changed while it was written: %.400s", r->uri);
     if (outcome == DONE && has_lost_upload(r))
         outcome =
             report_set(&report, REFUSED, CAUSE_NOT_FOUND, "The upload has ended: %.400s", r->uri);

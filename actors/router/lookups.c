@@ -218,7 +218,7 @@ copy_path(struct request *r, struct view path)
         return true;
     }
     report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the path %s",
-        flaw ? flaw : "is the storage's own");
+        flaw ? flaw : "is reserved by knarr");
     request_answer(r, REFUSED, &report);
     return false;
 }

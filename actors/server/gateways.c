@@ -439,7 +439,8 @@ record_end(struct gateway_process *self, int status)
     self->pid = 0;
     self->has_crashed = true;
     report_set(&self->failure, RETRY, CAUSE_IO,
-        "knarr-gateway keeps ending, last with %s %d; see the server's log", how, number);
+        "knarr-gateway keeps stopping, most recently with %s %d; see the server's log", how,
+        number);
     if (delay_ms < BACKOFF_MAX_MS)
         LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d", how, number,
             delay_ms);

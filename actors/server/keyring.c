@@ -39,8 +39,8 @@ refuse_new_key(const struct conf *conf, const struct conf_backend *backend, stru
     char *name = key_store_of(conf)->name(conf);
 
     report_set(report, REFUSED, CAUSE_CONFIG,
-        "%s is missing, and what is stored at %.150s is encrypted. A new key opens none of these "
-        "files. Bring back your copy of the key, or move the encrypted files away to begin anew",
+        "%s is missing, and the files in %.150s are encrypted. A new key cannot open them. Bring "
+        "back your copy of the key, or move the encrypted files away to begin anew",
         name, backend->place);
     free(name);
     return REFUSED;
@@ -93,7 +93,7 @@ keyring_init(const struct conf *conf, struct report *report)
     char *name = key_store_of(conf)->name(conf);
 
     if (outcome == DONE)
-        printf("There is a root key in %s. Keep a copy of it where you keep no data: without it, "
+        printf("There is a root key in %s. Keep a copy of it away from your data: without it, "
                "nothing that is encrypted can be read again.\n",
             name);
     free(name);
@@ -178,7 +178,7 @@ keyring_open(struct conf *conf, struct report *report)
         return outcome;
     name = key_store_of(conf)->name(conf);
     LOG(WARN, "key_made", "in=%s advice=%s", log_quote(name),
-        log_quote("keep a copy where you keep no data: without it nothing can be read again"));
+        log_quote("keep a copy away from your data: without it nothing can be read again"));
     free(name);
     return DONE;
 }

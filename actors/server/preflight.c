@@ -34,7 +34,7 @@ check_socket(const char *endpoint, const char *own, struct report *report)
         return DONE;
     if (!socket_file_may_bind(endpoint))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "cannot listen at %.200s: a file that is no socket lies there", endpoint);
+            "cannot listen at %.200s: a file that is not a socket is in the way", endpoint);
     parent = path_parent(view_of(endpoint + strlen("ipc://")));
     return check_directory(view_dup(parent),
         view_is(parent, own) || path_is_under(view_of(own), parent), report);

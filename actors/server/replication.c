@@ -205,7 +205,7 @@ stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_m
     if (actor_stop_by(actor, by_ms))
         return;
     LOG(WARN, "left_behind", "backup=%s reason=%s", name,
-        log_quote("its place does not answer; the backup stops after an answer"));
+        log_quote("its disk or bucket does not answer; the backup stops as soon as it does"));
     s->late = memory_resize(s->late, (s->late_count + 1) * sizeof *s->late);
     s->late[s->late_count++] = *actor;
     *actor = NULL;

@@ -192,7 +192,7 @@ watchers_reap(struct server *s, pid_t ended, int status)
     close(child->reports);
     if (clock_ms() < child->restart_ms)
         report_set(&child->failure, RETRY, CAUSE_IO,
-            "its process has ended right after its start; see the server's log");
+            "its process stopped right after it started; see the server's log");
 }
 
 const char *

@@ -86,7 +86,7 @@ found_next(struct view *packed, struct view *name, struct entry *entry,
 static enum outcome
 refuse_answer(const struct backend *self, struct report *report)
 {
-    return report_set(report, RETRY, CAUSE_NETWORK, "%s: the worker's answer makes no sense",
+    return report_set(report, RETRY, CAUSE_NETWORK, "%s: the worker's answer is invalid",
         self->name);
 }
 
@@ -345,7 +345,7 @@ proxy_begin(struct backend *self, struct upload *upload, struct report *report)
     (void) self;
     if (upload->change.size > PIECE_BYTES)
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-            "only rows change the files of a worker");
+            "a worker's files can change only through replication");
     upload->draft = memory_new(sizeof *upload->draft);
     return DONE;
 }

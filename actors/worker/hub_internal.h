@@ -88,7 +88,7 @@ uint64_t sessions_pump(struct hub *);
 
 enum { REASON_BYTES = 512 };
 #define NODE_KEY "node" /* stands for the key of the cluster */
-#define WRONG_KEY "its key is not that backup's"
+#define WRONG_KEY "its key is not allowed for that backup"
 
 /* hub_keys.c */
 void keys_begin(struct hub *);

@@ -94,8 +94,8 @@ static void
 explain(const struct roster_key *key, const struct roster_key *first, char reason[REASON_BYTES])
 {
     snprintf(reason, REASON_BYTES,
-        "%.180s holds the same key as %.180s, so only '%.60s' has it; make another key with 'knarr "
-        "access keygen'",
+        "%.180s holds the same key as %.180s, so only '%.60s' can use it; make another key with "
+        "'knarr access keygen'",
         key->file, first->file, first->backup);
 }
 

@@ -47,7 +47,7 @@ static enum outcome
 not_encrypted(const struct backend *self, const struct reading *reading, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is not encrypted, but all files in this place must be", self->name,
+        "%s: %s is not encrypted, but all files here must be", self->name,
         path_excerpt(reading->path).text);
 }
 
@@ -108,7 +108,7 @@ fetch(struct content *c, uint64_t offset, uint64_t length, struct report *report
     outcome = encrypted_read_raw(c->place, c->fiber, &same, offset, bytes_more(scratch, length),
         length, &got, &entry, report);
     if (outcome == DONE && got < length)
-        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s became another while it was read",
+        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced while it was read",
             c->place->name, path_excerpt(c->reading->path).text);
     scratch->length = length;
     c->fetched_from = offset;

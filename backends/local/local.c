@@ -84,7 +84,7 @@ local_explain(struct backend *self, const char *path, struct report *report)
     }
     if (!names_are_possible(self, path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
-            "%s: cannot keep %s: the file system of %.150s has no such names", self->name,
+            "%s: cannot keep %s: the file system of %.150s does not allow such names", self->name,
             path_excerpt(path).text, self->place);
     return DONE;
 }

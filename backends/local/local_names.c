@@ -143,10 +143,10 @@ refuse(const struct backend *self, const char *path, const char *other, struct r
     if (!*name_of(other))
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "%s: cannot keep %s: %.150s has a file whose name differs only in case or accents, and "
-            "takes both for one",
+            "cannot tell the two apart",
             self->name, path_excerpt(path).text, self->place);
     return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
-        "%s: cannot keep %s beside %s: %.60s takes both names for one", self->name,
+        "%s: cannot keep %s beside %s: %.60s cannot tell the two names apart", self->name,
         path_excerpt(path).text, path_excerpt(other).text, self->place);
 }
 
@@ -168,8 +168,8 @@ names_allow(struct backend *self, const char *path, const char *from, struct rep
 
     if (self->limits.drops_dots && has_trailing_dot_or_space(path))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH,
-            "%s: cannot keep %s: %.150s has no names that end with a dot or a space", self->name,
-            path_excerpt(path).text, self->place);
+            "%s: cannot keep %s: %.150s does not allow names that end with a dot or a space",
+            self->name, path_excerpt(path).text, self->place);
     error = names_check(self, path, other);
     if (error != 0 && error != ENOENT)
         return local_failed(self, error, "check the name of", path, report);

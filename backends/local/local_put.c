@@ -359,8 +359,8 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
     if (disk->stat(fd, &found) != 0)
         outcome = local_failed(self, errno, "look at", path, report);
     else if (entry_of(self, &found).version != version)
-        outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s is another by now", self->name,
-            path_excerpt(path).text);
+        outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced meanwhile",
+            self->name, path_excerpt(path).text);
     if (outcome == DONE &&
         (drop_sums(fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
             local_set_time(fd, found.st_mtim) != 0))

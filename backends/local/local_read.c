@@ -128,8 +128,8 @@ report_mismatch(struct backend *self, int fd, const struct reading *reading, str
         LOG(WARN, "file_damaged", "place=%s path=%s", self->name, log_quote(reading->path));
     self->damaged_version = reading->entry.version;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged. Run knarr verify --repair. Without a right copy, take the damaged file "
-        "from the %s's directory",
+        "%s: %s is damaged. Run knarr verify --repair. If no good copy exists, take the damaged "
+        "file from the %s's directory",
         self->name, path_excerpt(reading->path).text, self->is_primary ? "primary" : "backup");
 }
 

@@ -197,7 +197,7 @@ rename_over(struct backend *self, const struct temporary *temporary, const struc
             return DONE;
         }
         if (errno != EISDIR || tries == TRIES_MAX)
-            outcome = local_create_failed(self, errno, "put in place", path, report);
+            outcome = local_create_failed(self, errno, "finish writing", path, report);
         else
             outcome = trash_move(self, &trash, target->fd, name, path, report);
     }

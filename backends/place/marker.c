@@ -107,8 +107,8 @@ marker_check_format(const struct marker *marker, const char *place, struct repor
     if (marker->format <= MARKER_FORMAT)
         return DONE;
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
-        "the marker at %.200s has format %" PRIu64 ", and this program knows format %d: "
-        "use the version of knarr that wrote it",
+        "the file .knarr-place in %.200s has format %" PRIu64
+        ", and this program knows format %d: use the version of knarr that wrote it",
         place, marker->format, MARKER_FORMAT);
 }
 
@@ -195,7 +195,8 @@ marker_make_id(char id[PLACE_ID_BYTES], struct report *report)
     unsigned char b[16];
 
     if (RAND_bytes(b, sizeof b) != 1)
-        return report_set(report, RETRY, CAUSE_INTERNAL, "the system gives no random numbers");
+        return report_set(report, RETRY, CAUSE_INTERNAL,
+            "cannot get random numbers from the system");
     b[6] = (unsigned char) ((b[6] & 0x0f) | 0x40); /* a version 4 uuid */
     b[8] = (unsigned char) ((b[8] & 0x3f) | 0x80);
     snprintf(id, PLACE_ID_BYTES,

@@ -96,8 +96,8 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
             name, self->where, name);
     if (has_others)
         return UNUSABLE(
-            "there are files at %.200s that are not knarr's, such as photos. Choose an empty "
-            "directory, or run knarr backup accept %s. They then stay, and %s is kept beside them",
+            "there are files at %.200s that knarr did not write. Choose an empty directory, or run "
+            "knarr backup accept %s. They then stay, and backup '%s' is stored beside them",
             self->where, name, name);
     return PLACE_NEW;
 }
@@ -135,10 +135,11 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
         return PLACE_AHEAD;
     case BACKUP_IS_AHEAD:
         if (since < found->seq) /* without the journal, the number is unknown */
-            snprintf(ours, sizeof ours, "only up to %" PRIu64, since);
+            snprintf(ours, sizeof ours, "has them only up to %" PRIu64, since);
         UNUSABLE("'%s' has changes up to %" PRIu64
-                 " (%s), this primary %s: it was set back. To get them, stop the server, run knarr "
-                 "recover --from %s, and start the server. To give them up: knarr backup accept %s",
+                 " (%s), but this primary %s, so it was set back. To get them, stop the server, "
+                 "run knarr recover --from %s, and start the server. To give them up: knarr backup "
+                 "accept %s",
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return PLACE_AHEAD;
     case FORKED: break;
@@ -169,19 +170,19 @@ classify_marked(const struct candidate *self, struct report *report)
     const struct known_place *backup = self->backup, *owner;
 
     if (strcmp(found->id, self->known->primary.id) == 0 || !found->name[0])
-        return UNUSABLE("%.200s is the place of the primary", self->where);
+        return UNUSABLE("%.200s belongs to the primary", self->where);
     if (found->promoted_s > self->known->primary.promoted_s) {
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
-        return UNUSABLE("%.200s is the place of '%s'", self->where, owner->name);
+        return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);
     if (owner)
         return classify_history(self, PLACE_OURS, report);
     owner = find_by_name(self->known, found->name);
     if (owner && owner != backup)
-        return UNUSABLE("%.200s is the place of '%s'", self->where, owner->name);
+        return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);
     /* Disks may take turns. Only the markers show that for sure, because a catalog may be new. */
     if (backup->id[0] && owner != backup)
         return UNUSABLE(
@@ -279,20 +280,19 @@ ownership_decide_start(const struct known_primary *known, const char *where,
     if (!known->is_known)
         return decide_for_new_workspace(known, place);
     if (!found->id[0] && place->is_empty)
-        return REFUSE_START(
-            "there is nothing at %.200s, where files were. Is the disk mounted? If they "
-            "are lost: knarr recover",
+        return REFUSE_START("there is nothing at %.200s, where the primary's files were. Is the "
+                            "disk mounted? If they are lost: knarr recover",
             where);
     if (is_other_place)
-        return REFUSE_START("at %.200s are other files than before. Correct the path, or take "
-                            "them: knarr backup accept primary",
+        return REFUSE_START("%.200s holds different files than before. Correct the path, or accept "
+                            "these files: knarr backup accept primary",
             where);
     by_age = decide_by_age(known, place);
     if (by_age != START_REFUSE)
         return by_age;
     return REFUSE_START(
-        "the files at %.200s are older than the journal: was a snapshot restored? Add "
-        "what backups have since: knarr recover. Without a backup: knarr backup accept primary",
+        "the files at %.200s are older than the journal: was a snapshot restored? To get the newer "
+        "files from the backups: knarr recover. Without a backup: knarr backup accept primary",
         where);
 }
 

@@ -315,8 +315,8 @@ place_lock(const struct backend_kind *kind, struct backend *backend,
 enum outcome
 place_report_replaced(const struct backend_args *args, struct report *report)
 {
-    return report_set(report, RETRY, CAUSE_IO, "%s: the marker at %.200s is gone or replaced",
-        args->name, args->place);
+    return report_set(report, RETRY, CAUSE_IO,
+        "%s: the file .knarr-place in %.200s was removed or replaced", args->name, args->place);
 }
 
 static enum outcome
@@ -410,19 +410,19 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
 
     if (place->shape == SHAPE_ENCRYPTED && wanted == SHAPE_ENCRYPTED && place->has_other_key)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s: what is stored at %.200s is encrypted with another root key than the one that "
-            "the configuration names: bring that one back",
+            "%s: the files in %.200s are encrypted with another root key than the configured one: "
+            "bring their key back",
             args->name, args->place);
     if (place->shape == SHAPE_UNKNOWN || place->shape == wanted || reads_both)
         return DONE;
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s: some of what is stored at %.200s is encrypted, and some is not%s", args->name,
-            args->place, wanted == SHAPE_PLAIN ? "" : ": " PLAIN_FILES_REMEDY);
+            "%s: some files in %.200s are encrypted, and some are not%s", args->name, args->place,
+            wanted == SHAPE_PLAIN ? "" : ": " PLAIN_FILES_REMEDY);
     if (wanted == SHAPE_PLAIN)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s: what is stored at %.200s is encrypted, and the configuration says that it is not: "
-            "set encryption.enabled to true, with the key that it was encrypted with",
+            "%s: the files in %.200s are encrypted, but encryption is off in the configuration: "
+            "set encryption.enabled to true, with the key that encrypted them",
             args->name, args->place);
     return place_refuse_plain(args, report);
 }
@@ -431,7 +431,7 @@ enum outcome
 place_refuse_plain(const struct backend_args *args, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%s: what is stored at %.200s is not encrypted, and the configuration says that it "
-        "is: " PLAIN_FILES_REMEDY,
+        "%s: the files in %.200s are not encrypted, but encryption is on in the "
+        "configuration: " PLAIN_FILES_REMEDY,
         args->name, args->place);
 }

@@ -167,7 +167,7 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     DL_APPEND(copy->turns, &turn);
     outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);
     if (!fiber_wait(place.fiber, &turn.has_come))
-        outcome = report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+        outcome = report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
     if (outcome == DONE)
         outcome = verify_piece(self, copy, place, reading, wanted, first_bytes, report);
     DL_DELETE(copy->turns, &turn);

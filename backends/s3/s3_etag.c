@@ -248,5 +248,6 @@ etag_check_add(struct backend *self, const char *key, const struct reading *read
     if (!is_damaged)
         return DONE;
     return report_set(report, RETRY, CAUSE_CONFLICT,
-        "%s: what came of %.200s is not what was put there; read it again", self->name, key);
+        "%s: the bytes received for %.200s differ from those that were stored; read it again",
+        self->name, key);
 }

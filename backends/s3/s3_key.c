@@ -26,8 +26,8 @@ key_of(const struct backend *self, const char *path, bool is_directory, struct r
     free(names);
     if (!utf8_is_valid(view_of(key)))
         report_set(report, REFUSED, CAUSE_INVALID_PATH,
-            "%s: %s has bytes that S3 cannot have in a key, and this place escapes none: it was "
-            "copied from a disk, or normalize_encoding_chars is empty",
+            "%s: %s has bytes that S3 cannot have in a key, and escaping is off for this bucket: "
+            "its files were copied from a disk, or normalize_encoding_chars is empty",
             self->name, path_excerpt(path).text);
     else if (strlen(key) > KEY_MAX)
         report_set(report, REFUSED, CAUSE_INVALID_PATH,

@@ -178,8 +178,9 @@ s3_finish(struct backend *self, struct upload *upload, struct report *report)
 
     /* The file was replaced while being read, or the announced hash is wrong. */
     if (draft->task.upload && draft->hash && !content_hash_is(draft->hash, upload->change.hash))
-        return report_set(report, RETRY, CAUSE_CONFLICT, "%s: what came of %s has another hash",
-            self->name, path_excerpt(upload->change.path).text);
+        return report_set(report, RETRY, CAUSE_CONFLICT,
+            "%s: the bytes sent for %s do not have the expected hash", self->name,
+            path_excerpt(upload->change.path).text);
     if (draft->task.upload)
         send_part(draft);
     draft->task.body = bytes_view(&draft->buffer);

@@ -302,14 +302,14 @@ verify(struct piece *piece, const struct s3_request *response)
     if (piece->from == 0 && received.length != size)
         piece->job->place->ranges_due = RANGES_AFTER_MORE;
     if (received.length != (left < piece->capacity ? left : piece->capacity))
-        return reject(piece, CAUSE_DAMAGED, "other bytes came of ",
-            "than the service says there are");
+        return reject(piece, CAUSE_DAMAGED, "the length of ",
+            "differs from what the service announced");
     if (reading->if_version && reading->if_version != reading->entry.version)
         return reject(piece, CAUSE_CONFLICT, "", "was replaced while it was read");
     hand_over(piece, received.length);
     check = object_verify(piece->job, response, size, piece->from, received);
     if (check == PIECE_DAMAGED)
-        return reject(piece, CAUSE_DAMAGED, "what came of ", "is not what is there");
+        return reject(piece, CAUSE_DAMAGED, "the download of ", "does not match its checksum");
     return check == PIECE_INTACT ? DONE : add_to_etag_check(piece, response);
 }
 

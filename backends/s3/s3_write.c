@@ -114,7 +114,7 @@ check_after_late_requests(struct task *task, uint64_t version)
         object_has_mode_and_time(task->change, &job->request))
         return DONE;
     return report_set(&job->report, RETRY, CAUSE_CONFLICT,
-        "%s: an older change of %s came behind a newer one", job->place->name,
+        "%s: an older change of %s arrived after a newer one", job->place->name,
         path_excerpt(task->change->path).text);
 }
 

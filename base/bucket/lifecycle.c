@@ -139,7 +139,7 @@ add_rule(struct lifecycle *result, const struct rule *rule)
 {
     if (rule->expiry[0] && !result->expiry[0])
         snprintf(result->expiry, sizeof result->expiry,
-            "the bucket's lifecycle rule '%s' expires present objects %s", rule->id, rule->expiry);
+            "the bucket's lifecycle rule '%s' expires current objects %s", rule->id, rule->expiry);
     if (rule->archived && !result->archiving[0])
         snprintf(result->archiving, sizeof result->archiving,
             "the bucket's lifecycle rule '%s' archives %s in the class %s", rule->id,

@@ -172,7 +172,7 @@ read_layout(struct view header, enum cipher_layout *layout, uint64_t *segment,
     if (!cipher_is_encrypted(header))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (header.length < KEY_ID)
-        return report_damage(report, "it ends in its header");
+        return report_damage(report, "its header is incomplete");
     *layout = (enum cipher_layout) at[VERSION];
     if (*layout == LAYOUT_SEGMENTS && at[SEGMENT_LOG2] >= LOG2_MIN && at[SEGMENT_LOG2] <= LOG2_MAX)
         *segment = UINT64_C(1) << at[SEGMENT_LOG2];
@@ -196,7 +196,7 @@ cipher_plain_size(struct view header, uint64_t bytes, uint64_t *plain, struct re
         return report_damage(report, "it is too short");
     *plain = bytes - CIPHER_OVERHEAD;
     if (segment > 0 && !size_in_segments(segment, bytes - CIPHER_HEADER, plain))
-        return report_damage(report, "it was cut");
+        return report_damage(report, "it is truncated");
     return DONE;
 }
 
@@ -393,7 +393,7 @@ cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, v
     bool is_right;
 
     if (length < CIPHER_TAG)
-        return report_damage(report, "it was cut");
+        return report_damage(report, "it is truncated");
     cipher = cipher_algorithm(key, number, is_last, false);
     is_right = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, CIPHER_TAG, at + plain) == 1 &&
         (plain == 0 || EVP_CipherUpdate(cipher, at, &done, at, (int) plain) == 1) &&

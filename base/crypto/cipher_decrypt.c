@@ -134,7 +134,7 @@ decryptor_end(struct decryptor *decryptor, struct bytes *out, struct report *rep
         return report_set(report, REFUSED, CAUSE_DAMAGED, "the file is not encrypted");
     if (!decryptor->has_key || decryptor->buffered.length < CIPHER_TAG)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "the encrypted file is damaged: it was cut");
+            "the encrypted file is damaged: it is truncated");
     if (decryptor->key.segment > 0)
         return decrypt_segment(decryptor, decryptor->buffered.at, decryptor->buffered.length, true,
             out, report);

@@ -172,9 +172,10 @@ keys_parse(struct view text, const char *source, struct keys **keys, struct repo
 
     *keys = parse(text.at, text.length, roots) == 1 ? keys_new(roots[0], KEY_LOCAL) : NULL;
     OPENSSL_cleanse(roots, sizeof roots);
-    return *keys ? DONE
-                 : report_set(report, REFUSED, CAUSE_CONFIG,
-                       "%.200s is no root key, which has %d hexadecimal digits", source, DIGITS);
+    return *keys
+        ? DONE
+        : report_set(report, REFUSED, CAUSE_CONFIG,
+              "%.200s is not a root key: a root key has %d hexadecimal digits", source, DIGITS);
 }
 
 enum outcome
@@ -280,7 +281,8 @@ write_new(const char *file, bool replaces, struct report *report)
     enum outcome outcome;
 
     if (RAND_priv_bytes(root[0], KEY_BYTES) != 1)
-        return report_set(report, RETRY, CAUSE_INTERNAL, "the system gives no random numbers");
+        return report_set(report, RETRY, CAUSE_INTERNAL,
+            "cannot get random numbers from the system");
     outcome = write_file(file, root, 1, replaces, report);
     OPENSSL_cleanse(root, sizeof root);
     return outcome;

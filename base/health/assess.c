@@ -81,7 +81,7 @@ add_state(struct health *health, enum health_code code, const struct backup_fact
     if (backup->pending > 0)
         snprintf(backlog, sizeof backlog, ", %" PRIu64 " pending for %" PRIu64 " s",
             backup->pending, backup->lag_ms / 1000);
-    add(health, code, backup->name, NULL, "%s is %s%s%s%s", backup->name,
+    add(health, code, backup->name, NULL, "backup '%s' is %s%s%s%s", backup->name,
         backup_state_name(backup->state), backlog, has_reason ? ": " : "",
         has_reason ? backup->reason : "");
 }
@@ -92,7 +92,7 @@ add_unprotected(struct health *health, enum health_code code, const struct backu
     struct file_facts files)
 {
     add(health, code, backup->name, files.example,
-        "%s is %s, and lacks %" PRIu64 " %sfile%s that no other backup has", backup->name,
+        "backup '%s' is %s, and lacks %" PRIu64 " %sfile%s that no other backup has", backup->name,
         backup_state_name(backup->state), files.count,
         code == HEALTH_MOVED_WITHOUT_BACKUP ? "renamed " : "", plural(files.count));
 }
@@ -114,10 +114,10 @@ assess_service(enum health_code code, const char *name, const char *where, const
 static void
 assess_services(const struct service_facts *facts, const char *where, struct health *health)
 {
-    assess_service(HEALTH_API_DOWN, "HTTP API", where, "does not serve", facts->http, health);
-    assess_service(HEALTH_API_DOWN, "S3 API", where, "does not serve", facts->s3, health);
-    assess_service(HEALTH_NOTIFY_FAILING, NOTIFIER_SUBJECT, where, "cannot send", facts->notifier,
-        health);
+    assess_service(HEALTH_API_DOWN, "HTTP API", where, "is not available", facts->http, health);
+    assess_service(HEALTH_API_DOWN, "S3 API", where, "is not available", facts->s3, health);
+    assess_service(HEALTH_NOTIFY_FAILING, NOTIFIER_SUBJECT, where, "cannot send messages",
+        facts->notifier, health);
     assess_service(HEALTH_CERTIFICATE_EXPIRES, "TLS certificate", where, "expires soon",
         facts->certificate, health);
 }
@@ -127,20 +127,21 @@ assess_server(const struct health_facts *facts, struct health *health)
 {
     assess_services(&facts->services, "", health);
     if (facts->no_answer)
-        add(health, HEALTH_NO_ANSWER, "", NULL, "the server gives no status: %s", facts->no_answer);
+        add(health, HEALTH_NO_ANSWER, "", NULL, "cannot get the server's status: %s",
+            facts->no_answer);
     if (facts->start_refusal)
         add(health, HEALTH_START_REFUSED, "", NULL, "%s", facts->start_refusal);
     if (facts->no_leader)
         add(health, HEALTH_NO_LEADER, "", NULL, "the cluster has no leader: %s", facts->no_leader);
     if (facts->is_leader_alone)
         add(health, HEALTH_LEADER_ALONE, "", NULL,
-            "writes are refused: only the leader is complete");
+            "writes are refused: only the leader has all changes");
     if (facts->is_first_leader)
         add(health, HEALTH_NO_STANDBY_YET, "", NULL,
-            "writes are on one node only, until the first standby is complete");
+            "writes are on one node only, until a standby has all files");
     for (size_t i = 0; i < facts->silent_etcd_count; i++)
         add(health, HEALTH_ETCD_MEMBER_DOWN, facts->silent_etcd[i], NULL,
-            "the member %s of etcd does not answer", facts->silent_etcd[i]);
+            "the etcd member %s does not answer", facts->silent_etcd[i]);
 }
 
 static void
@@ -152,19 +153,19 @@ assess_node(const struct node_health *node, const char *leader, struct health *h
     assess_services(&node->services, where, health);
     if (node->has_other_key)
         add(health, HEALTH_CLUSTER_KEY_DIFFERS, node->name, NULL,
-            "the node '%s' has another cluster key than the leader '%s'", node->name, leader);
+            "the node '%s' does not have the same cluster key as the leader '%s'", node->name,
+            leader);
     if (*node->differences)
         add(health, HEALTH_SETTINGS_DIFFER, node->name, NULL,
             "the node '%s' and the leader '%s' have different settings: %s", node->name, leader,
             node->differences);
     if (node->bucket.length > 0)
         add(health, HEALTH_NODE_LACKS_BUCKET, node->name, NULL,
-            "the node '%s' cannot use the bucket of the backup '%.*s': %.*s", node->name,
+            "the node '%s' cannot use the bucket of backup '%.*s': %.*s", node->name,
             VIEW(node->bucket), VIEW(node->bucket_failure));
     if (*node->keys_failure)
         add(health, HEALTH_WORKER_KEYS_UNSHARED, node->name, NULL,
-            "the node '%s' cannot share the keys of the workers: %s", node->name,
-            node->keys_failure);
+            "the node '%s' cannot share the workers' keys: %s", node->name, node->keys_failure);
 }
 
 static void
@@ -181,13 +182,15 @@ assess_primary(const struct health_facts *facts, struct health *health)
             facts->write_error);
     if (facts->has_unlisted_directories)
         add(health, HEALTH_UNLISTED_DIRECTORIES, "primary", NULL,
-            "the backups lack directories that the server may not list");
+            "knarr has no permission to list some directories on the primary, so they are not "
+            "backed up");
     if (facts->has_unknown_redirects)
         add(health, HEALTH_REDIRECTS_UNKNOWN, "primary", NULL,
-            "redirected files may be missing: a target did not answer at the start");
+            "redirected files may be missing: a backup that stores them did not answer when the "
+            "server started");
     if (facts->unreachable.example)
         add(health, HEALTH_REDIRECTS_UNREACHABLE, "primary", facts->unreachable.example,
-            "%s is not in use, and has the only copy of redirected files",
+            "a backup that is no longer in use (%s) has the only copy of redirected files",
             facts->unreachable.backups);
 }
 
@@ -211,10 +214,11 @@ assess_paused(const struct health_facts *facts, const struct backup_facts *backu
 
     if (backup->is_of_cluster)
         add(health, HEALTH_LEFT_CLUSTER, backup->name, NULL,
-            "%s is paused, because this server has left its cluster", backup->name);
+            "backup '%s' is paused, because this server has left its cluster", backup->name);
     else if (backup->awaits_end_of_alarm)
         add(health, HEALTH_BACKUP_PAUSED, backup->name, NULL,
-            "%s is back, but stays paused until the folder's alarm ends", backup->name);
+            "backup '%s' is back, but stays paused because a watched folder has lost files",
+            backup->name);
     else if (backup->unprotected.count > 0 && !may_wait)
         add_unprotected(health, HEALTH_PAUSE_UNSAFE, backup, backup->unprotected);
     else if (backup->moved.count > 0)
@@ -231,7 +235,8 @@ assess_away(const struct backup_facts *backup, struct health *health)
 {
     if (backup->moved.count > 0)
         add_unprotected(health, HEALTH_MOVED_WITHOUT_BACKUP, backup, backup->moved);
-    add(health, HEALTH_BACKUP_AWAY, backup->name, NULL, "%s is %s", backup->name, backup->absence);
+    add(health, HEALTH_BACKUP_AWAY, backup->name, NULL, "backup '%s' is %s", backup->name,
+        backup->absence);
 }
 
 /* Assess a new backup. The first copy has no time limit, so the lag says nothing. */
@@ -241,7 +246,7 @@ assess_filling(const struct backup_facts *backup, struct health *health)
     if (backup->unprotected.count > 0)
         add_unprotected(health, HEALTH_FIRST_COPY_PENDING, backup, backup->unprotected);
     else
-        add(health, HEALTH_BACKUP_FILLING, backup->name, NULL, "%s is not filled yet",
+        add(health, HEALTH_BACKUP_FILLING, backup->name, NULL, "backup '%s' is not filled yet",
             backup->name);
 }
 
@@ -279,14 +284,15 @@ assess_failures(const struct backup_facts *backup, struct health *health)
 
     if (backup->is_promoted)
         add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,
-            "writes are refused: a new server has taken over from %s", backup->name);
+            "writes are refused: a new server has taken over from backup '%s'", backup->name);
     else if (backup->is_ahead)
         add(health, HEALTH_NODE_AHEAD, backup->name, NULL,
             "the node '%s' is ahead: the leader lacks some of its acknowledged changes",
             backup->name);
     else if (backup->purpose == PURPOSE_STANDBY && (backup->is_incomplete || is_down))
-        add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL, "the node '%s' is incomplete%s",
-            backup->name, is_down ? ", and does not answer" : "");
+        add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL,
+            "the node '%s' does not have all changes%s", backup->name,
+            is_down ? ", and does not answer" : "");
     else if (is_down)
         add_state(health, HEALTH_BACKUP_DOWN, backup);
     else if (backup->stuck > 0 || is_stuck)
@@ -304,12 +310,14 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     health->pending += backup->pending;
     assess_progress(facts, backup, health);
     if (backup->is_paused && backup->state == STATE_DOWN)
-        add(health, HEALTH_BACKUP_PAUSED, backup->name, NULL, "%s is also paused", backup->name);
+        add(health, HEALTH_BACKUP_PAUSED, backup->name, NULL, "backup '%s' is also paused",
+            backup->name);
     if (backup->left_out)
         add(health, HEALTH_OLDER_FILES_LEFT_OUT, backup->name, backup->left_out,
-            "%s lacks older files (\"history\": false) that no other backup has", backup->name);
+            "backup '%s' lacks older files (\"history\": false) that no other backup has",
+            backup->name);
     if (backup->shares_disk)
-        add(health, HEALTH_SAME_DISK, backup->name, NULL, "%s is on the primary's disk",
+        add(health, HEALTH_SAME_DISK, backup->name, NULL, "backup '%s' is on the primary's disk",
             backup->name);
 }
 
@@ -362,10 +370,11 @@ assess_backups(const struct health_facts *facts, struct health *health)
             available, facts->required_acks);
     else if (blocker)
         add(health, HEALTH_QUORUM_UNREACHABLE, "", NULL,
-            "sync writes fail for files that need the backup %s", blocker);
+            "sync writes fail for files that need backup '%s'", blocker);
     if (facts->is_quorum_reduced)
         add(health, HEALTH_QUORUM_REDUCED, "", NULL,
-            "sync writes wait for fewer backups than configured, because memory does not count");
+            "sync writes wait for fewer backups than configured, because a backup in memory does "
+            "not count");
     if (facts->only_key && health->backups > 0)
         add(health, HEALTH_KEY_NOT_COPIED, "", NULL,
             "the root key %s has no tested copy, and a new machine needs that key",
@@ -374,7 +383,7 @@ assess_backups(const struct health_facts *facts, struct health *health)
         add_no_backup(facts, health);
     else if (facts->excluded)
         add(health, HEALTH_EXCLUDED_EVERYWHERE, "", facts->excluded,
-            "there is no backup of files that every backup excludes");
+            "some files are excluded from every backup");
 }
 
 /* ---- findings and folders ------------------------------------------------------------------ */
@@ -383,12 +392,12 @@ assess_backups(const struct health_facts *facts, struct health *health)
 static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_FILES_MISSING] = "missing",
     [HEALTH_FILES_DAMAGED] = "damaged",
-    [HEALTH_FILES_DIFFERENT] = "with another size, time, mode or ETag",
+    [HEALTH_FILES_DIFFERENT] = "with an unexpected size, time, mode or ETag",
     [HEALTH_FILES_CHANGED] = "changed by another program",
     [HEALTH_FILES_ADDED] = "added by another program",
-    [HEALTH_FILES_BLOCKED] = "with a foreign file, link or directory in the way",
+    [HEALTH_FILES_BLOCKED] = "blocked by another file, link or directory",
     [HEALTH_FILES_UNREADABLE] = "that the server cannot read",
-    [HEALTH_KEY_MISSING] = "that no root key opens",
+    [HEALTH_KEY_MISSING] = "encrypted with a root key that the server does not have",
     [HEALTH_VERSIONS_DAMAGED] = "damaged among the kept versions",
     [HEALTH_FILES_LOST] = "that the primary has lost",
     [HEALTH_FILES_UNKNOWN] = "that the primary never had",
@@ -420,7 +429,7 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
     if (place->manifest_refusal && *place->manifest_refusal)
         add(health, HEALTH_MANIFEST_UNREADABLE, name, NULL,
-            "a recovery cannot use the manifest of %s", place->manifest_refusal);
+            "a backup's manifest cannot be read: %s", place->manifest_refusal);
 }
 
 /* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */
@@ -448,11 +457,11 @@ static char *
 remedy_for_versions(const struct folder_facts *folder)
 {
     if (!folder->backup)
-        return memory_print(
-            "every backup excludes them: let a backup with keep_days get them, or exclude "
-            "them from the folder");
+        return memory_print("every backup excludes these files: include them in a backup with "
+                            "keep_days, or exclude them from the folder");
     if (folder->is_at_worker)
-        return memory_print("set keep_days in the configuration of the worker %s", folder->backup);
+        return memory_print("set keep_days in the configuration of the worker for '%s'",
+            folder->backup);
     return memory_print("knarr config set backup.%s.keep_days 30", folder->backup);
 }
 
@@ -471,22 +480,22 @@ assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
-    char lost_in[300];
+    char lost_in[TEXT_BYTES / 2];
 
     if (folder->is_silent)
         add_for_folder(health, folder,
             folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
-            remedy_for_silence(folder), "the watcher has ended or hangs");
+            remedy_for_silence(folder), "its watcher has stopped or hangs");
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
     if (folder->lost > 0) {
         remedy_escape(lost_in, sizeof lost_in, folder->lost_in);
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, NULL,
-            "%" PRIu64 " files were removed or replaced, in %s", folder->lost, lost_in);
+            "%" PRIu64 " files were removed or replaced in %s", folder->lost, lost_in);
     }
     if (files)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
-            "no backup keeps versions of its files%s%s", is_all ? "" : " such as ",
+            "no backup keeps versions of %s%s", is_all ? "its files" : "files such as ",
             is_all ? "" : files);
 }
 
@@ -495,7 +504,7 @@ assess_snapshots(const struct health_facts *facts, struct health *health)
 {
     if (facts->are_snapshots_silent)
         add(health, HEALTH_SNAPSHOTS_STOPPED, "", NULL,
-            "the process that saves OpenViking's index has ended");
+            "the process that saves OpenViking's index has stopped");
     else if (facts->snapshot_failure && *facts->snapshot_failure)
         add(health, HEALTH_SNAPSHOTS_FAILING, "", NULL, "OpenViking's index is not saved: %s",
             facts->snapshot_failure);

@@ -82,7 +82,7 @@ struct folder_facts {
     const char *trouble;   /* the last report; "": the folder is healthy */
     enum health_code code; /* of that report */
     uint64_t lost;         /* files of a large loss; or 0 */
-    const char *lost_in;   /* their directories, with commas */
+    const char *lost_in;   /* their directories, as part of a sentence */
     uint64_t before_loss_ns;
     const char *without_versions; /* a name or pattern of such files; or NULL */
     const char *backup;           /* that gets these files; or NULL */

@@ -260,7 +260,7 @@ add_user(struct building *self, struct view user, struct report *report)
         "sessions", NULL };
 
     if (is_one_of(user, reserved))
-        return invalid(self->uri, "a reserved word in the place of the user's name", report);
+        return invalid(self->uri, "the user's name is a reserved word", report);
     if (memchr(user.at, '/', user.length))
         return invalid(self->uri, "a user's name has no '/'", report);
     return add_part(self, user, report);
@@ -499,7 +499,7 @@ uri_to_path(struct view uri, struct view account, struct view user, char path[PA
     if (outcome == DONE)
         outcome = add_rest(&building, rest, user, report);
     if (outcome == DONE && path_is_internal((struct view){ path, building.length }))
-        return denied(uri, "names of this kind are the storage's own", report);
+        return denied(uri, "knarr reserves names of this kind", report);
     return outcome;
 }
 
@@ -558,13 +558,14 @@ uri_permits(enum uri_use use, struct view uri, struct view path, struct report *
         third = depth == 2 ? part : third;
     }
     if (use == URI_REMOVAL)
-        return depth > 2 ? DONE : denied(uri, "a scope is not removed", report);
+        return depth > 2 ? DONE : denied(uri, "a scope cannot be removed", report);
     if (is_file && depth <= 2)
         return denied(uri, "a scope is a directory", report);
     if (is_file && depth == 3 && view_is(scope, BUCKETS_SCOPE))
         return denied(uri, "a bucket is a directory", report);
     if (is_file && depth == 3 && view_is(scope, "user"))
-        return denied(uri, "directly below user are the users' directories", report);
+        return denied(uri, "only the users' directories can be directly below viking://user",
+            report);
     if (view_is(scope, "agent"))
         return permits_agent(uri, depth, third, is_file, report);
     return DONE;

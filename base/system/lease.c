@@ -22,7 +22,8 @@ void
 lease_explain(const char *reason)
 {
     mutex_lock(&guard);
-    report_set(&refusal, RETRY, CAUSE_NOT_LEADER, "this server does not serve now: %s", reason);
+    report_set(&refusal, RETRY, CAUSE_NOT_LEADER, "this server is not serving at the moment: %s",
+        reason);
     mutex_unlock(&guard);
 }
 

@@ -223,9 +223,8 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
     if (!may_join || !grants_all || is_member(gid))
         return false;
     if (will_be_member(user, gid))
-        return print_line(advice,
-            RIGHTS_ADVICE "%s, who is in the group %s from the next login on: %s", user,
-            group_name(gid).text, again);
+        return print_line(advice, RIGHTS_ADVICE "%s, who joins the group %s at the next login: %s",
+            user, group_name(gid).text, again);
     return print_line(advice, RIGHTS_ADVICE "%s; run: sudo usermod -aG %s %s, and %s", user,
         group_name(gid).text, user, again);
 }

@@ -200,8 +200,7 @@ find_last(struct opening *opening, struct report *report)
         else if (is_torn_begin(opening, seen))
             torn = seen;
         else if (seen->state == WAL_PAGE_BAD || seen->has_record)
-            return wal_damaged(report, seen->file.number, 0,
-                "its header page cannot be read as one");
+            return wal_damaged(report, seen->file.number, 0, "its header is invalid");
     }
     /*
      * Without an earlier segment, the file may be the rest of a longer log. Only number 1 never had
@@ -209,7 +208,7 @@ find_last(struct opening *opening, struct report *report)
      */
     return !torn || opening->last || torn->file.number == 1
         ? DONE
-        : wal_damaged(report, torn->file.number, 0, "its header page cannot be read as one");
+        : wal_damaged(report, torn->file.number, 0, "its header is invalid");
 }
 
 static enum outcome
@@ -219,9 +218,9 @@ check_below(struct opening *opening, uint64_t number, struct report *report)
         if (opening->seen[i].state != WAL_PAGE_BLANK)
             return report_set(report, REFUSED, CAUSE_DAMAGED,
                 "journal segment %016" PRIx64 ".wal is missing, while %016" PRIx64
-                ".wal in front of it and later ones are there.  Restore it from a copy; or move "
-                "the segments in front of it out of the journal directory, which gives up every "
-                "write in them that was not yet applied everywhere",
+                ".wal before it and later ones exist.  Restore it from a copy; or move the "
+                "segments before it out of the journal directory, which gives up every write in "
+                "them that was not yet applied everywhere",
                 number, opening->seen[i].file.number);
     return DONE;
 }
@@ -242,7 +241,7 @@ follow_chain(struct opening *opening, struct report *report)
         if (outcome == DONE && !seen)
             outcome = check_below(opening, previous, report);
         if (outcome == DONE && seen && seen->state != WAL_PAGE_BEGUN)
-            outcome = wal_damaged(report, previous, 0, "its header page cannot be read as one");
+            outcome = wal_damaged(report, previous, 0, "its header is invalid");
     }
     return outcome;
 }

@@ -162,7 +162,7 @@ check_tail(struct wal_scan *scan, struct window *window, struct report *report)
             break;
         if (is_whole && found.group > hole)
             return wal_damaged(report, scan->number, hole,
-                "what is here is not a record, and later commits are whole behind it");
+                "this record is invalid, but valid records follow it");
         if (is_whole)
             torn_end = at + found.bytes;
         else if (at == hole && found.has_marks)
@@ -181,7 +181,7 @@ check_end(struct wal_scan *scan, struct window *window, struct report *report)
         return check_tail(scan, window, report);
     if (scan->end != scan->until)
         return wal_damaged(report, scan->number, scan->end,
-            "what is here is not a record, and the next segment says that more were committed");
+            "this record is invalid, but the next segment shows that more were committed");
     return DONE;
 }
 

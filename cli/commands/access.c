@@ -156,7 +156,7 @@ set_up_http(struct conf **conf)
 static enum exit_code
 explain_s3(const struct conf *conf, const char *account)
 {
-    return call_failed("%s. Take a secret from 'openssl rand -hex 20', and give it%s to: knarr "
+    return call_failed("%s. Generate a secret with 'openssl rand -hex 20', and pass it%s to: knarr "
                        "config set 's3_api.keys[]' '{\"access_key\": \"root-%s\", \"account\": "
                        "\"%s\", \"buckets\": [\"*\"]}' 's3_api.keys[%zu].secret_key' -",
         conf->s3.is_on ? "s3_api.keys has no key with these rights"
@@ -200,7 +200,7 @@ insert_key(struct access_command *self, json_t *list)
         return call_failed("the key '%s' exists; choose another name, or revoke that key",
             self->name);
     if (json_dumpb(list, NULL, 0, JSON_COMPACT) > KEY_LIST_BYTES_MAX / 2)
-        return call_failed("the list of keys is full; revoke the keys that have ended");
+        return call_failed("the list of keys is full; revoke the keys that have expired");
     json_object_set(list, self->name, self->record);
     return EXIT_DONE;
 }
@@ -233,9 +233,9 @@ add_for_http(struct access_command *self, const struct listed_key *key)
         return call_failed(
             "HTTP is off; run: knarr config set knarr.http true. For an S3 key, give --bucket");
     if (http->auth != AUTH_KEY)
-        return call_failed(
-            "HTTP does not ask for the keys of users. Take a secret from 'openssl rand -hex 20', "
-            "and give it%s to: knarr config set server.auth_mode api_key server.root_api_key -",
+        return call_failed("HTTP does not ask for the keys of users. Generate a secret with "
+                           "'openssl rand -hex 20', and pass it%s to: knarr config set "
+                           "server.auth_mode api_key server.root_api_key -",
             self->conf->cluster.name ? " on each node" : "");
     if (secret_is_unset(http->root_key))
         return call_failed("server.root_api_key names a variable that is not set for this command");
@@ -287,8 +287,8 @@ check_options(const struct access_command *self)
     for (size_t i = 0; i < 3; i++)
         if (names[i] && !is_name(names[i]))
             return call_usage(self->call,
-                "'%s' is not a name: begin with a letter or digit, and use at most %d letters, "
-                "digits and ._@-",
+                "'%s' is not a valid name: begin with a letter or digit, and use at most %d "
+                "letters, digits and ._@-",
                 names[i], NAME_LENGTH_MAX);
     if (buckets ? is_admin || self->user : is_add_only)
         return call_usage(self->call,

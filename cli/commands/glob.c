@@ -29,8 +29,7 @@ run_glob(struct call *call)
     uint64_t limit;
 
     if (strncmp(call->arguments[0], URI_TOP, strlen(URI_TOP)) == 0)
-        return call_usage(call,
-            "a pattern is relative, and could match nothing; give the URI to -u");
+        return call_usage(call, "the pattern must be a relative path; give the URI to -u");
     if (!option_number(call, "--limit", options.limit, 0, &limit))
         return EXIT_USAGE;
     if (!call_connect(call))

@@ -73,8 +73,8 @@ choose_file(struct setup *self)
         return refuse(self, "the home directory is unknown; name a file with --config");
     if (places_exists(self->file))
         return report_set(&self->report, REFUSED, CAUSE_ALREADY_EXISTS,
-            "%.300s exists, and init replaces no configuration. Edit the file, or name a new file "
-            "with --config",
+            "%.300s exists, and init never overwrites a configuration. Edit the file, or name a "
+            "new file with --config",
             self->file);
     service_set_reader(FOR_CALLER, self->file, NULL);
     return named ? DONE : check_service(self);

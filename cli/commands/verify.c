@@ -410,7 +410,7 @@ run_verify(struct call *call)
     if (!options_account_has_path(call, call->count > 0))
         return EXIT_USAGE;
     if (adopts && (repairs || reads_content))
-        return call_usage(call, "--adopt goes with neither --repair nor --content");
+        return call_usage(call, "--adopt cannot be combined with --repair or --content");
     return verify_places(call, reads_content || repairs ? VERIFY_CONTENT : VERIFY_ENTRIES, remedy,
         call->count > 0 ? call->arguments[0] : "");
 }

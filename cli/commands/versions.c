@@ -209,7 +209,7 @@ versions_list_deleted(struct call *call, const char *uri)
     struct knarr_result result;
 
     if (options.at || options.consistent)
-        return call_usage(call, "--deleted goes with neither --at nor --consistent");
+        return call_usage(call, "--deleted cannot be combined with --at or --consistent");
     if (!past_connect_now(call, uri, self.path))
         return call->status;
     self.knarr = call->knarr;

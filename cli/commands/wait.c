@@ -48,7 +48,7 @@ run_wait(struct call *call)
         return call_usage(call, "no change has the number 0");
     if (what && !is_seq && !arguments_has_scheme(what))
         return call_usage(call,
-            "'%s' is neither the number of a change nor a URI, and no watched folder", what);
+            "'%s' is neither the number of a change nor a URI, nor a watched folder", what);
     call->is_wait = true;
     call->delay = (struct delay){ seq, is_seq ? NULL : what, options.on, true };
     if (!call_connect(call))

@@ -50,7 +50,7 @@ find_source(struct call *call, const char **file)
     }
     if (!!options.content + !!options.from_file + (call->count > 1) == 1)
         return true;
-    call_usage(call, "one of --content, --from-file and - must say what to write");
+    call_usage(call, "say what to write, with --content, --from-file or -");
     return false;
 }
 

@@ -260,10 +260,9 @@ await_answer(struct enrolment *self, struct report *report)
     }
     if (self->refusals > 0)
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%s does not accept the line: the line was used, has expired, or was replaced. On the "
+            "%s does not accept the line: it was used, has expired, or was replaced. On the "
             "server, check 'knarr backup list --workers' for a machine that you do not know, and "
-            "invite "
-            "again",
+            "invite again",
             self->invitation->addresses);
     return report_set(report, RETRY, CAUSE_NETWORK,
         "no answer from %s. Was the server restarted after the change of ov.conf, and is the port "

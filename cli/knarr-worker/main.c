@@ -171,8 +171,8 @@ await_order(const char *order)
         if (access(order, F_OK) != 0)
             return true;
     fprintf(stderr,
-        "knarr-worker: the prune has not ended yet. The worker prunes while its server "
-        "is connected. To cancel, remove %s\n",
+        "knarr-worker: the prune has not finished yet. The worker prunes while its server is "
+        "connected. To cancel, remove %s\n",
         order);
     return false;
 }

@@ -36,7 +36,7 @@ client_keys_load(const struct call *call, struct client_keys *keys, struct knarr
         return EXIT_FAILED;
     keys->server = zcert_load(options.server_key);
     if (!keys->server)
-        return call_failed("%s holds no key of a server", options.server_key);
+        return call_failed("%s does not contain a server's key", options.server_key);
     keys->own = zcert_load(options.key);
     if (!keys->own)
         return call_failed("%s and %s_secret hold no keys", options.key, options.key);

@@ -61,7 +61,7 @@ note_failure(void *context, const struct earlier_backup *backup)
     if (!*backup->failure || is_printed)
         return;
     bytes_add(&past.failed, (struct view){ backup->name, strlen(backup->name) + 1 });
-    call_notice("'%s' was not seen: %s", backup->name, backup->failure);
+    call_notice("backup '%s' was not seen: %s", backup->name, backup->failure);
 }
 
 static void
@@ -70,7 +70,7 @@ note_backup(void *context, const struct earlier_backup *backup)
     struct coverage *self = context;
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no versions from before that time"
-                                              : "is behind that time. See knarr status";
+                                              : "has not caught up to that time. See knarr status";
     char *warning = memory_print("'%s' %s", backup->name, lack);
 
     self->backups++;

@@ -6,7 +6,7 @@ void
 folders_print(const struct folders *folders)
 {
     if (folders->count > 0)
-        puts("STATE      LAST COMPLETE        FOLDER");
+        puts("STATE      LAST IN SYNC         FOLDER");
     for (const struct folder *folder = folders->at; folder < folders->at + folders->count;
          folder++) {
         char time[TEXT_FIELD_BYTES];

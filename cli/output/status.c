@@ -47,8 +47,8 @@ print_versions(const struct knarr_backup_status *status)
             status->keep_days == 1 ? "day" : "days");
     if (status->set_keep_days < status->keep_days)
         text_advice(stdout,
-            "    keep_days is lower than the recorded term. To shorten the term%s%s%s "
-            "--versions-before %" PRIu64 "d --yes",
+            "    keep_days was lowered, but versions are still kept for the longer time. To "
+            "shorten it%s%s%s --versions-before %" PRIu64 "d --yes",
             is_worker ? ", run at the worker: sudo knarr-worker --config /etc/knarr/"
                       : ": knarr backup prune ",
             status->backup, is_worker ? ".conf" : "", status->set_keep_days);
@@ -127,7 +127,7 @@ status_path(void *context, const struct knarr_path_status *path_status)
         text_print(stdout, path_status->excluded);
     }
     if (!path_status->in_sync && path_status->failures > 0)
-        printf(", failed rounds: %" PRIu64, path_status->failures);
+        printf(", failed attempts: %" PRIu64, path_status->failures);
     text_advice(stdout, "%s%s", *path_status->reason ? ": " : "", path_status->reason);
     return true;
 }

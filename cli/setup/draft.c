@@ -51,8 +51,8 @@ check_empty(const char *path, struct report *report)
     while (outcome == DONE && (more = disk->list(directory, &stream, &name, &type)) > 0)
         if (name_shows_use(name)) {
             report_set(report, REFUSED, CAUSE_CONFIG,
-                "%.150s has files, such as '%.60s', and init imports no files. Choose a new or "
-                "empty directory, such as %.150s/knarr",
+                "%.150s has files, such as '%.60s', and init does not import files. Choose a new "
+                "or empty directory, such as %.150s/knarr",
                 path, name, path);
             outcome = advise_recovery(path, NULL, report);
         }
@@ -130,7 +130,7 @@ check_bucket(const struct conf *conf, const struct conf_backend *backup, struct 
     if (place.is_empty && !place.marker.id[0])
         return check_lifecycle(conf, backup, report);
     report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.200s has files, and init imports no files. Choose a new prefix, such as "
+        "%.200s has files, and init does not import files. Choose a new prefix, such as "
         "%.100s/knarr",
         backup->place, backup->bucket->name);
     return advise_recovery(backup->place, backup->bucket, report);

@@ -130,7 +130,7 @@ void
 revision_undo(struct revision *self)
 {
     if (save(self, self->old))
-        call_notice("%s is as before", self->conf->file);
+        call_notice("%s was not changed", self->conf->file);
 }
 
 static bool
@@ -181,7 +181,7 @@ reload(struct revision *self)
     if (call_end(&result) != EXIT_DONE)
         self->code = EXIT_FAILED;
     if (self->code == EXIT_DONE && !self->has_changed_setting && changes_a_setting(self))
-        call_notice("warning: the server saw no change. Does the server use another file than %s?",
+        call_notice("warning: the server saw no change. Does it use a file other than %s?",
             self->conf->file);
     if (self->code != EXIT_DONE)
         revision_undo(self);

@@ -338,7 +338,7 @@ leaves_out(struct copy_plan *self, const struct copy_item *item)
         view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
     if (is_own) {
         frontend_notice(self->frontend, "%s is left out: %s", path,
-            item->is_secret ? "it has secret keys or settings of knarr"
+            item->is_secret ? "it contains knarr's secret keys or settings"
                             : "the directory belongs to knarr");
     }
     free(path);
@@ -542,8 +542,7 @@ compare_tops(struct copy_plan *self)
         copy_fail(self, "%s is not a directory", self->uri);
     else if (self->is_upload && contains_target(self))
         copy_fail(self,
-            "%s is in a directory of knarr, and would get its own copy; use "
-            "knarr cp or knarr restore",
+            "%s is inside one of knarr's own directories; use knarr cp or knarr restore",
             self->directory);
     self->is_aborted = self->has_failed;
     if (self->is_aborted)
@@ -693,7 +692,8 @@ reserve_space(struct copy_plan *self, const struct copy_item *item)
     const uint64_t size = item->needs_copy && !item->is_directory ? copy_space_for(self, item) : 0;
 
     if (size > self->free_bytes) {
-        copy_fail(self, "%s/%s: the primary's disk has no space beyond the last %d %%",
+        copy_fail(self,
+            "%s/%s: the primary's disk has no space left, apart from a reserve of %d %%",
             self->directory, item->path, FOLDER_FREE_PERCENT);
         return false;
     }

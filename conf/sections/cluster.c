@@ -101,7 +101,8 @@ check_redirect_targets(struct conf_reader *self, const struct json_path *where)
     for (size_t b = 0; b < conf->backup_count; b++)
         if ((targets >> b & 1) && conf->backups[b].kind && !conf->backups[b].bucket)
             complain(self, where,
-                "in a cluster, each target of a redirect must be a bucket, and '%s' is no bucket",
+                "in a cluster, each target of a redirect must be a bucket, and '%s' is not a "
+                "bucket",
                 conf->backups[b].name);
 }
 
@@ -153,7 +154,7 @@ read_cluster(struct conf_reader *self, json_t *json, const struct json_path *whe
             "a name has 1 to %d letters, digits or .-_", NODE_NAME_BYTES - 1);
     if (!cluster->etcd || !cluster->etcd[0])
         complain(self, &(struct json_path){ where, "etcd", 0 },
-            "list the URLs of the members of etcd");
+            "list the URLs of the etcd members");
     if (cluster->node_count < 2)
         complain(self, &(struct json_path){ where, "nodes", 0 },
             "list at least two nodes; three nodes survive the loss of a machine");

@@ -29,7 +29,7 @@ read_token(struct conf_reader *self, json_t *json, const struct json_path *where
     struct conf_vault *into = target;
 
     if (!json_is_string(json))
-        complain(self, where, "the value is not a text");
+        complain(self, where, "the value is not a string");
     else
         into->token = expand_secret(self, where, json_string_value(json));
 }

@@ -11,7 +11,7 @@ read_root_key(struct conf_reader *self, json_t *value, const struct json_path *w
     struct conf *conf = target;
 
     if (!json_is_string(value))
-        complain(self, where, "the value is not a text in quotes");
+        complain(self, where, "the value is not a string in quotes");
     else if (json_string_length(value) == 0)
         complain(self, where, "the key is empty; give one, or leave the setting out");
     else

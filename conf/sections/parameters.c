@@ -20,7 +20,7 @@ is_apart(struct conf_reader *self, const struct json_path *where, const struct c
     enum relation relation = resolved_path_compare(&backup->resolved, resolved);
 
     if (relation != APART)
-        complain(self, where, "%s %s %s, the place of %s", backup->place, relations[relation],
+        complain(self, where, "%s %s %s, which belongs to %s", backup->place, relations[relation],
             other, whose);
     return relation == APART;
 }

@@ -201,7 +201,7 @@ check_target(struct conf_reader *self, json_t *json, const struct json_path *whe
         complain(self, where, "redirect target %s not found in backup entries%s",
             show_text(name, &shown), guess_phrase(&guess));
     else
-        complain(self, where, "%s is not a text in quotes", show_value(json, &shown));
+        complain(self, where, "%s is not a string in quotes", show_value(json, &shown));
 }
 
 static void

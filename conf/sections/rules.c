@@ -52,7 +52,7 @@ read_pattern(struct conf_reader *self, json_t *json, const struct json_path *whe
     struct shown shown;
 
     if (!pattern) {
-        complain(self, where, "%s is not a text in quotes", show_value(json, &shown));
+        complain(self, where, "%s is not a string in quotes", show_value(json, &shown));
         return;
     }
     if (!extensions_parse(pattern, &extensions, &flaw)) {

@@ -58,7 +58,7 @@ read_secret(struct conf_reader *self, json_t *value, const struct json_path *whe
     struct conf_s3_key *key = target;
 
     if (json_string_length(value) == 0)
-        complain(self, where, "the secret is empty, or not a text in quotes");
+        complain(self, where, "the secret is empty, or not a string in quotes");
     key->secret_key =
         expand_secret(self, where, json_is_string(value) ? json_string_value(value) : "");
 }

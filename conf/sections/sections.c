@@ -70,7 +70,7 @@ resolve_primary_store(struct conf_reader *self, json_t *json, const struct json_
         read_object(self, parameters, &where, &store, &given);
     if (given.directory_marker_mode == MARKER_NONE)
         complain(self, &(struct json_path){ &where, "directory_marker_mode", 0 },
-            "the primary needs markers: 'empty' or 'nonempty'");
+            "the primary needs directory markers: 'empty' or 'nonempty'");
     resolve_store(self, &where, &given, &self->conf->primary);
 }
 
@@ -90,7 +90,7 @@ resolve_primary_place(struct conf_reader *self, const struct json_path *at_works
     resolved_path_init(&conf->primary.resolved, conf->primary.place, conf->workspace);
     resolved_path_init(&journal, own, conf->workspace);
     if (resolved_path_compare(&conf->primary.resolved, &journal) != APART)
-        complain(self, at_workspace, "%s, the place of the primary, and %s overlap",
+        complain(self, at_workspace, "the primary's directory %s and %s overlap",
             conf->primary.place, own);
     resolved_path_fini(&journal);
     free(own);
@@ -132,7 +132,7 @@ read_process_lock(struct conf_reader *self, json_t *value, const struct json_pat
     if (!json_is_boolean(value))
         complain(self, where, "%s is not true or false", show_value(value, &shown));
     else if (json_is_true(value))
-        warn_about(self, where, "has no effect: the journal is always held by one process");
+        warn_about(self, where, "has no effect: only one process ever uses the journal");
 }
 
 static const struct key storage_keys[] = {

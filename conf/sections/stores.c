@@ -21,7 +21,7 @@ static void
 read_secret(struct conf_reader *self, json_t *json, const struct json_path *where, char **into)
 {
     if (!json_is_string(json)) {
-        complain(self, where, "the value is not a text");
+        complain(self, where, "the value is not a string");
         return;
     }
     free(*into); /* the secret key has two names */
@@ -279,7 +279,7 @@ is_apart(struct conf_reader *self, const struct json_path *above,
     into = is_within(backend->bucket->prefix, other->bucket->prefix);
     out_of = is_within(other->bucket->prefix, backend->bucket->prefix);
     if (into || out_of)
-        complain(self, &where, "%s %s %s, the place of %s", show_text(backend->place, &place),
+        complain(self, &where, "%s %s %s, which belongs to %s", show_text(backend->place, &place),
             into && out_of ? "is the same as"
                 : into     ? "is inside"
                            : "contains",
@@ -325,7 +325,8 @@ resolve_storage_class(struct conf_reader *self, const struct json_path *above,
         complain(self, &where, "that is not the name of a storage class, such as STANDARD_IA");
     else if (backend == &self->conf->primary &&
         (strcmp(name, "GLACIER") == 0 || strcmp(name, "DEEP_ARCHIVE") == 0))
-        complain(self, &where, "the class %s serves no reads, so it suits only a backup", name);
+        complain(self, &where, "the class %s cannot be read at once, so it suits only a backup",
+            name);
 }
 
 void

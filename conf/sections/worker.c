@@ -72,7 +72,7 @@ read_worker(struct conf_reader *self, json_t *json)
     resolve_file(self, "key", &conf->worker.key);
     resolve_file(self, "server_key", &conf->worker.server_key);
     if (!json_is_object(backup))
-        complain(self, &where, "missing: the backup that this worker has");
+        complain(self, &where, "missing: the backup that this worker stores");
     else
         read_item(self, backup, &where, NULL);
     /* An intruder at the server cannot remove a worker's versions, so versions are the default. */

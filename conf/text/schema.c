@@ -81,7 +81,7 @@ read_text(struct conf_reader *self, const struct key *key, const json_t *value,
     const struct json_path *where, void *target)
 {
     if (!json_is_string(value))
-        wrong_type(self, value, where, "a text in quotes");
+        wrong_type(self, value, where, "a string in quotes");
     else if (key->into != NOT_STORED)
         set_text(key, target, json_string_value(value));
 }
@@ -299,7 +299,7 @@ read_text_list(struct conf_reader *self, json_t *json, const struct json_path *w
 
         if (!text)
             complain(self, &(struct json_path){ where, NULL, i },
-                "the value is not a text in quotes");
+                "the value is not a string in quotes");
         list[i] = memory_print("%s", text ? text : "");
     }
     return list;

@@ -210,7 +210,7 @@ answer_version(struct past *self, struct knarr *reader,
     if (!reader || earlier_list(reader, &self->listing, &self->result) != KNARR_DONE)
         answer_outcome(self->request, &self->result, self->uri, json_null());
     else if (!self->is_answered)
-        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was no file at that time",
+        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was not a file at that time",
             self->uri);
 }
 

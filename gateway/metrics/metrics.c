@@ -51,7 +51,7 @@ static const struct {
     { "knarr_backup_superseded_total", "counter", OF(superseded), 1, "backup",
         "Changes that a newer one of the same path has replaced." },
     { "knarr_backup_excluded_total", "counter", OF(excluded), 1, "backup",
-        "Changes that a policy keeps from the backup." },
+        "Changes that a rule excludes from the backup." },
     { "knarr_backup_failures_total", "counter", OF(failures), 1, "backup",
         "Attempts that have failed." },
     { "openviking_queue_pending", "gauge", OF(pending), 1, "queue",
@@ -205,7 +205,7 @@ static void
 print_findings(struct bytes *out, const struct monitor_view *view)
 {
     static const char *const metrics[][2] = {
-        { "knarr_storage_healthy", "0: a problem has this place as its subject." },
+        { "knarr_storage_healthy", "0 if the primary or this backup has a problem." },
         { "knarr_storage_findings", "Missing, damaged or unknown files: knarr verify lists them." },
         { "knarr_storage_scan_timestamp_seconds",
             "End of the last full scan, since the epoch; 0: none." },
@@ -238,7 +238,7 @@ print_reads(struct bytes *out, const struct monitor_view *view)
         for (size_t r = 0; r < sizeof reads / sizeof *reads; r++)
             exposition_sample(out, by_backup, number_at(&view->backups[b]->status, reads[r].at),
                 "backup", view->backups[b]->status.backup, "result", reads[r].result, NULL);
-    exposition_metric(out, by_source, "counter", "Reads, by the place that has answered.");
+    exposition_metric(out, by_source, "counter", "Reads, by the kind of storage that answered.");
     exposition_sample(out, by_source, (double) primary_status->cache, "source", "cache", NULL);
     exposition_sample(out, by_source, (double) primary_status->backup, "source", "backup", NULL);
     exposition_sample(out, by_source, (double) primary_status->primary, "source", "primary", NULL);

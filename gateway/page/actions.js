@@ -33,8 +33,8 @@ export async function remove(...entries) {
     let hasBegun = false;
 
     await open(`Delete ${what}?`, [
-        text("knarr deletes on the primary and on all backups.", entries.some((entry) => entry.isDir) ? " A folder goes with all its files." : ""),
-        text(backup ? `${backup.name} keeps its copies as versions for ${count(backup.keep_days, "day")}.` : "This page cannot undo that."),
+        text("This deletes from the primary and from all backups.", entries.some((entry) => entry.isDir) ? " A folder is deleted with all its files." : ""),
+        text(backup ? `Backup '${backup.name}' keeps its copies as versions for ${count(backup.keep_days, "day")}.` : "This page cannot undo that."),
     ], { verb: "Delete", isDanger: true, async act() {
         hasBegun = true;
         for (const { uri, isDir } of entries)
@@ -52,7 +52,7 @@ function showLink(name, { url, end_s }) {
 
     return open(`Link to ${name}`, [
         field("Link", { value: link, readonly: "" }),
-        text(`The link ends on ${fullTime(end_s * 1000)}, or when your key is revoked.`),
+        text(`The link expires on ${fullTime(end_s * 1000)}, or when your key is revoked.`),
         isLocal ? text("This address works only on this machine. For other machines, set ", make("code", {}, "server.host"),
             " and ", make("code", {}, "server.public_base_url"), ".") : null,
     ], navigator.clipboard && { verb: "Copy", act: () => navigator.clipboard.writeText(link).then(() => showToast("Copied the link")) });
@@ -85,7 +85,7 @@ export async function versions({ uri, isDeleted, isWatched }) {
     if (versionedBackups().length === 0)
         return explainVersions();
     const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
-    const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `${name} was not seen: ${reason}`));
+    const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `Backup '${name}' was not seen: ${reason}`));
     const all = entries.filter((version) => version.backups);
     const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
     const when = (version) => versionTime(version.since_ns, entries[entries.indexOf(version) - 1]?.since_ns);
@@ -114,7 +114,7 @@ export async function restoreFolder({ uri, isWatched }) {
         { verb: "Restore", async act() {
             const { files, is_uncertain } = await fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
 
-            showToast(`Restored ${nameOf(uri)} with ${count(files, "file")}${is_uncertain ? ". No backup was complete at that time, so files may be missing or older" : ""}`);
+            showToast(`Restored ${nameOf(uri)} with ${count(files, "file")}${is_uncertain ? ". No backup was up to date at that time, so files may be missing or older" : ""}`);
         } });
 }
 

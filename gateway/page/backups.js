@@ -34,10 +34,10 @@ function ofBusy(busy) {
     const end = slowest.ends_in_s > 0 ? ` Done in about ${duration(slowest.ends_in_s)}.` : "";
 
     if (slowest.state === "filling")
-        return [`${slowest.name} is filling`, `${amount(slowest)} left.${end}`];
+        return [`Backup '${slowest.name}' is filling`, `${amount(slowest)} left.${end}`];
     if (slowest.state === "syncing")
-        return ["Copying the last changes", `${slowest.name} lacks ${amount(slowest)}.${end}`];
-    return [`${slowest.name} is behind`, `The backup lacks ${amount(slowest)}.${end}`];
+        return ["Copying the last changes", `Backup '${slowest.name}' lacks ${amount(slowest)}.${end}`];
+    return [`Backup '${slowest.name}' is behind`, `It lacks ${amount(slowest)}.${end}`];
 }
 
 /* Describe the work of the backups while the verdict is OK. */
@@ -47,7 +47,7 @@ function ofActivity({ backups, health, has_rules }) {
     const all = health.backups === 1 ? "The backup has" : health.backups === 2 ? "Both backups have" : `All ${health.backups} backups have`;
 
     if (paused)
-        return ["busy", `${paused.name} is ${paused.state}`, paused.pending > 0 ? `The backup lacks ${amount(paused)}.` : ""];
+        return ["busy", `Backup '${paused.name}' is ${paused.state}`, paused.pending > 0 ? `It lacks ${amount(paused)}.` : ""];
     if (busy.length > 0)
         return [busy.every((backup) => backup.state === "syncing") ? "healthy" : "busy", ...ofBusy(busy)];
     if (has_rules || backups.some((backup) => backup.left_out > 0))
@@ -58,7 +58,7 @@ function ofActivity({ backups, health, has_rules }) {
 function titleOf(problems, backups) {
     const backup = backups.find(({ name }) => problems.every(({ subject }) => subject === name));
 
-    return backup && backup.state !== "idle" ? `${backup.name} is ${backup.state}` : count(problems.length, "problem");
+    return backup && backup.state !== "idle" ? `Backup '${backup.name}' is ${backup.state}` : count(problems.length, "problem");
 }
 
 /* Return the tone, the title and the detail.  The server decides the verdict. */
@@ -117,7 +117,7 @@ function folderRow({ path, uri, state, complete_s }) {
     return make("tr", { role: "row", class: tone },
         make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, uri)),
         cell("State", make("span", { class: "state" }, icon(tone), state)),
-        cell("Last complete", complete_s > 0 ? ago(complete_s) : "not yet"));
+        cell("Last in sync", complete_s > 0 ? ago(complete_s) : "not yet"));
 }
 
 function facts({ admin, primary: space, primary_scanned_s }) {
@@ -131,7 +131,7 @@ function facts({ admin, primary: space, primary_scanned_s }) {
 }
 
 function scanText({ is_busy, reason, locations, at_s }) {
-    const compared = locations.map(({ name, files, unseen }) => (unseen ? `${name} was not fully compared (${unseen})` : `${count(files, "file")} on ${name}`));
+    const compared = locations.map(({ name, files, unseen }) => (unseen ? `'${name}' was not fully compared (${unseen})` : `${count(files, "file")} on '${name}'`));
 
     return reason ? `The scan has failed: ${reason}` : `${is_busy ? "Scanning" : `Scanned ${ago(at_s)}`}: ${compared.join(", ")}.`;
 }

@@ -21,7 +21,7 @@ function close(title, detail) {
 }
 
 function askForKey(isWrong) {
-    close(isWrong ? "This key does not fit" : "This server needs a key", "");
+    close(isWrong ? "This key is not valid" : "This server needs a key", "");
     if (byId("key").hidden) {
         byId("key").hidden = false;
         byId("key-text").focus();

@@ -106,7 +106,7 @@ verify_key(struct call *self)
 
     if (!secret)
         return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
-            "The access key is unknown, revoked or ended, or the server cannot read its secret.");
+            "The access key is unknown, revoked or expired, or the server cannot read its secret.");
     if (listed)
         listed_key_secret(listed, secret, derived);
     if (!signature_verify(&self->signature, &self->head, listed ? derived : secret,

@@ -173,7 +173,7 @@ credential_check(const struct request *request, struct report *report)
         return RETRY;
     if (self->name && !matches_list(self))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "The key is revoked, or has ended.");
+            "The key is revoked, or has expired.");
     return DONE;
 }
 

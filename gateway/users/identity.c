@@ -178,7 +178,7 @@ find_user(struct request *request, const char *key, const struct user_key *parse
     else if (credential_asks_for_list(request))
         return false;
     else
-        identity_refuse(request, "Invalid API Key: unknown, revoked or ended");
+        identity_refuse(request, "Invalid API Key: unknown, revoked or expired");
     return true;
 }
 
@@ -297,7 +297,7 @@ find_by_link(struct request *request)
     else if (credential_asks_for_list(request))
         return false;
     else
-        identity_refuse(request, "This link is wrong, or has ended. Ask for a new link");
+        identity_refuse(request, "This link is wrong, or has expired. Ask for a new link");
     return true;
 }
 

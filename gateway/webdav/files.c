@@ -313,7 +313,7 @@ copy_or_move(struct request *request, const char *from, const char *to)
             to);
     else if (copy_overlaps(from, to))
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
-            "%s and %s are in each other, or the same", from, to);
+            "%s and %s are the same, or one is inside the other", from, to);
     else if (!strchr(to + strlen("viking://"), '/'))
         webdav_not_allowed(request, "the destination is a top-level directory");
     else if (request_may_create(request, to, source == IS_DIRECTORY ? URI_DIRECTORY : URI_FILE,

@@ -41,7 +41,7 @@ static const struct {
     const char *says;
 } backups[] = {
     { "", "", "", "", "", false, PLACE_NEW, "" },
-    { "", "", "", "", "", true, PLACE_UNUSABLE, "there are files at /x that are not knarr's" },
+    { "", "", "", "", "", true, PLACE_UNUSABLE, "there are files at /x that knarr did not write" },
     { "", OTHER, OURS, "old", "1,2@25", false, PLACE_NEW, "" },
     { "", OTHER, OURS, "b", "1,2@25", false, PLACE_NEW, "" },
     { B, B, OURS, "b", "1,2,3@31", false, PLACE_OURS, "" },
@@ -53,10 +53,10 @@ static const struct {
     { B, OTHER, OURS, "b", "1@11", false, PLACE_NEW, "" },
     { B, OTHER, OURS, "old", "1@11", false, PLACE_UNUSABLE,
         "/x is a backup disk of this server, but not the expected disk" },
-    { "", C, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x is the place of 'c'" },
-    { B, C, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x is the place of 'c'" },
-    { "", OTHER, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x is the place of 'c'" },
-    { "", PRIMARY, OURS, "", "1,2,3", false, PLACE_UNUSABLE, "/x is the place of the primary" },
+    { "", C, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x belongs to backup 'c'" },
+    { B, C, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x belongs to backup 'c'" },
+    { "", OTHER, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x belongs to backup 'c'" },
+    { "", PRIMARY, OURS, "", "1,2,3", false, PLACE_UNUSABLE, "/x belongs to the primary" },
     { B, B, OURS, "b", "1,2,3@64", false, PLACE_AHEAD, "it was set back" },
     { B, B, OURS, "b", "1,2,3,7@75", false, PLACE_AHEAD, "'b' has changes up to 75" },
     { B, B, OURS, "b", "1,2,7@75", false, PLACE_UNUSABLE, "another server wrote to 'b'" },
@@ -153,9 +153,9 @@ the_primarys_marker_decides_how_the_server_starts(void)
             "are older than the journal" },
         { true, PRIMARY, 2, 2, "", "", "", true, START_REFUSE, "there is nothing at /x, where" },
         { true, PRIMARY, 2, 2, "", "", "", false, START_REFUSE,
-            "at /x are other files than before" },
+            "/x holds different files than before" },
         { true, PRIMARY, 2, 2, OTHER, "", "1", false, START_REFUSE,
-            "at /x are other files than before" },
+            "/x holds different files than before" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

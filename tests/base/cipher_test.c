@@ -296,7 +296,7 @@ a_refusal_names_the_damage(void)
     refuses("/other/a", seen(&segments), "the key of account 'other' does not open");
     refuses("/default/a", seen(&plain), "not encrypted");
     refuses("/default/a", view_of(""), "not encrypted");
-    refuses("/default/a", (struct view){ whole.at, 50 }, "it was cut");
+    refuses("/default/a", (struct view){ whole.at, 50 }, "it is truncated");
     refuses("/default/a", (struct view){ whole.at, whole.length - 1 }, "not what was written");
     segments.at[CIPHER_HEADER + ENCRYPTED_SEGMENT] ^= 1;
     refuses("/default/a", seen(&segments), "its bytes from 65536 on");

@@ -95,10 +95,10 @@ a_uri_without_a_path_is_refused(void)
         { "backslash", "viking://resources/..\\a", CAUSE_PERMISSION_DENIED, "backslash" },
         { "drive", "viking://resources/C:", CAUSE_PERMISSION_DENIED, "drive prefix" },
         { "drive", "viking://c:/a", CAUSE_PERMISSION_DENIED, "drive prefix" },
-        { "sync log", "viking://resources/.sync_log.json", CAUSE_PERMISSION_DENIED, "storage's" },
-        { "redirects", "viking://resources/a/.redirect.json", CAUSE_PERMISSION_DENIED, "own" },
-        { "lock", "viking://user/ada/.path.ovlock", CAUSE_PERMISSION_DENIED, "own" },
-        { "ours", "viking://resources/.knarr~12/x", CAUSE_PERMISSION_DENIED, "own" },
+        { "sync log", "viking://resources/.sync_log.json", CAUSE_PERMISSION_DENIED, "reserves" },
+        { "redirects", "viking://resources/a/.redirect.json", CAUSE_PERMISSION_DENIED, "reserves" },
+        { "lock", "viking://user/ada/.path.ovlock", CAUSE_PERMISSION_DENIED, "reserves" },
+        { "ours", "viking://resources/.knarr~12/x", CAUSE_PERMISSION_DENIED, "reserves" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -113,7 +113,7 @@ sections_are_checked(void)
             "'storage'?" },
         { "an odd key", "\"server\\n\": 1", "2: ['server\\x0a']: 'server\\x0a' is not a key of" },
         { "wrong type", "\"storage\": []", "2: storage: a list is not an object {...}" },
-        { "wrong type", "\"default_user\": 5", "2: default_user: 5 is not a text in quotes" },
+        { "wrong type", "\"default_user\": 5", "2: default_user: 5 is not a string in quotes" },
         { "unusable account", "\"default_account\": \"_system\"",
             "2: default_account: '_system' cannot be used: " },
         { "unusable user", "\"default_user\": \"a/b\"", "2: default_user: 'a/b' cannot be used: " },
@@ -145,7 +145,7 @@ sections_are_checked(void)
         { "an empty key", "\"server\": {\"root_api_key\": \"\"}",
             "2: server.root_api_key: the key is empty" },
         { "no key", "\"server\": {\"root_api_key\": 5}",
-            "2: server.root_api_key: the value is not a text" },
+            "2: server.root_api_key: the value is not a string" },
         { "misspelt", "\"server\": {\"prot\": 1}",
             "2: server.prot: 'prot' is not a key of server; did you mean 'port'?" },
     };
@@ -422,14 +422,14 @@ overlapping_directories_are_refused(void)
     enter_new_directory();
     two_backups_at("./data/backup", "./data/other", NULL, NULL);
     two_backups_at("./data/viking", "./b", A_DIR, "data/viking is the same directory as /");
-    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "the place of the primary");
+    two_backups_at("./data/x/../viking/a", "./b", A_DIR, "which belongs to the primary");
     two_backups_at("./data", "./b", A_DIR, "data contains /");
-    two_backups_at("./data/.knarr/b", "./b", A_DIR, "the place of the journal");
+    two_backups_at("./data/.knarr/b", "./b", A_DIR, "which belongs to the journal");
     two_backups_at("./one", "./one/two", B_DIR, "is inside /");
-    two_backups_at("./one/two", "one//", B_DIR, "the place of backup 'a'");
+    two_backups_at("./one/two", "one//", B_DIR, "which belongs to backup 'a'");
     check(mkdir("data", 0755) == 0 && symlink("data", "link") == 0);
     two_backups_at("./link/viking", "./b", A_DIR, "is the same directory as /");
-    two_backups_at("./link/b", "./data/b", B_DIR, "the place of backup 'a'");
+    two_backups_at("./link/b", "./data/b", B_DIR, "which belongs to backup 'a'");
     check(symlink("../two", "data/_backups") == 0);
     two_backups_at("./one", "./data/_backups", NULL, NULL);
     two_backups_at("./two", "./data/_backups/b", B_DIR, "is inside /");
@@ -437,7 +437,8 @@ overlapping_directories_are_refused(void)
     {
         struct parsed parsed = parse_text("{\"storage\":{\"workspace\":\n\"./data\"}}");
 
-        expect_problems(&parsed, (const char *const[]){ "1: storage.workspace: /", NULL });
+        expect_problems(&parsed,
+            (const char *const[]){ "1: storage.workspace: the primary", NULL });
         check(strstr(parsed.problems.at[0].text, "overlap"));
         parsed_free(&parsed);
     }

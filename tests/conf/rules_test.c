@@ -127,7 +127,7 @@ a_bad_rule_is_refused_with_the_reason(void)
         { "no list", "{\"type\":\"FileExtensionPolicy\",\"extensions\":\"pdf\"}",
             AT ".extensions: 'pdf' is not a list" },
         { "no text", "{\"type\":\"FileExtensionPolicy\",\"extensions\":[1]}",
-            AT ".extensions[0]: 1 is not a text" },
+            AT ".extensions[0]: 1 is not a string" },
         { "an invalid pattern", EXTENSION("(pdf|zip"),
             AT ".extensions[0]: the pattern '(pdf|zip' at byte 1: '(' is not closed" },
         { "a size for extensions",
@@ -273,7 +273,7 @@ unusable_targets_are_refused(void)
         { "targets of nothing", REDIRECT(BY_SIZE(1), "[]"), "", "",
             R "[0].target: redirect policy target must not be empty" },
         { "no list", REDIRECT(BY_SIZE(1), "\"a\""), "", "", R "[0].target: 'a' is not a list" },
-        { "no text", REDIRECT(BY_SIZE(1), "[1]"), "", "", R "[0].target[0]: 1 is not a text" },
+        { "no text", REDIRECT(BY_SIZE(1), "[1]"), "", "", R "[0].target[0]: 1 is not a string" },
     };
 
     check_redirects(rows, sizeof rows / sizeof *rows);

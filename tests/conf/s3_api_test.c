@@ -89,7 +89,7 @@ static const struct {
     { "'keys': [{'secret_key': 'hush', 'buckets': []}]", "access_key: missing" },
     { "'keys': [{'access_key': 'a b', 'secret_key': 'hush', 'buckets': []}]", "no space" },
     { "'keys': [{'access_key': 'k', 'buckets': []}]", "either secret_key or secret_key_file" },
-    { "'keys': [{'access_key': 'k', 'secret_key': ['hush'], 'buckets': []}]", "not a text" },
+    { "'keys': [{'access_key': 'k', 'secret_key': ['hush'], 'buckets': []}]", "not a string" },
     { "'keys': [{'access_key': 'k', 'secret_key': 'hush'}]", "buckets: missing" },
     { "'keys': [{'access_key': 'k', 'secret_key': 'hush', 'buckets': ['a*']}]", "'a*' is not" },
     { "'keys': [{'access_key': 'k', 'secret_key': 'hush', 'buckets': [], 'account': '_x'}]",

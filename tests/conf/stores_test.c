@@ -28,19 +28,19 @@ overlapping_prefixes_are_refused(void)
             NULL },
         { STORES(STORE("http://h:1", "x", "a"), STORE("http://h:1", "x", ""),
               STORE("http://h:1", "y", "")),
-            A_PREFIX "' contains 'http://h:1/x/a', the place of the primary" },
+            A_PREFIX "' contains 'http://h:1/x/a', which belongs to the primary" },
         { STORES(STORE("http://h:1", "x", "a"), STORE("http://h:1", "x", "a/b"),
               STORE("http://h:1", "y", "")),
-            A_PREFIX "a/b' is inside 'http://h:1/x/a', the place of the primary" },
+            A_PREFIX "a/b' is inside 'http://h:1/x/a', which belongs to the primary" },
         { STORES(STORE("http://h:1", "x", "a"), STORE("http://H:1/", "x", "/a/"),
               STORE("http://h:1", "y", "")),
             "3: storage.agfs.backups.items[0].s3.prefix: 'http://H:1/x/a' is the same as " },
         { STORES(STORE("http://h:1", "z", ""), STORE("http://h:1", "x", "a/b"),
               STORE("http://h:1", "x", "a")),
-            B_PREFIX "://h:1/x/a' contains 'http://h:1/x/a/b', the place of backup 'a'" },
+            B_PREFIX "://h:1/x/a' contains 'http://h:1/x/a/b', which belongs to backup 'a'" },
         { STORES("\"backend\":\n\"local\"", STORE("http://h", "x", "a"),
               STORE("https://h:443", "x", "a/b")),
-            B_PREFIX "s://h:443/x/a/b' is inside 'http://h/x/a', the place of backup 'a'" },
+            B_PREFIX "s://h:443/x/a/b' is inside 'http://h/x/a', which belongs to backup 'a'" },
     };
 
     enter_new_directory();

@@ -88,7 +88,7 @@ def refuses(site):
     conf = site.shell("a", "cat /etc/openviking/ov.conf")
     has(site.shell("a", INIT.replace("sudo ", ""), code=1), "with sudo")
     for left_out in "--etcd-ca etcd.crt", "--etcd-cert etcd.crt --etcd-key etcd.key":
-        has(site.shell("a", INIT.replace(left_out, ""), code=1), "each member of etcd must answer")
+        has(site.shell("a", INIT.replace(left_out, ""), code=1), "every etcd member must answer")
     same(site.shell("a", "cat /etc/openviking/ov.conf; find /etc/knarr /etc/openviking -maxdepth 1 -name 'etcd*' -o -name '*.key'"), conf)
 
 

@@ -97,7 +97,7 @@ def system_service(ann, _):
     has(ann.init(code=1), "with sudo")
     ann.runs_on("local")
 
-    has(ann.init(user="root"), "After a boot, " + KNARR, "OpenViking runs")
+    has(ann.init(user="root"), "After a boot, " + KNARR, "OpenViking is running")
     ann.runs_on("s3")
     same(ann.run("find ~ -not -user ann"), "")
     process = ann.systemctl("show --value -p MainPID " + KNARR).strip()
@@ -139,7 +139,7 @@ def user_service(_, bob):
     has(bob.init(), "Started knarr as process", "start that service and repeat this command")
     bob.systemctl("enable --now openviking")
     bob.runs_on("s3")
-    has(bob.init(), "Started knarr as the service", "OpenViking runs")
+    has(bob.init(), "Started knarr as the service", "OpenViking is running")
     same(bob.systemctl("is-active " + KNARR), "active\n")
     bob.boot()
 

@@ -68,7 +68,7 @@ sudo config set backup.disk.name usb; sudo backup rename disk usb
 """
 WITH_KEY = "sudo key encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
 REFUSED = {"init --dir own": "the service has the configuration", "cluster status": "cluster", "key init": "with sudo",
-           "folder watch photos": "is no watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
+           "folder watch photos": "is not a watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
            "cluster invite b": "is for a single server", "cluster switch b": "is for a single server",
            "openviking attach none.conf": "none.conf", "openviking detach none.conf": "none.conf"}
 MISUSED = {"cluster join LINE": "the line is damaged"}

@@ -312,7 +312,7 @@ prune_run(struct job *job)
 void
 prune_drop(struct backup *self)
 {
-    end(self, RETRY, &(struct report){ CAUSE_BUSY, "the place was closed during the prune" });
+    end(self, RETRY, &(struct report){ CAUSE_BUSY, "the backup was closed during the prune" });
 }
 
 void

@@ -109,7 +109,7 @@ repair(struct job *job, struct item *prior, struct report *report)
         return outcome;
     if (!write_again(job, prior) || !job_await_index(job))
         return report_set(report, REFUSED, may_have_right_head ? CAUSE_CONFLICT : CAUSE_DAMAGED,
-            "%s: no right copy was found for a version of %.*s", name, VIEW(prior->row.origin));
+            "%s: no good copy was found for a version of %.*s", name, VIEW(prior->row.origin));
     manifest_put(&job->backup->manifest, prior, 0);
     return DONE;
 }

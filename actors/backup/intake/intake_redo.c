@@ -286,7 +286,7 @@ failed(const struct backend_args *args, struct report *report)
     const struct report why = *report;
 
     return report_set(report, RETRY, why.cause,
-        "%s: acknowledged changes in the log %.150s/" INTAKE_NAME " cannot be done again: %s",
+        "%s: acknowledged changes in the log %.150s/" INTAKE_NAME " cannot be replayed: %s",
         args->name, args->place, why.text);
 }
 

@@ -131,7 +131,7 @@ pull_next(struct pull *pull, struct piece *into, struct report *report)
     body_init(&into->body);
     pull->has_news = pull->pieces || pull->is_over;
     if (!fiber_wait(pull->fiber, &pull->has_news))
-        return report_set(report, RETRY, CAUSE_BUSY, "the place was closed");
+        return report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
     piece = pull->pieces;
     if (!piece) {
         *report = pull->report;

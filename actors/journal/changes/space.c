@@ -60,10 +60,10 @@ static enum space_outlook
 refuse(const struct report *obstacle, struct report *report)
 {
     report_set(report, RETRY, CAUSE_NO_SPACE, "no space left on the primary's disk. %s",
-        obstacle->text[0] ? obstacle->text
-                          : "A redirected file needs its space until a target has the file, and "
-                            "so does each unfinished upload. Upload fewer files at once, or "
-                            "enlarge the disk");
+        obstacle->text[0]
+            ? obstacle->text
+            : "A redirected file needs its space until a backup has it, and so does each "
+              "unfinished upload. Upload fewer files at once, or enlarge the disk");
     return SPACE_IS_GONE;
 }
 

@@ -80,8 +80,8 @@ check_bucket(struct journal *self, struct fiber *fiber, const struct conf_backen
     if (!catalog_backup_find(self->catalog, backup->name, &row) || !row.place_id[0] ||
         strcmp(row.place_id, marker.id) == 0)
         return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG, "%.300s lacks the marker of this backup",
-        backup->place);
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "%.300s does not have this backup's .knarr-place file", backup->place);
 }
 
 static enum outcome

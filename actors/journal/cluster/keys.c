@@ -247,8 +247,8 @@ confirm(struct journal *self,
 
         if (!has_step(self, b, known))
             outcome = report_set(report, RETRY, CAUSE_QUORUM,
-                "the node '%s' has not confirmed the change, so a failover may undo the change. "
-                "See knarr cluster status",
+                "the node '%s' has not confirmed the change, so a failover may undo it. See knarr "
+                "cluster status",
                 name);
     }
     return outcome;

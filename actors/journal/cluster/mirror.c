@@ -419,7 +419,7 @@ prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *repo
         !has_row(&own, op) || !has_redirect(self->journal->catalog, op) || self->offer.checks;
     if (*is_needed && !self->offer.awaited && must_wait(self->journal->catalog, op)) {
         *is_needed = false;
-        return report_set(&self->failure, DONE, CAUSE_NONE, "waits for the row of another path");
+        return report_set(&self->failure, DONE, CAUSE_NONE, "waits for the change of another path");
     }
     if (!*is_needed)
         return DONE;

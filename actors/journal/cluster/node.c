@@ -165,7 +165,8 @@ fault_of(const struct journal *self)
         return "the disk refuses changes";
     if (self->standby && self->node->keys.failure.text[0])
         return "worker_curve_dir refuses changes";
-    return self->leader && leader_is_cut_off(self->leader) ? "no complete standby answers" : "";
+    return self->leader && leader_is_cut_off(self->leader) ? "no standby with all changes answers"
+                                                           : "";
 }
 
 static void

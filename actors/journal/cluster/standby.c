@@ -293,7 +293,7 @@ take_offer(struct journal *journal, const struct message_offer *m, struct body *
 
     if ((other.length > 0 && path_flaw(other)) || !item_next(&packed, &item)) {
         fail(journal,
-            &(struct report){ CAUSE_INVALID_ARGUMENT, "the leader has sent an invalid row" });
+            &(struct report){ CAUSE_INVALID_ARGUMENT, "the leader has sent an invalid change" });
         return;
     }
     mirror = memory_new(sizeof *mirror);

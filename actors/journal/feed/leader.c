@@ -347,8 +347,8 @@ enum outcome
 leader_refuse_alone(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_QUORUM,
-        "a change needs two complete nodes, and only the leader is complete now. Nothing was "
-        "changed. See knarr cluster status");
+        "a change must reach two nodes, but only the leader is up to date. Nothing was changed. "
+        "See knarr cluster status");
 }
 
 bool
@@ -367,8 +367,8 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
 {
     if (!is_writable(self))
         return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
-            "no second node has confirmed the change, so a failover may undo the change. See knarr "
-            "cluster status");
+            "no second node has confirmed the change, so a failover may undo it. See knarr cluster "
+            "status");
     if (with_all_earlier && self->leader->stable < position)
         return RETRY;
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {

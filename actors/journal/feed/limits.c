@@ -301,12 +301,13 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
             self->backups[backup].name);
     else if (limits_awaits_end_of_alarm(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "the disk is back, but stays paused until the folder's alarm ends; to continue now: "
-            "knarr backup resume %s",
+            "the disk is back, but stays paused because a watched folder has lost files; to "
+            "continue now: knarr backup resume %s",
             self->backups[backup].name);
     else if (ends_with_return(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "paused until the disk has left and returned; to continue now: knarr backup resume %s",
+            "paused until the disk is unplugged and connected again; to continue now: knarr backup "
+            "resume %s",
             self->backups[backup].name);
     else if (limits_is_paused(self, backup))
         report_set(report, RETRY, CAUSE_NONE, "to continue: knarr backup resume %s",

@@ -125,7 +125,7 @@ feed_down_reason(struct journal *self, unsigned b)
     const uint64_t due_ms = feed->received_ms + REPORT_MS;
 
     if (feed->received_ms > 0 && clock_ms() >= due_ms + SILENT_MS) {
-        report_set(&feed->down, RETRY, CAUSE_TIMEOUT, "%.200s does not answer since %" PRIu64 " s",
+        report_set(&feed->down, RETRY, CAUSE_TIMEOUT, "%.200s has not answered for %" PRIu64 " s",
             self->backups[b].args.place, (clock_ms() - due_ms) / 1000);
         feed_log_state(self, b);
     }

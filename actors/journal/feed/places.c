@@ -488,8 +488,9 @@ name_plain_removed(void *context, const struct catalog_backup *row)
         seen_s > removed->before_s ||
         catalog_number(removed->catalog, audit_name(row->id, name)) != 0)
         return;
-    bytes_add_text(removed->names, removed->names->length > 0 ? ", " : "");
+    bytes_add_text(removed->names, removed->names->length > 0 ? ", '" : "'");
     bytes_add_text(removed->names, row->name);
+    bytes_add_text(removed->names, "'");
 }
 
 void

@@ -44,7 +44,7 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
     away_describe(self, b, &dates);
     if (*gap)
         report_set(reason, RETRY, CAUSE_NONE,
-            "away_days do not count, because the backup %s; %s; %s", gap, dates.text, cause);
+            "away_days does not apply, because the backup %s; %s; %s", gap, dates.text, cause);
     else
         report_set(reason, RETRY, CAUSE_NONE, "%s; %s", dates.text, cause);
     return away_is_excused(self, b) ? STATE_AWAY : STATE_DOWN;

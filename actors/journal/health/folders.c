@@ -524,7 +524,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->expected_ms = m->ends ? clock_ms() + RESTART_MS : 0;
     folder->code = is_new ? HEALTH_FOLDER_COMPARING : code_of(m->code);
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
-        VIEW(is_new ? view_of("the watcher starts") : m->trouble));
+        VIEW(is_new ? view_of("the watcher is starting") : m->trouble));
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
@@ -620,18 +620,26 @@ on_folders_request(void *arg, struct envelope *envelope)
 
 /* ---- the verdict ------------------------------------------------------------------------------- */
 
-/* Return the directories with lost files, with commas. */
+/* Say where files were lost, the worst first: "'2023', 'Unsorted' and its top directory". */
 static const char *
 describe_loss(struct watched_folder *folder)
 {
-    char lines[FOLDER_TROUBLE_BYTES], *rest = lines;
-    size_t length = 0;
+    enum { NAMED_MAX = 3 };
+    char lines[FOLDER_LIST_BYTES], *rest = lines, *text = folder->lost_text;
+    size_t count = 0;
 
     census_list_losses(folder->census, lines, sizeof lines);
-    for (const char *line; (line = strsep(&rest, "\n")) && *line;)
-        length += (size_t) snprintf(folder->lost_text + length, sizeof folder->lost_text - length,
-            "%s%s", length > 0 ? ", " : "", line);
-    return length > 0 ? folder->lost_text : "the folder";
+    for (const char *name; (name = strsep(&rest, "\n")) && *name; count++) {
+        const char *separator = count == 0 ? "" : rest && *rest ? ", " : " and ";
+
+        if (count == NAMED_MAX) {
+            strcpy(text, " and elsewhere");
+            break;
+        }
+        text += strcmp(name, ".") == 0 ? sprintf(text, "%sits top directory", separator)
+                                       : sprintf(text, "%s'%.255s'", separator, name);
+    }
+    return count > 0 ? folder->lost_text : "the folder";
 }
 
 static struct folder_facts

@@ -130,7 +130,7 @@ fetch_next(struct fetch *self)
         host_post(step->journal->host, "reader",
             &(struct message){ .tag = READ_REQUEST, .read_request = self->asked }, NULL);
     if (!fiber_wait(step->place.fiber, &self->is_answered))
-        return report_set(&step->report, RETRY, CAUSE_BUSY, "the server stops");
+        return report_set(&step->report, RETRY, CAUSE_BUSY, "the server is stopping");
     m = &envelope_message(self->answer)->read_response;
     if (m->outcome == DONE && self->asked.offset > 0 && m->version != self->version)
         return report_set(&step->report, RETRY, CAUSE_CONFLICT, "the file was replaced");

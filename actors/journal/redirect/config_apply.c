@@ -143,8 +143,8 @@ send_answer(struct journal *self, uint64_t request)
             work->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%" PRIu64 " files and copies were not where the rules put them, and are moved; but "
-            "the server may not look at %" PRIu64 " files, the last one is %s",
+            "%" PRIu64 " files and copies were moved to follow the rules, but the server has no "
+            "permission to read %" PRIu64 " files, such as %s",
             work->moved, work->denied,
             path_to_uri(view_of(work->denied_last), uri) ? uri : work->denied_last);
     host_post(self->host, "router",

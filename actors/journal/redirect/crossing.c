@@ -64,7 +64,7 @@ crossing_check(struct journal *self, const struct op *op, struct report *report)
     if (!crossing.last[0])
         return DONE;
     return report_set(report, RETRY, CAUSE_BUSY,
-        "no backup has confirmed the redirected file %s yet. Try again when its targets answer",
+        "no backup has confirmed the redirected file %s yet. Try again when its backups answer",
         path_excerpt(crossing.last).text);
 }
 

@@ -30,7 +30,7 @@ name_absent(void *context, const struct catalog_backup *row)
     size_t used = strlen(naming->names);
 
     if (catalog_is_holder(naming->holders, row->id))
-        snprintf(naming->names + used, sizeof naming->names - used, "%s%s", used ? ", " : "",
+        snprintf(naming->names + used, sizeof naming->names - used, "%s'%s'", used ? ", " : "",
             row->name);
 }
 

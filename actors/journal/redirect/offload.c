@@ -216,7 +216,7 @@ find_obstacle(struct journal *self, unsigned b, const char *path)
     if (limits_is_paused(self, b))
         return "the backup is paused";
     if (self->leader && leader_is_alone(self->leader))
-        return "only the leader is complete";
+        return "only the leader has all changes";
     if (catalog_failed_get(self->catalog, self->ids[b], path, &failed) &&
         (failed.is_refused || failed.failures >= STALLED_FAILURES))
         return failed.reason;
@@ -254,7 +254,7 @@ search_content(void *context, const struct catalog_redirected *file)
             return;
         }
         report_set(search->obstacle, RETRY, CAUSE_NO_SPACE,
-            "Redirected files wait for the backup %s: %s", self->backups[b].name, obstacle);
+            "Redirected files wait for backup '%s': %s", self->backups[b].name, obstacle);
     }
 }
 

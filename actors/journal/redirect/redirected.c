@@ -218,12 +218,13 @@ redirected_check(struct journal *self, struct op *op, struct report *report)
     case RELEASE_HAS_OTHER_FILE:
         redirected_add(self, op->path, op->size, op->mtime_ns, op->mode);
         handover_end(self, op->content_id);
-        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not what it was to be", op->path);
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is not the expected version",
+            op->path);
     case RELEASE_HAS_NO_TARGET:
-        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is to stay by now", op->path);
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "%s is no longer redirected", op->path);
     case RELEASE_HAS_NO_HOLDER:
         offload_forget_request(self, op->content_id); /* ask again as soon as a target has it */
-        return report_set(report, REFUSED, CAUSE_CONFLICT, "no target has %s yet", op->path);
+        return report_set(report, REFUSED, CAUSE_CONFLICT, "no backup has %s yet", op->path);
     case RELEASE_IS_ALLOWED: break;
     }
     op->mtime_ns = redirected.mtime_ns; /* not rounded, as on the holders */

@@ -127,7 +127,7 @@ offload_lose_backup(struct journal *self, unsigned backup)
                 &(struct message_result){ .position = task->number,
                     .outcome = RETRY,
                     .cause = CAUSE_BUSY,
-                    .reason = view_of("the place was closed") });
+                    .reason = view_of("the storage was closed") });
     }
 }
 

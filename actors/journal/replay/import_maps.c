@@ -426,7 +426,7 @@ import_entries(struct map_import *self, const char *directory, json_t *entries, 
     }
     if (!is_whole)
         leave_for_later(self, directory,
-            "no target that can be reached has them; start again when it is there");
+            "no reachable backup has them; start again when their backup is connected");
 }
 
 /* Return the entries of a map. NULL: the map cannot be read. */
@@ -468,8 +468,8 @@ retry_lost(struct map_import *self, const char *directory, json_t *lost)
         else
             LOG(ERROR, "redirect_lost", "path=%s targets=%s reason=%s", log_quote(path),
                 log_quote(names),
-                log_quote("no reachable target has the content of this redirected file. Configure "
-                          "and mount the target, and start again"));
+                log_quote("no reachable backup has the content of this redirected file. Configure "
+                          "and mount its backup, and start again"));
         free(names);
         free(path);
     }

@@ -95,7 +95,7 @@ read_promise(struct journal *self, const struct wal_record *record, const struct
     if (m->promise.kind > RELEASE || path_flaw(m->promise.path) ||
         (m->promise.to.length > 0 && path_flaw(m->promise.to)))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
-            "journal: record %" PRIu64 " in segment %" PRIx64 " makes no sense", record->seq,
+            "journal: record %" PRIu64 " in segment %" PRIx64 " is invalid", record->seq,
             record->segment);
     if (record->seq <= self->checkpoint_seq)
         return DONE;

@@ -289,10 +289,10 @@ scan_work(struct journal *self, unsigned place)
     struct scanning *scan = scanning_of(self, place);
 
     if (scan->running && feed && feed->session.number != scan->order.session) {
-        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the place was closed");
+        scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the storage was closed");
         scan->due_ms = 0;
     } else if (scan->running == ASKED_SCAN && clock_ms() > scan->received_ms + SILENT_MS) {
-        scan_give_up(self, place, "the place does not answer");
+        scan_give_up(self, place, "the disk or bucket does not answer");
     } else if (scan->running == ASKED_SCAN &&
         clock_ms() > self->scans->verifying.asked_ms + ABANDONED_MS) {
         scan_give_up(self, place, "the client has stopped asking");

@@ -56,7 +56,7 @@ begin_scan(struct journal *self, unsigned place)
         report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
             down            ? down
                 : is_paused ? "the backup is paused"
-                            : "the place does not answer");
+                            : "the disk or bucket does not answer");
 }
 
 /*

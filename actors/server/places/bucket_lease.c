@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define LEASE "/" INTERNAL_PREFIX "-lease"
-#define TAKE_OVER ". To take over, make sure that the other server has ended, and run: "
+#define TAKE_OVER ". To take over, make sure that the other server has stopped, and run: "
 
 enum {
     RENEW_MS = 5000,
@@ -135,8 +135,8 @@ watch_other_server(struct bucket_lease *self, const char *text, struct report *r
             return report_other_server(self, text, REFUSED, "", report);
     }
     if (clock_ms() < self->seen_ms + SILENT_MS)
-        return report_other_server(self, text, RETRY,
-            ", or ended without a stop; it has 15 s to answer", report);
+        return report_other_server(self, text, RETRY, ", or has crashed; it has 15 s to answer",
+            report);
     return DONE;
 }
 

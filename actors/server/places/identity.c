@@ -343,9 +343,9 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
     if (files.count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "the end of the backup '%s' would leave %" PRIu64 " file%s with no backup, such as %s: the "
-        "other backups exclude such files, or are away. Let another backup get the files first, "
-        "or run: knarr backup remove %s --force",
+        "removing the backup '%s' would leave %" PRIu64
+        " file%s with no backup, such as %s: the other backups exclude such files, or are away. "
+        "Let another backup get the files first, or run: knarr backup remove %s --force",
         files.backup, files.count, files.count == 1 ? "" : "s", path_excerpt(files.uri).text,
         files.backup);
 }
@@ -358,8 +358,8 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
     if (sole.count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFLICT,
-        "redirected files are where '%s' was, and nowhere else: %" PRIu64
-        ", such as %s. Bring that place back, or give them up with --yes",
+        "the previous disk or bucket of '%s' has the only copy of %" PRIu64
+        " redirected file(s), such as %s. Bring it back, or give them up with --yes",
         row->name, sole.count, log_quote(sole.path));
 }
 
@@ -381,8 +381,8 @@ check_free(const struct known_places *places, const struct conf_backend *backend
             owner = places->backups[b].name;
     if (!owner)
         return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is the place of '%s'", backend->place,
-        owner);
+    return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s belongs to backup '%s'",
+        backend->place, owner);
 }
 
 /* A backup may have got its first id after `places` was read. The marker then shows its owner. */

@@ -243,7 +243,8 @@ new_marker(const struct startup *self, struct marker *marker, struct report *rep
     if (!marker->workspace[0])
         outcome = marker_make_id(marker->workspace, report);
     if (outcome == DONE && RAND_bytes((unsigned char *) &run.id, sizeof run.id) != 1)
-        outcome = report_set(report, REFUSED, CAUSE_INTERNAL, "the system gives no random numbers");
+        outcome = report_set(report, REFUSED, CAUSE_INTERNAL,
+            "cannot get random numbers from the system");
     run.id = (run.id >> 1) | 1; /* the catalog stores 63 bits */
     marker->seq = run.since;
     marker->used_s = clock_wall_ns() / 1000000000;

@@ -112,7 +112,7 @@ timed_place_call(const struct backend_kind *kind, const struct backend_args *arg
     enum outcome outcome;
 
     if (!call)
-        return report_errno(report, errno, "%s: cannot look at it", args->name);
+        return report_errno(report, errno, "%s: cannot be examined", args->name);
     if (has_ended(call, timeout_ms)) {
         *place = call->place;
         *report = call->report;

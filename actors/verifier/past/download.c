@@ -370,8 +370,8 @@ download_job(struct fiber *fiber, void *owner, void *take_envelope, struct repor
     if (!pool_lock(&self->lock, &waiter))
         outcome = report_cancelled(report);
     else if (row->kind != PUT || !view_equal(row->path, m->path))
-        outcome =
-            report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the row is no file of this path");
+        outcome = report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "this version is not a file at that path");
     else
         outcome = read_piece(archive, &read, m, report);
     send_piece(archive, &read, m, outcome, report);

@@ -76,8 +76,8 @@ check_macs(struct past_listing *self, size_t index)
     history_page_fini(&self->pages[index]);
     self->spans[index] = (struct message_span){ .keep_days = self->spans[index].keep_days };
     report_set(&self->failures[index], REFUSED, CAUSE_DAMAGED,
-        "a version has no right MAC, so it is forged, older than the encryption, or from a removed "
-        "key. If you trust this backup, add --from %s",
+        "a version cannot be authenticated: it was forged, predates the encryption, or was written "
+        "with a key that has been removed. If you trust this backup, add --from %s",
         self->archive->backups[index].conf->name);
 }
 
@@ -131,7 +131,7 @@ ask_backup(struct fiber *fiber, size_t index, void *context)
         return;
     failure->text[0] = '\0';
     if (!take_page(self, index, bytes_view(&answer)))
-        report_set(failure, RETRY, CAUSE_NETWORK, "the answer makes no sense");
+        report_set(failure, RETRY, CAUSE_NETWORK, "the answer is invalid");
     check_macs(self, index);
     bytes_free(&answer);
 }

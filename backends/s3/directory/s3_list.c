@@ -124,7 +124,7 @@ fetch_page(struct job *job, const struct list_query *query, struct listed_page *
     listed_free(page);
     if (outcome == DONE && !parse(&job->request, query->prefix, page))
         outcome = report_set(&job->report, RETRY, CAUSE_DAMAGED,
-            "%s: what the service answers to a LIST is not a listing of %.200s", job->place->name,
+            "%s: the service's answer is not a valid listing of %.200s", job->place->name,
             query->prefix);
     else if (outcome == DONE && !goes_on(page, after))
         outcome = report_set(&job->report, RETRY, CAUSE_UNSUPPORTED,

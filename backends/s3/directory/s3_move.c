@@ -123,8 +123,9 @@ clear_source_of_primary(struct move *move)
     if (outcome == DONE)
         return DONE;
     why = job->report;
-    return report_set(&job->report, outcome, why.cause, "what is not at %s any more is at %s: %s",
-        path_excerpt(change->path).text, path_excerpt(change->to).text, why.text);
+    return report_set(&job->report, outcome, why.cause,
+        "only some files were moved from %s to %s: %s", path_excerpt(change->path).text,
+        path_excerpt(change->to).text, why.text);
 }
 
 enum outcome

@@ -194,7 +194,8 @@ identity_missing(const struct backend *self, struct report *report)
 {
     if (self->identity.access_key)
         return report_set(report, RETRY, CAUSE_PERMISSION_DENIED,
-            "%s: the keys of this machine's role have ended, and it gives no others", self->name);
+            "%s: the credentials of this machine's role have expired, and could not be renewed",
+            self->name);
     return report_set(report, RETRY, CAUSE_PERMISSION_DENIED,
         "%s: there is no access_key, neither the environment nor a credentials file has one, and "
         "this machine has no role that gives one",

@@ -42,7 +42,7 @@ public_key(const char *given)
     if (!key && strlen(given) == 40 && zmq_z85_decode(bytes, given))
         key = zcert_new_from(bytes, none);
     if (!key)
-        call_failed("%s is neither a key nor a file with one", given);
+        call_failed("'%s' is neither a key nor a key file", given);
     return key;
 }
 
@@ -54,7 +54,7 @@ key_command_init(struct key_command *self, const struct call *call)
 
     *self = (struct key_command){ .backup = call->arguments[0] };
     if (!is_backup_name(self->backup))
-        return call_usage(call, "'%s' is not a name of a backup", self->backup);
+        return call_usage(call, "'%s' is not a valid name for a backup", self->backup);
     self->conf = workers_conf();
     if (!self->conf)
         return EXIT_FAILED;
@@ -132,9 +132,8 @@ warn_of_duplicate(const struct key_command *self)
             other = all.keys[i].file;
     }
     if (own && other)
-        call_failed(
-            "warning: %s and %s hold the same key, and only the first of the two backups in "
-            "ov.conf has it",
+        call_failed("warning: %s and %s hold the same key, so only the first of the two backups in "
+                    "ov.conf can use it",
             other, own);
     roster_clear(&all);
 }
@@ -152,8 +151,8 @@ run_backup_allow(struct call *call)
     if (code == EXIT_DONE) {
         roster_clear(&command.roster);
         roster_read(&command.roster, command.directory, command.backup);
-        printf("whoever has the secret of %s may be the backup %s", zcert_public_txt(command.key),
-            command.backup);
+        printf("a worker with the secret key for %s may now connect as backup '%s'",
+            zcert_public_txt(command.key), command.backup);
         if (command.roster.count > 1)
             printf("; %zu keys are allowed for it", command.roster.count);
         printf("\n");
@@ -183,7 +182,7 @@ remove_keys(const struct key_command *self)
     /* Also without a key: an earlier command may have removed the key only at the leader. */
     if (workers_share(self->conf, true) != EXIT_DONE)
         return EXIT_FAILED;
-    return is_found ? code : call_failed("%s has no such key", self->backup);
+    return is_found ? code : call_failed("backup '%s' has no such key", self->backup);
 }
 
 enum exit_code

@@ -57,7 +57,7 @@ workers_check_own_keys(const struct conf *conf, struct report *report)
     copy = memory_print("%s" ROSTER_COPY, conf->workspace);
     has_copy = access(copy, F_OK) == 0;
     free(copy);
-    return has_copy ? report_set(report, REFUSED, CAUSE_NOT_LEADER, "this node does not run")
+    return has_copy ? report_set(report, REFUSED, CAUSE_NOT_LEADER, "this node is not running")
                     : DONE;
 }
 
@@ -112,12 +112,12 @@ workers_share(const struct conf *conf, bool is_revocation)
     if (!conf->cluster.name)
         return EXIT_DONE;
     if (!call_workspace_is_locked(conf)) {
-        call_notice("this node does not run. The change counts only if this node becomes the first "
-                    "leader");
+        call_notice("this node is not running. The change counts only if this node becomes the "
+                    "first leader");
         return is_revocation ? EXIT_FAILED : EXIT_DONE;
     }
     if (ask_leader(conf, &report) == DONE)
         return EXIT_DONE;
-    return call_failed("only this node is known to have the change of the keys: %s. Later, %s",
+    return call_failed("the change of the keys may not have reached the other nodes: %s. Later, %s",
         report.text, is_revocation ? "repeat the command" : "invite or allow the worker again");
 }

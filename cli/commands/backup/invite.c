@@ -65,8 +65,8 @@ is_prepared(const struct conf *conf, const char *name)
         return false;
     }
     if (listens && conf->curve_dir && is_same_directory(conf->curve_dir, conf->worker_curve_dir)) {
-        call_failed("worker_curve_dir must differ from curve_dir: else the line would be the key "
-                    "of a client");
+        call_failed("worker_curve_dir must differ from curve_dir: otherwise the invitation would "
+                    "also give access as a client");
         return false;
     }
     if (kind && listens)
@@ -170,11 +170,12 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     puts(line);
     fflush(stdout);
     fprintf(stderr,
-        "\nOn the other machine:\n"
+        "\n"
+        "On the other machine:\n"
         "    sudo knarr-worker join LINE\n"
         "That machine must reach %s; --host sets a different address.\n"
-        "Keep the line secret: the first machine that uses the line gets the backup '%s'.\n"
-        "The line works once, until %s.\n",
+        "Keep the line secret: the first machine that uses it gets the backup '%s'.\n"
+        "It works once, until %s.\n",
         invitation->addresses, invitation->backup, text_time(expires_s * 1000000000, until));
     free(line);
 }

@@ -109,7 +109,7 @@ run_backup_limit(struct call *call)
     if (is_never && rate)
         return call_usage(call, "--between never takes no rate");
     if (between && !is_never && !parse_hours(between, &limit))
-        return call_usage(call, "--between: '%s' is not a part of a day, such as 08:00-18:00",
+        return call_usage(call, "--between: '%s' is not a range of hours, such as 08:00-18:00",
             between);
     if (between && !is_never && !rate)
         return call_usage(call, "--between needs a rate, or off");

@@ -53,7 +53,7 @@ run_backup_list(struct call *call)
     else if (conf->backup_count == 0)
         text_advice(stdout, "There is no backup. To add a backup: knarr backup add NAME DIRECTORY");
     else
-        puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  PLACE");
+        puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  LOCATION");
     for (size_t b = 0; b < conf->backup_count; b++)
         if (options.json && !conf->backups[b].is_standby)
             print_backup_json(conf, &conf->backups[b], &json);

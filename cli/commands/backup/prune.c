@@ -23,8 +23,8 @@ find_down(void *context, const struct knarr_backup_status *status)
     if (strcmp(status->backup, call->arguments[0]) != 0 ||
         (strcmp(status->state, "down") != 0 && !lag_is_away(status)))
         return true;
-    text_advice(stdout, "'%s' is down, so its present files are unknown: %s", call->arguments[0],
-        status->reason);
+    text_advice(stdout, "backup '%s' is down, so this list may be out of date: %s",
+        call->arguments[0], status->reason);
     return true;
 }
 
@@ -84,20 +84,20 @@ print_sum(const struct extras *self, const char *name)
     if (self->unknown > 0)
         text_advice(stdout,
             "%" PRIu64
-            " unknown: the primary never had them.  To remove them: knarr backup prune %s --yes",
+            " unknown: the primary never had them. To remove them: knarr backup prune %s --yes",
             self->unknown, name);
     if (self->lost > 0)
         text_advice(stdout,
-            "%" PRIu64 " missing on the primary, and no removal is recorded.  See knarr status",
+            "%" PRIu64 " missing on the primary, although no client removed them. See knarr status",
             self->lost);
     if (self->versions > 0)
         text_advice(stdout,
             "%" PRIu64
-            " damaged among the kept versions.  To give them up: knarr backup prune %s --yes",
+            " damaged among the kept versions. To give them up: knarr backup prune %s --yes",
             self->versions, name);
     if (self->versions + self->unknown + self->lost + self->set_aside == 0)
-        printf("'%s' has no file to prune.\n", name);
-    text_advice(stdout, "This list is from the last scan.  For a new scan: knarr verify");
+        printf("There is nothing to prune on '%s'.\n", name);
+    text_advice(stdout, "This list is from the last scan. For a new scan: knarr verify");
 }
 
 static enum exit_code
@@ -157,7 +157,7 @@ remove_extras(struct call *call, const char *name)
     if (options.json)
         printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
     else
-        printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file is" : "files are",
+        printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file was" : "files were",
             name);
     return EXIT_DONE;
 }

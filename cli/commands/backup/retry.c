@@ -43,7 +43,8 @@ print_retried(const struct call *call, uint64_t count)
     char path[PATH_BYTES_MAX + 1];
 
     if (!options.json) {
-        printf("%" PRIu64 " %s tried again\n", count, count == 1 ? "path is" : "paths are");
+        printf("%" PRIu64 " %s tried again\n", count,
+            count == 1 ? "path will be" : "paths will be");
         return;
     }
     call_path_or_empty(call->arguments[0], path);

@@ -150,9 +150,10 @@ reach_hub(const struct conf *conf)
     struct report report;
 
     if (access(path, W_OK) != 0 && errno == EACCES)
-        call_failed("warning: only the server's user sees the states. Run the command with sudo");
+        call_failed("warning: only the server's user can see the workers' states. Run the command "
+                    "with sudo");
     else if (workers_check_own_keys(conf, &report) != DONE)
-        call_notice("only the leader knows the states: %s", report.text);
+        call_notice("only the leader knows the workers' states: %s", report.text);
     else if (access(path, W_OK) == 0 && call_has_server())
         hub = workers_reach_hub(conf);
     free(path);

@@ -43,7 +43,7 @@ nodes_check_etcd(const struct conf_cluster *conf, bool needs_all, struct cluster
             outcome = REFUSED;
             break;
         } else {
-            text_line(stderr, "warning: the member %s of etcd does not answer", conf->etcd[member]);
+            text_line(stderr, "warning: the etcd member %s does not answer", conf->etcd[member]);
         }
     }
     etcd_free(&etcd);

@@ -120,13 +120,13 @@ take_tls_file(struct first_node *self, unsigned which, const char *given)
     if (!self->tls_texts[which])
         return report_errno_at(self->report, errno, given, "cannot read %.200s", given);
     if (!strstr(self->tls_texts[which], "-----BEGIN "))
-        return REFUSE("%.200s is not in the format PEM", given);
+        return REFUSE("%.200s is not in PEM format", given);
     self->tls_paths[which] = path_of(self, tls_names[which]);
     present = disk_read_file(self->tls_paths[which], PEM_BYTES_MAX, NULL);
     differs = present && strcmp(present, self->tls_texts[which]) != 0;
     free(present);
     return differs
-        ? REFUSE("%.200s has other content, and stays. Move that file away", self->tls_paths[which])
+        ? REFUSE("%.200s already exists with other content. Move it away", self->tls_paths[which])
         : DONE;
 }
 
@@ -210,7 +210,7 @@ check_etcd(struct first_node *self)
 
     if (nodes_check_etcd(&given, true, &self->cluster, self->report) != DONE) {
         text_advice(stderr, "%s", self->report->text);
-        return REFUSE("each member of etcd must answer. Check --etcd; for TLS also --etcd-ca, "
+        return REFUSE("every etcd member must answer. Check --etcd; for TLS also --etcd-ca, "
                       "--etcd-cert and --etcd-key. Nothing was changed");
     }
     is_taken = self->cluster.record.id != 0;
@@ -267,7 +267,7 @@ save_keys(struct first_node *self)
     enum outcome outcome;
 
     if (RAND_bytes(secret, sizeof secret) != 1)
-        return REFUSE("the system has no random numbers");
+        return REFUSE("cannot get random numbers from the system");
     hex_write(text, secret, sizeof secret);
     strcpy(text + 2 * KEY_BYTES, "\n");
     outcome = provide_file(self, self->conf->cluster.key_file, text);
@@ -392,7 +392,7 @@ undo(struct first_node *self)
         text_advice(stderr, "%s", report.text);
         return;
     }
-    text_line(stderr, "%s is as before.", self->file);
+    text_line(stderr, "%s was not changed.", self->file);
     if (!install_control_service(self->file, "restart") &&
         !install_server_runs(self->conf->workspace))
         nodes_advise_start(self->conf);

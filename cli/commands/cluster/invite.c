@@ -78,8 +78,8 @@ invite_print(const struct conf *conf, unsigned own, unsigned guest, struct repor
     }
     if (outcome == DONE)
         text_line(stderr,
-            "Keep each line secret: the first machine that uses the line gets all keys. A line "
-            "works once, until %s.",
+            "Keep each line secret: the first machine that uses it gets all keys. A line works "
+            "once, until %s.",
             text_time(expires_s * 1000000000, until));
     free(directory);
     return outcome;
@@ -111,6 +111,6 @@ invite_command(const struct conf *conf, const char *name, struct report *report)
         return REFUSE("run this command on the leader, '%s'",
             conf->cluster.nodes[cluster.leader].name);
     if (cluster.nodes[guest].is_running)
-        return REFUSE("'%s' runs. To replace its machine, stop that node first", name);
+        return REFUSE("'%s' is running. To replace its machine, stop that node first", name);
     return invite_print(conf, own, guest, report);
 }

@@ -92,11 +92,11 @@ describe_state(const struct cluster *self, unsigned node)
     if (is_ahead(self, node) && self->leader != NO_NODE)
         return json_string("ahead: has acknowledged changes that the leader lacks");
     if (cluster_has_other_key(self, node))
-        return json_string("has another cluster key than the leader");
+        return json_string("its cluster key differs from the leader's");
     if (cluster_is_complete(self, node))
         return json_string("complete");
     if (is_ahead(self, node) && self->nodes[node].served_alone)
-        return json_string("ahead: has answered changes as a single server");
+        return json_string("ahead: has accepted changes as a single server");
     if (self->leader == NO_NODE)
         return json_string("incomplete; cannot lead");
     return self->nodes[node].left == 0
@@ -147,7 +147,7 @@ print_nodes(const struct run *self, bool wants_json)
                 cluster_is_complete(cluster, node), "fault", fault));
     }
     for (size_t i = 0; i < json_array_size(silent) && !wants_json; i++)
-        printf("The member %s of etcd does not answer.\n",
+        printf("The etcd member %s does not answer.\n",
             json_string_value(json_array_get(silent, i)));
     if (wants_json && json_dumpf(all, stdout, 0) == 0)
         putchar('\n');
@@ -165,7 +165,7 @@ cluster_check(const struct conf_cluster *conf, struct report *report)
     json_t *silent = outcome == DONE ? find_silent_members(&self) : NULL;
 
     if (json_array_size(silent) > 0)
-        outcome = REFUSE("the member %.200s of etcd does not answer",
+        outcome = REFUSE("the etcd member %.200s does not answer",
             json_string_value(json_array_get(silent, 0)));
     json_decref(silent);
     etcd_free(&self.etcd);
@@ -242,7 +242,7 @@ check_promotion(const struct run *self, struct report *report)
         promotion.any_node_has_files |= cluster->nodes[node].has_files;
     action = safeguard_promotion(promotion);
     if (action == PROMOTION_NOT_RUNNING)
-        return REFUSE("'%s' does not run; start the node first", name);
+        return REFUSE("'%s' is not running; start it first", name);
     if (action == PROMOTION_EMPTY)
         return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run there: "
                       "knarr recover",
@@ -254,9 +254,9 @@ check_promotion(const struct run *self, struct report *report)
                       "node. The other nodes and the backups would set such changes aside. To keep "
                       "the files of '%s', add --accept-loss",
             name, name);
-    return REFUSE("'%s' may lack acknowledged changes: all changes since the node was last "
-                  "complete. The other nodes and the backups would set "
-                  "these changes aside. Start the missing nodes, or add --accept-loss",
+    return REFUSE("'%s' may lack acknowledged changes: all changes since it was last up to date. "
+                  "The other nodes and the backups would set these changes aside. Start the "
+                  "missing nodes, or add --accept-loss",
         name);
 }
 
@@ -298,7 +298,7 @@ impose_leader(struct run *self, struct report *report)
         return REFUSED;
     if (!loses_nothing(cluster, self->node))
         text_advice(stderr,
-            "Changes since this node was last complete may be lost. Other nodes and backups set "
+            "Changes since this node was last up to date may be lost. Other nodes and backups set "
             "such files aside. A worker that was revoked since then has access again: see knarr "
             "backup list --workers");
     cluster->record.version = newest_version(cluster);
@@ -359,8 +359,8 @@ await_leader(struct run *self, struct report *report)
                 return DONE;
     }
     ask_etcd(self, forget_successor, report);
-    return REFUSE("'%s' does not serve after %d s; see its log", self->conf->nodes[self->node].name,
-        CHANGE_MS / 1000);
+    return REFUSE("'%s' is still not serving after %d s; see its log",
+        self->conf->nodes[self->node].name, CHANGE_MS / 1000);
 }
 
 static enum outcome

@@ -20,9 +20,7 @@ print_applied(const struct knarr_result *result)
             text_advice(stdout,
                 "files and copies are moved in the background; to wait: knarr config apply --wait");
         else
-            printf("%" PRIu64
-                   " files and copies were not where the rules put them, and are moved\n",
-                result->count);
+            printf("%" PRIu64 " files and copies were moved to follow the rules\n", result->count);
         return;
     }
     json_open(&json, NULL, '{');

@@ -22,7 +22,7 @@ config_is_rule(const char *key)
 void
 config_advise_apply(void)
 {
-    call_notice("existing files leave a place only after: knarr config apply --wait");
+    call_notice("existing files stay where they are until you run: knarr config apply --wait");
 }
 
 /* Print the verdict's note `same_disk` as a warning.  Needs no running server. */

@@ -23,11 +23,11 @@ print_explained(void *context, const struct knarr_explained *explained)
     if (explained->is_directory)
         puts("  a directory; for its files, unless another rule matches:");
     else
-        printf("  %s of %s\n", explained->exists ? "a file" : "a file, not there yet,",
+        printf("  %s of %s\n", explained->exists ? "a file" : "a new file",
             size_text(explained->size, size));
     text_line(stdout, "read      %s", explained->read);
     if (*explained->redirect)
-        text_line(stdout, "kept      not on the primary, by %s", explained->redirect);
+        text_line(stdout, "kept      not on the primary, because of %s", explained->redirect);
     if (explained->required == 0)
         printf("write     waits for no backup\n");
     else

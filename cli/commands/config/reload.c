@@ -74,7 +74,7 @@ print_reload_result(const struct reload_output *output)
     else if (output->restarts > 0)
         call_failed("this needs a restart of the server; nothing was changed");
     else if (output->changes == 0 && !options.json)
-        puts("nothing is different");
+        puts("nothing has changed");
     return output->problems > 0 ? EXIT_USAGE : output->restarts > 0 ? EXIT_FAILED : EXIT_DONE;
 }
 

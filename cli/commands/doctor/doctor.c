@@ -167,7 +167,7 @@ static void
 check_as_client(const struct conf *conf, struct checks *checks)
 {
     checks_warn(checks, "Workspace", "for all checks, run: knarr doctor",
-        "%s belongs to another user, so only the server's findings follow", conf->workspace);
+        "%s belongs to another user, so only the server's own status follows", conf->workspace);
     doctor_check_health(conf, checks);
 }
 

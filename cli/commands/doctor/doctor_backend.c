@@ -117,8 +117,8 @@ static void
 report_unread(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
     char *remedy = memory_print(
-        "the backups hold the files that these maps named: list them with `knarr verify`. "
-        "Then remove the maps: find %s -name '" METAFILE_ASIDE "*' -delete",
+        "the backups still have the files that this metadata named: list them with `knarr verify`. "
+        "Then remove the metadata: find %s -name '" METAFILE_ASIDE "*' -delete",
         shell_word(place).text);
 
     checks_warn(doctor->checks, label, remedy, "unreadable metadata files of OpenViking: %" PRIu64,
@@ -167,13 +167,14 @@ check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const
         checks_pass(doctor->checks, label, "none in %" PRIu64 " names%s", found.names, part);
         return;
     }
-    remedy = memory_print("to remove stages and deleted trees, start the server. Temporaries can "
-                          "be removed while no server runs: find %s -name '" BACKEND_TEMPORARY
-                          "*' -prune -exec rm -rf {} +",
+    remedy = memory_print(
+        "to remove unfinished writes and deleted directories, start the server. You can remove "
+        "temporary files while no server is running: find %s -name '" BACKEND_TEMPORARY
+        "*' -prune -exec rm -rf {} +",
         shell_word(backend->place).text);
     checks_warn(doctor->checks, label, remedy,
-        "left by a crash%s: temporaries: %" PRIu64 ", stages: %" PRIu64, part, found.temporaries,
-        found.stages);
+        "left by a crash%s: temporary files: %" PRIu64 ", unfinished writes: %" PRIu64, part,
+        found.temporaries, found.stages);
     free(remedy);
 }
 
@@ -223,8 +224,7 @@ check_space(struct tested *self)
             LEAST_PERCENT);
     else if (space.free_files < LEAST_FILES)
         checks_warn(checks, label,
-            "remove files there, or make the file system anew with more "
-            "inodes (mkfs.ext4 -N)",
+            "remove files there, or recreate the file system with more inodes (mkfs.ext4 -N)",
             "%s free, but only %" PRIu64 " inodes", size, space.free_files);
     else
         checks_pass(checks, label, "%s free", size);
@@ -342,11 +342,10 @@ check_identity(struct tested *self)
         checks_fail(doctor->checks, label,
             "correct the path if it is wrong; else follow the advice above", "%s", report.text);
     else if (self->result->place.marker.id[0])
-        checks_pass(doctor->checks, label, "marked as %s", self->result->place.marker.id);
+        checks_pass(doctor->checks, label, "in use, with the ID %s", self->result->place.marker.id);
     else
-        checks_pass(doctor->checks, label, "not marked yet, and %s",
-            self->result->place.is_empty ? "empty"
-                                         : "there are files in it, which are not replicated");
+        checks_pass(doctor->checks, label, "not in use yet, and %s",
+            self->result->place.is_empty ? "empty" : "has files that are not replicated");
 }
 
 static void
@@ -357,8 +356,8 @@ check_shape(struct tested *self)
 
     label_of(self, "encryption", label);
     if (place_check_shape(&self->result->place, &self->args, &report) != DONE)
-        checks_fail(self->doctor->checks, label, "follow the advice above, or use another place",
-            "%s", report.text);
+        checks_fail(self->doctor->checks, label,
+            "follow the advice above, or use another directory or bucket", "%s", report.text);
     else
         checks_pass(self->doctor->checks, label, "%s, as configured",
             self->conf->is_encrypted ? "encrypted" : "plain");

@@ -169,8 +169,8 @@ remedy_of(enum cause cause)
 {
     switch (cause) {
     case CAUSE_PERMISSION_DENIED:
-        return "run the command above; otherwise check the rights there (chown, chmod) and whether "
-               "the file system is read-only";
+        return "run the command above; otherwise check the permissions there (chown, chmod) and "
+               "whether the file system is read-only";
     case CAUSE_NO_SPACE:
     case CAUSE_TOO_LARGE: return "free some space there, or move the directory to a larger disk";
     case CAUSE_NOT_A_DIRECTORY:

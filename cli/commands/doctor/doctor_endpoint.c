@@ -29,8 +29,7 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
         checks_pass(checks, label, "%s is free", endpoint);
     else if (errno == EADDRINUSE)
         checks_fail(checks, label,
-            "stop the program that has it ('ss -ltnp' names it), or "
-            "configure another port",
+            "stop the program that uses it ('ss -ltnp' names it), or configure another port",
             "%s is in use by another program", endpoint);
     else
         checks_fail(checks, label, "correct the address", "cannot listen at %s: %s", endpoint,
@@ -40,9 +39,8 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 
 /* ---- HTTP -------------------------------------------------------------------------------- */
 
-static const char http_remedy[] =
-    "stop the program that has the port ('ss -ltnp' names it), or set "
-    "server.port; then run: knarr config reload";
+static const char http_remedy[] = "stop the program that uses the port ('ss -ltnp' names it), or "
+                                  "set server.port; then run: knarr config reload";
 
 static size_t
 on_header(char *bytes, size_t size, size_t count, void *is_knarr)
@@ -96,8 +94,8 @@ try_http(struct doctor *doctor)
             (unsigned) http->port);
     else if (doctor->is_running && fd >= 0 && http->port > 0)
         checks_warn(doctor->checks, "HTTP",
-            "look for http_off and http_ended: see the server's log", "nobody serves %s://%s:%u",
-            scheme, http->host, (unsigned) http->port);
+            "look for http_off and http_ended: see the server's log",
+            "nothing is listening at %s://%s:%u", scheme, http->host, (unsigned) http->port);
     else if (fd >= 0)
         checks_pass(doctor->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
             (unsigned) http->port);
@@ -174,7 +172,7 @@ report_expiry(struct doctor *doctor, const char *label, const char *file, int64_
     else if (left_s / DAY_S < TLS_RENEWAL_DAYS)
         checks_warn(doctor->checks, label, remedy, "%s expires within two weeks", file);
     else
-        checks_pass(doctor->checks, label, "the certificate has %d more days",
+        checks_pass(doctor->checks, label, "the certificate is valid for %d more days",
             (int) (left_s / DAY_S));
 }
 
@@ -213,13 +211,13 @@ try_s3_port(struct doctor *doctor)
         close(fd);
     if (is_free && doctor->is_running && s3->port > 0)
         checks_warn(doctor->checks, "S3 API", "run knarr config reload, and see the server's log",
-            "nobody serves %s", s3->listen);
+            "nothing is listening at %s", s3->listen);
     else if (fd >= 0)
         checks_pass(doctor->checks, "S3 API", "%s %s", s3->listen,
             is_free ? "is free" : "accepts connections");
     else
         checks_fail(doctor->checks, "S3 API",
-            "stop the program that has the port ('ss -ltnp' names it), or set s3_api.listen", "%s",
+            "stop the program that uses the port ('ss -ltnp' names it), or set s3_api.listen", "%s",
             report.text);
 }
 

@@ -116,7 +116,7 @@ doctor_check_start(struct doctor *self)
     if (child.end == CHILD_TIMED_OUT)
         checks_warn(self->checks, "Server",
             "start the server. The first start reads all existing files",
-            "the checks of a start have not ended after %d s", START_MS / 1000);
+            "the startup checks have not finished after %d s", START_MS / 1000);
     else if (child.end == CHILD_CRASHED)
         checks_fail(self->checks, "Server", "please report this", "the check crashed");
 }

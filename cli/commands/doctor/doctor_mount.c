@@ -124,7 +124,7 @@ doctor_check_mount(struct doctor *doctor, const struct resolved_path *resolved, 
         checks_warn(doctor->checks, label, "mount it, or correct the path",
             "%s is in /etc/fstab, and nothing is mounted there", point);
     else if (point)
-        checks_warn(doctor->checks, label, "mount the disk, if there is to be one",
+        checks_warn(doctor->checks, label, "if a disk belongs there, mount it",
             "nothing is mounted at %s", point);
     free(point);
 }

@@ -139,10 +139,12 @@ are_places_apart(struct doctor *self)
             if (!are_one_place(self, a, b) && !are_one_store(self, one, other))
                 continue;
             is_apart = false;
-            checks_fail(self->checks, "Places",
-                "give each backup its own place; if a place was copied on purpose, remove the file "
-                ".knarr-place from the copy",
-                "'%s' and '%s' have the same place", one->name, other->name);
+            checks_fail(self->checks, "Locations",
+                "give each backup its own directory or bucket prefix; if you copied one on "
+                "purpose, remove the file .knarr-place from the copy",
+                "'%s' and '%s' use the same directory or bucket prefix, or one is a copy of the "
+                "other",
+                one->name, other->name);
         }
     return is_apart;
 }
@@ -158,7 +160,7 @@ finish_places(void *context)
 
     self->checks->is_child = true;
     if (!self->is_running && are_places_apart(self))
-        checks_pass(self->checks, "Places", "each backend has its own");
+        checks_pass(self->checks, "Locations", "the primary and each backup have their own");
     for (size_t i = 0; i <= self->conf->backup_count; i++)
         if (self->results[i].is_checked)
             scaffold_remove(&self->results[i].scaffold, place_at(self->conf, i)->place);

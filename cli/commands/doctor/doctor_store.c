@@ -135,7 +135,7 @@ doctor_check_lifecycle(struct doctor *doctor, const struct backend_args *args, c
             rules.archiving);
     if (!rules.expiry[0] && !rules.archiving[0])
         checks_pass(doctor->checks, label,
-            "no rule removes present objects, or makes objects unreadable");
+            "no rule removes current objects, or makes objects unreadable");
 }
 
 void
@@ -146,7 +146,7 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args, ui
                          "NoncurrentDays as in keep_days";
     struct s3_retention keeping;
     struct report report;
-    char lock[96] = "no Object Lock is seen";
+    char lock[96] = "no Object Lock was found";
 
     if (s3_examine_retention(args, &keeping, &report) != DONE) {
         checks_warn(doctor->checks, label,

@@ -148,7 +148,7 @@ build_workspace(struct doctor *self)
     struct report report;
 
     if (scaffold_build(&scaffold, self->directory, &report) == DONE)
-        checks_pass(self->checks, "Workspace", "%s can be made; it is not there yet",
+        checks_pass(self->checks, "Workspace", "%s does not exist yet, and can be created",
             self->conf->workspace);
     else
         checks_fail(self->checks, "Workspace", remedy_of(report.cause), "%s", report.text);
@@ -232,9 +232,9 @@ report_journal(struct doctor *self, const struct wal_found *found)
 {
     if (found->torn_bytes > 0)
         checks_warn(self->checks, "Journal",
-            "start the server: the start discards these bytes, and keeps every acknowledged write",
+            "start the server: it discards these bytes, and keeps every acknowledged write",
             "%" PRIu64 " records; the last stop was a crash, and %" PRIu64
-            " bytes at the end are of a write that was not finished",
+            " bytes at the end belong to an unfinished write",
             found->records, found->torn_bytes);
     else
         checks_pass(self->checks, "Journal", "%" PRIu64 " records, the last one number %" PRIu64,

@@ -165,7 +165,7 @@ watch_external(struct call *call, const char *word, struct local_settings *local
     read_local_settings(local, word, &folders);
     folder = local->directory ? find_directory(&folders, local->directory) : NULL;
     if (code == EXIT_DONE && !folder)
-        code = call_failed("%s is no watched folder. To add it: knarr folder add --external %s",
+        code = call_failed("%s is not a watched folder. To add it: knarr folder add --external %s",
             word, shell_word(word).text);
     else if (code == EXIT_DONE)
         code = watch(call, folder->uri, local);
@@ -229,7 +229,7 @@ judge_flush(const struct folders *first, const struct folder *folder)
     const bool is_healthy = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
 
     if (folder->state.watcher == WATCHER_SILENT)
-        return call_failed("%s may have unsent changes: its watcher does not run",
+        return call_failed("%s may have unsent changes: its watcher is not running",
             folder->directory);
     if (!is_flushed(first, folder))
         return call_failed("%s still has unsent changes", folder->directory);
@@ -288,8 +288,8 @@ print_losses(const struct folder *folder)
         uint64_t named;
 
         text_line(stdout,
-            "%s lacks or excludes these paths of %s, or has other content. The watcher would "
-            "remove or replace:",
+            "These paths are missing, excluded or different in %s. If you accept that, they are "
+            "removed or replaced in %s:",
             folder->directory, folder->uri);
         named = print_lines(folder->held_paths);
         if (named < state->held)
@@ -297,8 +297,8 @@ print_losses(const struct folder *folder)
     }
     if (state->lost > 0) {
         text_line(stdout,
-            "%" PRIu64
-            " files of %s were removed or replaced. Their versions would expire. The directories:",
+            "%" PRIu64 " files of %s were removed or replaced. If you accept that, their versions "
+            "can expire. They were in these directories:",
             state->lost, folder->directory);
         print_lines(folder->lost_in);
     }
@@ -326,8 +326,8 @@ print_losses_json(const struct folder *folder)
     json_open(&json, NULL, '{');
     json_text(&json, "directory", folder->directory);
     json_text(&json, "uri", folder->uri);
-    json_number(&json, "held", folder->state.held);
-    print_lines_json(&json, "held_paths", folder->held_paths);
+    json_number(&json, "waiting", folder->state.held);
+    print_lines_json(&json, "waiting_paths", folder->held_paths);
     json_number(&json, "lost", folder->state.lost);
     print_lines_json(&json, "lost_in", folder->lost_in);
     json_close(&json, '}');
@@ -360,7 +360,7 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
         accepted.count > 0) {
         print(accepted.at);
         text_line(notes,
-            "Accepted. Backups with keep_days keep the earlier versions for their term.");
+            "Accepted. Backups with keep_days keep the earlier versions for that many days.");
     }
     folders_fini(&accepted);
     return call_end(&result);

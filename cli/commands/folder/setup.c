@@ -150,9 +150,8 @@ check_rights(const struct contents *contents, const char *directory, uid_t user)
     if (!contents->is_complete)
         return call_failed("%s cannot be examined", directory);
     if (*contents->unreadable)
-        return call_failed(
-            "the watcher's user %s cannot read %s. Change its rights, leave it out with "
-            "--exclude, or add --external and run the watcher yourself",
+        return call_failed("the watcher's user %s cannot read %s. Change its permissions, leave it "
+                           "out with --exclude, or add --external and run the watcher yourself",
             entry ? entry->pw_name : "", contents->unreadable);
     return EXIT_DONE;
 }
@@ -189,8 +188,8 @@ check_space(const struct conf *conf, uint64_t bytes)
         bytes <= folder_free_bytes(&space))
         return EXIT_DONE;
     return call_failed(
-        "the primary holds a second copy of the folder, and needs %s of space. %s has "
-        "only %s beyond its last %d %%. Free some space, or exclude files",
+        "the primary holds a second copy of the folder, and needs %s of space. %s has only %s, "
+        "apart from a reserve of %d %%. Free some space, or exclude files",
         size_text(bytes, needed), conf->primary.place,
         size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT);
 }
@@ -353,8 +352,8 @@ print_added(const struct conf *conf, const struct new_folder *folder)
             shell_word(folder->directory).text);
     fflush(stdout);
     if (!may_keep_versions(conf))
-        call_notice("warning: removals follow, and no backup keeps versions. Add a backup, or set "
-                    "keep_days");
+        call_notice("warning: files that you delete from the folder are deleted everywhere, "
+                    "because no backup keeps versions. Add a backup, or set keep_days");
 }
 
 const struct conf_folder *
@@ -549,7 +548,7 @@ run_folder_remove(struct call *call)
         if (watch_is_named(word, old->folders[i].path, old->folders[i].uri))
             folder = &old->folders[i];
     if (old && !folder)
-        revision.code = call_failed("%s is no watched folder; see knarr folder list", word);
+        revision.code = call_failed("%s is not a watched folder; see knarr folder list", word);
     if (folder && revision.server.knarr)
         revision.code = check_loss(revision.server.knarr, folder);
     if (folder && revision.code == EXIT_DONE) {

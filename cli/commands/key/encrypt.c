@@ -143,12 +143,12 @@ print_end(const struct conversion *self, bool is_complete)
                            "and run again: knarr key encrypt%s",
             is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
-        call_notice("some places still have the old key, so keep that key. When these places are "
-                    "back, run knarr key encrypt");
+        call_notice("some backups still use the old key, so keep it. When they are back, run knarr "
+                    "key encrypt");
         return EXIT_DONE;
     }
-    call_notice("the server accepts only encrypted files, but some places are not finished. When "
-                "these places are back, run again: knarr key encrypt");
+    call_notice("the server accepts only encrypted files, but some backups are not fully encrypted "
+                "yet. When they are back, run again: knarr key encrypt");
     return is_forced ? EXIT_DONE : EXIT_FAILED;
 }
 

@@ -113,7 +113,7 @@ request_restart(struct conversion *self, bool is_trial)
         if (outcome == KNARR_DONE)
             asked_ms = clock_ms();
         if (clock_ms() > asked_ms + EXEC_MS && !call_workspace_is_locked(self->conf)) {
-            call_failed("the server has ended; see the server's log. Start the server, and run "
+            call_failed("the server has stopped; see the server's log. Start the server, and run "
                         "knarr key encrypt");
             return RESTART_FAILED;
         }

@@ -37,9 +37,9 @@ static enum outcome
 refuse_unfinished(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "the workspace is not as a clean stop of knarr leaves it. Start knarr while all backups "
-        "are reachable, run `knarr wait`, let a `knarr config apply` end, stop knarr, and run "
-        "`knarr openviking export` again");
+        "knarr was not stopped cleanly, or had work left. Start knarr while all backups are "
+        "reachable, run `knarr wait`, let a `knarr config apply` end, stop knarr, and run `knarr "
+        "openviking export` again");
 }
 
 /*

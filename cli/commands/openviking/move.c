@@ -67,9 +67,8 @@ is_movable(struct move *self)
             conf->primary.place);
     if (access(move_text(self, "%s/.knarr/catalog.db", conf->workspace), F_OK) == 0)
         return MOVE_FAIL(self,
-            "knarr has served %s in OpenViking's place. Run `knarr openviking export`, and then "
-            "rename the "
-            "directory .knarr",
+            "knarr has served %s instead of OpenViking. Run `knarr openviking export`, and then "
+            "rename the directory .knarr",
             conf->workspace);
     if (conf->encrypts && !conf->keys)
         return MOVE_FAIL(self, "the root key is missing; see `encryption` in %s", self->file);
@@ -123,7 +122,7 @@ wait_for_backups(struct move *self)
         knarr_status(self->knarr, NULL, NULL, count_failing, NULL, &failing, &result);
         stalls = result_is_done(&result, &ignored) && failing == 0 ? 0 : stalls + 1;
     }
-    return MOVE_FAIL(self, "a backup does not take the files; see knarr status --config %s",
+    return MOVE_FAIL(self, "a backup does not accept the files; see knarr status --config %s",
         shell_word(self->knarr_file).text);
 }
 

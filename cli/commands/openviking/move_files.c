@@ -158,7 +158,7 @@ send_redirected(struct copy *self, const char *path, const json_t *targets)
             free(former.place);
         }
     return is_sent ||
-        MOVE_FAIL(self->move, "no target delivers the redirected file %s: %s", path,
+        MOVE_FAIL(self->move, "cannot read the redirected file %s from any backup: %s", path,
             move_text(self->move, "%s", self->report->text));
 }
 

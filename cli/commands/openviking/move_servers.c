@@ -250,7 +250,7 @@ servers_resume_openviking(struct move *self)
     if (how->is_stopped && !await_port(http->host, port, child))
         return MOVE_FAIL(self, "OpenViking does not answer at port %u; see its log",
             (unsigned) port);
-    puts(listens(http->host, port) ? "OpenViking runs." : "Now start OpenViking as usual.");
+    puts(listens(http->host, port) ? "OpenViking is running." : "Now start OpenViking as usual.");
     return true;
 }
 

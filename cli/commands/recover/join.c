@@ -258,7 +258,7 @@ accept_workspace(struct recovery *self)
     free(program);
     return status == 0 ? DONE
                        : recovery_refuse(self,
-                             "the settings are in place. Remove the cause, run knarr backup accept "
+                             "the settings are written. Fix the cause, run knarr backup accept "
                              "primary, and start the server");
 }
 

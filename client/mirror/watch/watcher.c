@@ -222,17 +222,18 @@ describe(const struct watcher *self, const struct message_folder_report *m,
         remedy_escape(example, sizeof example, m->held_paths.at);
         snprintf(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
-            " %s that the folder lacks or has with other content, such as %.*s",
+            " %s that the folder lacks or has changed, such as '%.*s'",
             self->top,
-            self->guarded ? "is new, recovered or without its disk"
-                          : "has lost many files while nobody watched",
+            self->guarded ? "is new or is not mounted, or the server was recovered"
+                          : "has lost many files while it was not watched",
             differing, differing == 1 ? "path" : "paths", (int) strcspn(example, "\n"), example);
         return HEALTH_FOLDER_DIFFERS;
     }
     if (excluded > 0) {
         remedy_escape(example, sizeof example, self->excluded->path);
         snprintf(text, FOLDER_TROUBLE_BYTES,
-            "the excludes have changed, and %" PRIu64 " excluded %s held in the copy, such as %s",
+            "the excludes have changed, and %" PRIu64
+            " excluded %s still in the copy, such as '%s'",
             excluded, excluded == 1 ? "path is" : "paths are", example);
         return HEALTH_FOLDER_EXCLUDES_CHANGED;
     }
@@ -517,10 +518,10 @@ ask_for_folder(struct watcher *self)
     knarr_result_clear(&result);
     folder = self->started.at;
     if (self->started.count != 1)
-        copy_fail(plan, "%s is no watched folder; see knarr folder list", uri);
+        copy_fail(plan, "%s is not a watched folder; see knarr folder list", uri);
     else if (directory && strcmp(folder->directory, directory) != 0)
-        copy_fail(plan, "the server names %s instead of %s, so the watcher ends", folder->directory,
-            directory);
+        copy_fail(plan, "the server names %s instead of %s, so the watcher stops",
+            folder->directory, directory);
     else if (directory && !folder->state.is_external)
         copy_fail(plan, "the server itself watches %s", folder->directory);
     return plan->has_failed ? NULL : folder;

@@ -30,7 +30,7 @@ only_rules_that_reach_the_place_count(void)
         uint64_t version_days;
     } rows[] = {
         { "no rule", .rules = "" },
-        { "no filter", RULE(EXPIRES), .expiry = "'r' expires present objects after 30 days" },
+        { "no filter", RULE(EXPIRES), .expiry = "'r' expires current objects after 30 days" },
         { "an empty prefix", FILTERED("<Prefix/>"), .expiry = "30" },
         { "a prefix that ends in a name", FILTERED(XML(Prefix, "my/pl")), .expiry = "30" },
         { "a part of the place", FILTERED(XML(Prefix, "my/place/a")), .expiry = "30" },

@@ -137,7 +137,7 @@ def one_node(rig):
     rig.stop(leader)
     rig.stop(other)
     until(lambda: not refusal(lambda: rig.read(last, "file")), "the last node answers reads")
-    has(refusal(lambda: put(rig, last, "file")), "needs two complete nodes")
+    has(refusal(lambda: put(rig, last, "file")), "must reach two nodes")
     same(rig.read(last, "file"), b"old")
     rig.start_node(other)
     rig.write("file", b"new")

@@ -233,7 +233,7 @@ def capacity(rig, service, proxies):
             put("away/%d" % number)
         raise AssertionError("the disks take any amount")
     except OSError as error:
-        has(str(error), "no space left", "wait for the backup store")
+        has(str(error), "no space left", "wait for backup 'store'")
     rig.client(leader).put(io.BytesIO(b"1"), "small")
     same((rig.state()["term"], rig.log(leader).count("node_incomplete")), (1, 0))
     rig.stop(leader)

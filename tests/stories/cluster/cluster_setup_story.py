@@ -157,7 +157,7 @@ def refused_init(rig):
     same(ann.files("a"), before)
     ann.knarr("a", "backup", "remove", "disk")
     before = ann.files("a")
-    has(ann.init(etcd=ann.etcd + ",http://127.0.0.1:1", code=1), "http://127.0.0.1:1", "each member of etcd must answer")
+    has(ann.init(etcd=ann.etcd + ",http://127.0.0.1:1", code=1), "http://127.0.0.1:1", "every etcd member must answer")
     has(ann.init(etcd="a:2379", code=1), "not a URL")
     has(ann.init("--dir", "other", code=1), "keeps its directory")
     has(ann.init("--etcd-ca", "ov.conf", code=2), "https://")
@@ -182,7 +182,7 @@ def refused_restart(rig):
     conf["storage"]["agfs"]["backups"] = {"items": [{"name": "cache", "backend": "memory"}]}
     with open(rig.path("a/ov.conf"), "w") as file:
         json.dump(conf, file)
-    has(ann.init(code=1), "another change", "is as before")
+    has(ann.init(code=1), "another change", "was not changed")
     same(json.loads(content_of(rig.path("a/ov.conf"))), conf)
     ann.knarr("a", "config", "reload")
     same(ann.join_all(ann.init()), "a")

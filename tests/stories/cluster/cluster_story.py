@@ -39,7 +39,7 @@ def from_a_single_server(rig):
     same((rig.await_complete(), os.stat(rig.file("b", "of-b")).st_ino), ("b", inode))
     rig.start_node("a")
     until(lambda: "not from this cluster" in rig.knarr("cluster", "status"), "a node with other files stays out")
-    has(rig.knarr("doctor", at="c", code=1), "the node 'a' is incomplete")
+    has(rig.knarr("doctor", at="c", code=1), "the node 'a' does not have all changes")
     same(os.listdir(rig.file("a", "")), ["of-a"])
     rig.stop("a")
     rig.replace_disk("a")
@@ -195,8 +195,8 @@ def wrong_key(rig):
     rig.write("secret", b"x")
     replace(rig.path("cluster.key"), "another key, which is long enough for a cluster")
     rig.start_node("c")
-    has(rig.knarr("cat", "secret", at="c", code=1), "'c' has another cluster key than the leader")
-    has(rig.knarr("cluster", "status"), "has another cluster key")
+    has(rig.knarr("cat", "secret", at="c", code=1), "'c' does not have the same cluster key as the leader")
+    has(rig.knarr("cluster", "status"), "its cluster key differs")
     assert not os.path.exists(rig.file("c", "secret"))
 
 

@@ -74,7 +74,7 @@ def snapshot(directory):
 def fresh(site):
     site.configure()
     checks = examine(site, 0)
-    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Places",
+    for label in ("Config", "Workspace", "Journal", "Catalog", "Primary", "Backup b1", "Locations",
                   "Disk"):
         same(checks[label]["status"], "PASS", checks[label])
     same(checks["Backup b1 disk"]["status"], "WARN", "both are on one disk here")
@@ -96,7 +96,7 @@ def crashed(site):
     site.write("viking://resources/a", "a", "--wait")
     site.stop(signal.SIGKILL)
     before = snapshot(site.path("data/.knarr"))
-    has(finds(site, "Catalog", "PASS", "known backups: 1")["Backup b1 identity"]["detail"], "marked as")
+    has(finds(site, "Catalog", "PASS", "known backups: 1")["Backup b1 identity"]["detail"], "in use, with the ID")
     same(snapshot(site.path("data/.knarr")), before)
 
 
@@ -384,12 +384,12 @@ def by_its_server(site):
     site.write("viking://resources/a", "a", "--wait")
     finds(site, "Backup b1", "PASS", "the server says: idle, pending: 0")
     site.knarr("backup", "pause", "b1")
-    finds(site, "Backup b1", "WARN", "b1 is paused")
+    finds(site, "Backup b1", "WARN", "backup 'b1' is paused")
     site.knarr("backup", "resume", "b1")
     site.steer("control", "put fail refused invalid_path path=refused")
     site.write("viking://resources/refused", "r")
     until(lambda: site.status()["state"] == "stalled", "stalled")
-    finds(site, "Backup b1", "FAIL", "b1 is stalled", "was told to fail")
+    finds(site, "Backup b1", "FAIL", "backup 'b1' is stalled", "was told to fail")
     site.steer("control", "all down")
     site.write("viking://resources/b", "b")
     until(lambda: site.status()["state"] == "down", "the backup is down")
@@ -431,7 +431,7 @@ def by_marker(site):
     fill(site)
     shutil.copytree(site.path("b1"), site.path("b2"))
     site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))])
-    finds(site, "Backup b2 identity", "FAIL", "is the place of 'b1'")
+    finds(site, "Backup b2 identity", "FAIL", "belongs to backup 'b1'")
 
 
 def other_place(site):
@@ -472,11 +472,11 @@ def stale_temporaries(site):
     for name in ("file", ".knarr~3"):
         with open(site.path(trash, name), "w"):
             pass
-    checks = finds(site, "Primary leftovers", "WARN", "temporaries: 3", "stages: 1")
+    checks = finds(site, "Primary leftovers", "WARN", "temporary files: 3", "unfinished writes: 1")
     same(checks["Backup b1 leftovers"]["status"], "PASS")
     fix = checks["Primary leftovers"]["fix"]
     subprocess.run(fix[fix.index("find /"):], shell=True, check=True)
-    finds(site, "Primary leftovers", "WARN", "temporaries: 0", "stages: 1")
+    finds(site, "Primary leftovers", "WARN", "temporary files: 0", "unfinished writes: 1")
     site.start()
     until(lambda: not os.path.exists(site.path("data/viking/.knarr-stage")), "stages are removed")
     site.stop()
@@ -487,7 +487,7 @@ def leftover_trash(site):
     site.configure()
     fill(site)
     os.makedirs(site.path("b1/.knarr~187aa8b5c0ffee00/sub"))
-    finds(site, "Backup b1 leftovers", "WARN", "temporaries: 1")
+    finds(site, "Backup b1 leftovers", "WARN", "temporary files: 1")
     site.start()
     until(lambda: not os.path.exists(site.path("b1/.knarr~187aa8b5c0ffee00")), "the backup opens its place")
     site.stop()

@@ -219,7 +219,7 @@ def versions(site):
     same(site.stop(), 0)
     os.remove(site.path("keys/master.key.retired"))
     site.start()
-    has(site.knarr("key", "audit", code=1), "that no root key opens")
+    has(site.knarr("key", "audit", code=1), "a root key that the server does not have")
     check(site)
     rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     has(site.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
@@ -324,7 +324,7 @@ def drilled_manifest(site):
     os.remove(site.path("b1/.knarr-place"))
     has(site.refused("drill"), "a scan follows")
     until(lambda: site.run("status", "--check").returncode == 1, "the scan misses the marker")
-    has(site.knarr("status", "--check", code=1), "b1 is down")
+    has(site.knarr("status", "--check", code=1), "backup 'b1' is down")
 
 
 def beyond_the_sample(site):

@@ -70,23 +70,23 @@ def by_a_command(site):
 def by_hand(site):
     watching(site, {**MANY, **MINE})
     edit_by_hand(site, "d?/")
-    has(site.refused("wait"), "4 excluded paths are held")
+    has(site.refused("wait"), "4 excluded paths are still in the copy")
     has(site.knarr("folder", "list"), "waiting")
     edit_by_hand(site)
     same(copied(site), sorted({**MANY, **MINE}))
     with stopped(site):
         site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
     make(site, {"new": b"n"})
-    has(site.refused("wait"), "4 excluded paths are held")
-    has(check(site), "take the exclude back", "knarr folder accept " + URI)
-    has(site.run("folder", "accept", "source").stdout.decode(), "excludes", "d0", "d3")
+    has(site.refused("wait"), "4 excluded paths are still in the copy")
+    has(check(site), "undo the change of the excludes", "knarr folder accept " + URI)
+    has(site.run("folder", "accept", "source").stdout.decode(), "excluded", "d0", "d3")
     assert all(os.path.exists(on(site, "primary", name)) for name in [*MANY, "new"])
     site.knarr("folder", "accept", "source", "--yes")
     same(copied(site), [*MINE, "new"])
     edit_by_hand(site)
     same(copied(site), sorted({**MANY, **MINE, "new": b""}))
     edit_by_hand(site, "d?/")  # the earlier consent is used up
-    has(site.refused("wait"), "4 excluded paths are held")
+    has(site.refused("wait"), "4 excluded paths are still in the copy")
     site.knarr("folder", "add", "source", "--exclude", "d?/", "--yes")
     same(copied(site), [*MINE, "new"])
 
@@ -96,7 +96,7 @@ def new_count(site):
     site.knarr("folder", "add", "source", "--exclude", "d?/", "--yes")
     same(copied(site), [*MINE])
     remove(site, "mine")
-    await_finding(site, "5 files were removed or replaced, in mine")
+    await_finding(site, "5 files were removed or replaced in 'mine'")
 
 
 def renames(site):
@@ -104,7 +104,7 @@ def renames(site):
     rename(site, "src", "build")
     same(copied(site), ["build/b.c", "x/c.log", "y/d.log"])
     edit_by_hand(site, "/build/*.o", "/?/*.log")
-    has(site.refused("wait"), "2 excluded paths are held")
+    has(site.refused("wait"), "2 excluded paths are still in the copy")
     rename(site, "x", "logs")
     remove(site, "y")
     same(copied(site), ["build/b.c", "logs/c.log"])

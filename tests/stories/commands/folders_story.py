@@ -162,10 +162,10 @@ def commands(site):
         has(site.knarr("backup", "list"), "b1", site.path("b1"))
     has(site.knarr("folder", "remove", "source"), "Its copy stays")
     until(lambda: not children(site), "the watcher ends")
-    has(site.refused("folder", "remove", "source"), "is no watched folder")
+    has(site.refused("folder", "remove", "source"), "is not a watched folder")
     site.write(URI + "/later", "the only copy")
     site.knarr("folder", "add", "source", URI, "--exclude", "cache/")
-    await_finding(site, "such as later")
+    await_finding(site, "such as 'later'")
 
 
 def wait_covers_the_folder(site):
@@ -332,8 +332,8 @@ def external(site):
     assert not os.path.exists(on(site, "primary", "d.tmp"))
     watcher.terminate()
     same(watcher.wait(), 0)
-    await_finding(site, "the watcher has ended", "knarr folder watch " + site.path("source"))
-    has(site.refused("wait"), "its watcher does not run")
+    await_finding(site, "its watcher has stopped", "knarr folder watch " + site.path("source"))
+    has(site.refused("wait"), "its watcher is not running")
     watcher = start_watcher(site)
     await_ok(site)
     site.knarr("folder", "remove", URI)
@@ -361,7 +361,7 @@ def lag_in_a_restore(site):
     until(lambda: not any(lag()), "the lag has ended")
     watcher.terminate()
     watcher.wait()
-    await_finding(site, "the watcher has ended")
+    await_finding(site, "its watcher has stopped")
     until(lambda: any(lag()), "the recovery point has the lag")
     has(restored(), "the watcher has lagged since 2")
 
@@ -398,7 +398,7 @@ def first_comparison(site):
     site.knarr("put", "-r", "old", URI)
     make(site, {**MANY, "data": b"empty", "large": os.urandom(2 * MIB), "kind": b"k", "touched": b"t", "new": b"n"})
     site.knarr("folder", "add", "source", URI)
-    await_finding(site, "4 paths that the folder lacks or has with other content")
+    await_finding(site, "4 paths that the folder lacks or has changed")
     make(site, {"data": b"still empty", "d0/f0": b"a new edit"})
     rename(site, "new", "only")
     arrives(site, "d0/f0", b"a new edit")
@@ -406,7 +406,7 @@ def first_comparison(site):
     assert all(content_of(on(site, "primary", name)) == stored[name] for name in ("data", "large", "kind/x", "only"))
     listed = site.knarr("folder", "accept", "source", code=1)
     same(sorted(line.strip() for line in listed.splitlines()[1:]), ["data", "kind", "large", "only"])
-    for path in json.loads(site.run("folder", "accept", URI, "--json").stdout)["held_paths"]:
+    for path in json.loads(site.run("folder", "accept", URI, "--json").stdout)["waiting_paths"]:
         has(listed, path)
     has(site.knarr("folder", "accept", URI, "--yes"), listed, "Accepted")
     mirrored(site)
@@ -480,12 +480,12 @@ def missed_removals(site):
         remove(site, "d0", "cache")
         make(site, {"d1/f1": b"an edit", "new": b"n"})
         rename(site, "d2", "moved")
-    await_finding(site, "while nobody watched", "1 path", "such as d0")
+    await_finding(site, "while it was not watched", "1 path", "such as 'd0")
     has(site.refused("wait"), "is not complete")
     same((content_of(on(site, "primary", "d1/f1")), os.path.exists(on(site, "primary", "d2"))), (b"an edit", False))
     make(site, {name: MANY[name] for name in MANY if name.startswith("d0/") and name != "d0/f0"})
     remove(site, "d3/f3")
-    has(site.refused("wait"), "such as d0/f0")  # the last file of a slow recovery is not given up
+    has(site.refused("wait"), "such as 'd0/f0'")  # the last file of a slow recovery is not given up
     assert not os.path.exists(on(site, "primary", "d3/f3"))
     make(site, {"elsewhere": MANY["d0/f0"]})
     is_exact(site)
@@ -499,7 +499,7 @@ def daily_life(site):
     is_exact(site)
     with stopped(site):
         remove(site, "tuesday.sql")
-    await_finding(site, "such as tuesday.sql")
+    await_finding(site, "such as 'tuesday.sql'")
     make(site, {"dump.part": b"wednesday"})
     arrives(site, "dump.part", b"wednesday")
     rename(site, "dump.part", "wednesday.sql")
@@ -568,7 +568,7 @@ def census_of_many(site):
     is_exact(site)  # 400 of 1,601 files
     with stopped(site):
         remove(site, "twin")
-    await_finding(site, "402 files were removed or replaced, in a, b")
+    await_finding(site, "402 files were removed or replaced in 'a' and 'b'")
     make(site, {"again/" + name: files[name] for name in files if name.startswith("a/")})
     is_exact(site)
 
@@ -728,7 +728,7 @@ def remedy_keeps_edits(site):
     await_finding(site, "knarr get -r %s %s --ignore-existing" % (URI, site.path("source")))
     site.knarr("get", "-r", URI, "source", "--ignore-existing")
     assert tree(site.path("source")) == {b"thesis": b"friday", b"only": b"o"}
-    await_finding(site, "1 path that the folder lacks", "such as thesis")
+    await_finding(site, "1 path that the folder lacks", "such as 'thesis'")
 
 
 def unusual_changes(site):
@@ -757,7 +757,7 @@ def after_a_restore(site):
         os.remove(site.path("source", name))
         site.knarr("recover")
         site.start()
-        await_finding(site, "such as " + name)
+        await_finding(site, "such as '" + name)
         same(content_of(on(site, "primary", name)), MANY[name])
         site.knarr("folder", "accept", "source", "--yes")
         mirrored(site)
@@ -776,7 +776,7 @@ def large_loss(site):
     has(site.knarr("status", "--check"), "OK")  # new files do not count, and a busy file counts once
     before = moment(site)
     shutil.rmtree(site.path("source/build"))
-    await_finding(site, "were removed or replaced, in build")
+    await_finding(site, "were removed or replaced in 'build'")
     site.in_sync()
     site.stop()
     site.start()
@@ -943,7 +943,7 @@ def small_disk(site):
         site.knarr("folder", "add", "source", URI)
         site.in_sync()
         os.rename(site.path("big"), site.path("source/big"))
-        has(site.refused("wait"), "no space beyond the last 5 %")
+        has(site.refused("wait"), "apart from a reserve of 5 %")
         space = os.statvfs(site.path("data"))
         assert 0.04 < space.f_bavail / space.f_blocks < 0.3, space
         site.write("viking://resources/other", "clients still have space")
@@ -1035,7 +1035,7 @@ def mounts(site):
         if restarts:
             make(site, {"disk/stray": b"s"})
             site.start()
-        await_finding(site, "without its disk", "2 paths")
+        await_finding(site, "is not mounted", "2 paths")
         arrives(site, "d0/f0", b"edit %d" % restarts)
     same([content_of(on(site, "primary", "disk/" + name)) for name in ("only", "stray")], [b"o", b"on the disk"])
     make(site, {"only": b"edited elsewhere"}, "disk")

@@ -325,7 +325,7 @@ def own_places(site):
         has(done.stderr.decode(), *(name + " is left out" for name in ("b1", "data/viking", "data/.knarr")))
     same(sorted(site.on_primary()), ["copy/data/mine", "copy/log", "first"])
     for top in ("link/b1", "data/viking/default/resources"):
-        has(site.refused("put", "-r", top, URI), "is in a directory of knarr")
+        has(site.refused("put", "-r", top, URI), "one of knarr's own directories")
     has(site.knarr("put", "-r", on(site, "b1", "data"), "recovered"), "1 sent")
 
 

@@ -102,7 +102,7 @@ def files_with_server(site):
             done = site.run(*words, timeout=SOON_SECONDS)
             same(done.returncode, 1, words)
             has((done.stdout + done.stderr).decode(), "far", "does not answer")
-        has(site.knarr("backup", "prune", "far"), "no file to prune")
+        has(site.knarr("backup", "prune", "far"), "nothing to prune")
         site.servers[-1].kill()
         far.answer()  # a call that the file system has already taken outlives kill -9
         site.stop(signal.SIGKILL)
@@ -119,9 +119,9 @@ def hangs_at_the_start(site):
         site.start()
         site.write("viking://resources/a", "a")
         until(lambda: site.status("far")["state"] == "down", "down", SOON_SECONDS)
-        has(site.status("far")["reason"], "disk/far does not answer since ")
+        has(site.status("far")["reason"], "disk/far has not answered for ")
         has(site.refused("write", "viking://resources/b", "--content", "b", "--wait", "--timeout", "1"),
-            "disk/far does not answer since ")
+            "disk/far has not answered for ")
         has(site.logged(), "backup_down backup=far")
         far.answer()
         site.in_sync(SOON_SECONDS)

@@ -172,11 +172,11 @@ def travels(pauses):
         same(site.stop(), 0)
         clock_story.start(site, "+6d")
         becomes(site, "away")
-        has(site.knarr("status", "--check", "--max-lag", "60"), "OK: ", "b1 is away since " + since)
+        has(site.knarr("status", "--check", "--max-lag", "60"), "OK: ", "backup 'b1' is away since " + since)
         until(lambda: all(line in subprocess.getoutput("curl -s http://127.0.0.1:%d/metrics" % port) for line in (
             'state="away"} 1', 'state="down"} 0', "knarr_ok 1", 'knarr_storage_healthy{storage="b1"} 1')), "the metrics")
         clock_story.set_clock(site, "+8d")
-        has(site.knarr("status", "--check", code=1), "b1 is down", "away since " + since, "was due back")
+        has(site.knarr("status", "--check", code=1), "backup 'b1' is down", "away since " + since, "was due back")
         site.refused("wait", "--timeout", "0.5")
         has(site.refused("drill"), "'b1' was not seen")
         os.rename(site.path("bag"), site.path("usb"))
@@ -202,7 +202,7 @@ def never_complete(site):
     site.knarr("config", "reload")
     becomes(site, "idle")
     site.knarr("backup", "pause", "b1")
-    has(becomes(site, "down"), "away_days do not count, because the backup lacks older files")
+    has(becomes(site, "down"), "away_days does not apply, because the backup lacks older files")
 
 
 def broken(site):

@@ -166,7 +166,7 @@ def explained(site):
 
     begin(site, "once")
     has(site.knarr("config", "explain", ROOT + "once/deep"), "a directory", "excluded by excludes[0]: FilePathPolicy")
-    has(site.knarr("config", "explain", ROOT + "at-b/x"), "not on the primary, by redirects[1]: FilePathPolicy")
+    has(site.knarr("config", "explain", ROOT + "at-b/x"), "not on the primary, because of redirects[1]: FilePathPolicy")
     same([receivers(ROOT + name) for name in ("", "once/x", "once-more/x", "Once/x", "x/once/x", "theirs/x", "at-b")],
          ["ab", "a", "ab", "ab", "ab", "ab", "b"])
     same((receivers("s3://scratch/x"), receivers(ROOT + "theirs/x", "--account", "other")), ("a", "a"))

@@ -205,7 +205,7 @@ def taken_port(site):
         until(lambda: "http_off" in site.logged(), "the warning is in the log")
         reason = "cannot listen at 127.0.0.1 port %d: Address already in use" % port
         has(site.logged(), reason)
-        until(lambda: "the HTTP API does not serve: " + reason in site.run("doctor").stdout.decode(), "doctor has the problem")
+        until(lambda: "the HTTP API is not available: " + reason in site.run("doctor").stdout.decode(), "doctor has the problem")
     site.knarr("config", "reload")
     same(read(await_gateway(site), A), "without HTTP")
     has(site.knarr("doctor", name="knarrd"), "http://127.0.0.1:%d answers" % port)

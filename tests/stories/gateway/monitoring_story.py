@@ -156,11 +156,11 @@ def tables(site):
 
     def with_error():
         found = ask(site, "GET", "/api/v1/observer/system").result()
-        return found if found["errors"] and "b2 is down" in found["errors"][0] else None
+        return found if found["errors"] and "backup 'b2' is down" in found["errors"][0] else None
 
     system = until(with_error, "the errors name b2")
     same(system["is_healthy"], False)
-    has(system["errors"][0], "b2 is down")
+    has(system["errors"][0], "backup 'b2' is down")
     same((system["components"]["b1"]["is_healthy"], system["components"]["b2"]["has_errors"]), (True, True))
     rows = [[cell.strip() for cell in line.split("|")] for line in system["components"]["queue"]["status"].splitlines()]
     total = dict(zip(rows[1], next(row for row in rows if "TOTAL" in row)))

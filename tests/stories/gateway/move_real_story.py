@@ -105,7 +105,7 @@ def journey(installation, program):
     work(installation, "otter")
     check(installation, "otter")
 
-    has(installation.init(), "OpenViking runs")
+    has(installation.init(), "OpenViking is running")
     check(installation, "otter")
     waits_for_the_backup(installation)
     commit_sessions(installation)
@@ -123,7 +123,7 @@ def journey(installation, program):
     when_free(installation, "POST", "content/reindex", {"uri": TOP})
     has(found(installation, "late"), "late.md")
 
-    has(installation.detach(), "OpenViking runs")
+    has(installation.detach(), "OpenViking is running")
     installation.kill("knarr")
     check(installation, "otter", "heron")
     write(installation, TOP + "back.md", "back")

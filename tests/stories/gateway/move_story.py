@@ -67,7 +67,7 @@ def there_and_back(site):
     with installed(site) as installation:
         old, conf = tree(installation.data + "/viking"), content_of(installation.conf)
         installation.start(installation.home + "/openviking-server")
-        has(installation.init(), "verified 5 files", "no backup is on another disk", "OpenViking runs")
+        has(installation.init(), "verified 5 files", "no backup is on another disk", "OpenViking is running")
         same((content_of(installation.home + "/ready"), content_of(installation.conf + ".before-knarr")), (b"s3", conf))
         same(installation.settings()["vlm"], {"api_key": "${HOME}"})
         same(json.loads(content_of(installation.own))["storage"]["agfs"]["knarr"]["openviking_config"], os.path.realpath(installation.conf))
@@ -79,7 +79,7 @@ def there_and_back(site):
 
         installation.knarr("write", "s3://openviking/acme/new.md", "--content", "new")
         assert "Stopping" not in installation.init()
-        has(installation.detach(), "verified 6 files", "OpenViking runs")
+        has(installation.detach(), "verified 6 files", "OpenViking is running")
         same(installation.settings()["storage"]["agfs"], json.loads(conf)["storage"]["agfs"])
         same((content_of(installation.home + "/ready"), installation.settings()["encryption"]["enabled"]), (b"local", True))
         for name, content in {**FILES, REDIRECTED: b"book", "acme/new.md": b"new"}.items():
@@ -94,7 +94,7 @@ def failed_move(site):
         conf = content_of(installation.conf)
         installation.start(installation.home + "/openviking-server")
         os.rename(installation.data + "/_backups", installation.data + "/away")
-        has(installation.init(code=1), "book.pdf", "OpenViking runs")
+        has(installation.init(code=1), "book.pdf", "OpenViking is running")
         os.rename(installation.data + "/away", installation.data + "/_backups")
         put(installation.data + "/viking/_system/accounts.json", b"damage")
         has(installation.init(code=1), "accounts.json")
@@ -318,7 +318,7 @@ def crashed_saver(site):
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(installation.started["knarr"]), "knarrd"])), signal.SIGKILL)
         site.conf = installation.own
         until(lambda: site.run("status", "--check").returncode or time.sleep(1), "the check fails")
-        has(installation.knarr("status", "--check", code=1), "saves OpenViking's index has ended")
+        has(installation.knarr("status", "--check", code=1), "saves OpenViking's index has stopped")
 
 
 if __name__ == "__main__":

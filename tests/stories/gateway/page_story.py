@@ -97,7 +97,7 @@ def operates(site):
         shows(tab, "#primary", site.path("data/viking"), "Files\n1\n", "5 B", "Free space", "not yet")
         colours = {agrees(site, tab, "OK")}
         tab.find_element(By.NAME, "usb").send_keys(" ")
-        shows(tab, "h1", "usb is paused")
+        shows(tab, "h1", "Backup 'usb' is paused")
         colours.add(agrees(site, tab, "OK"))
         press(tab, " ")  # the button has kept the focus
         shows(tab, "h1", "Everything is everywhere")
@@ -116,7 +116,7 @@ def away(site):
     site.in_sync()
     with browser(site) as tab:
         click(tab, "[value=pause]")
-        shows(tab, "h1", "usb is away")
+        shows(tab, "h1", "Backup 'usb' is away")
         agrees(site, tab, "OK")
         click(tab, "[value=resume]")
         shows(tab, "h1", "Everything is everywhere")
@@ -230,16 +230,16 @@ def down(site):
         shows(tab, "h1", "Everything is everywhere")
         site.steer("control", "put fail refused invalid_path path=10:30")
         site.write("viking://resources/report 10:30", "a")
-        shows(tab, "h1", "nas is stalled")
+        shows(tab, "h1", "Backup 'nas' is stalled")
         shows(tab, "#problems", "viking://resources/report 10:30: ", "knarr backup retry")
         site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
         site.steer("control", "all down")
         site.write("viking://resources/b.txt", "12345")
-        shows(tab, "h1", "nas is down")
+        shows(tab, "h1", "Backup 'nas' is down")
         shows(tab, "#detail", "was told to fail")
-        shows(tab, "#problems", "nas is down", "Try again")
+        shows(tab, "#problems", "Backup 'nas' is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
         until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
         has(text(tab, "#hour-begin"), "min ago")
@@ -259,12 +259,12 @@ def cache_is_no_backup(site):
     with browser(site) as tab:
         shows(tab, "#detail", "Both backups have every change")
         site.knarr("backup", "pause", "usb")
-        shows(tab, "h1", "usb is paused")
+        shows(tab, "h1", "Backup 'usb' is paused")
         site.knarr("backup", "resume", "usb")
         site.steer("control", "all down")
         site.write("viking://resources/a.txt", "a")
         shows(tab, "h1", "2 problems")
-        shows(tab, "#problems", "usb is down", "nas is down")
+        shows(tab, "#problems", "Backup 'usb' is down", "Backup 'nas' is down")
 
 
 def with_rules(site):

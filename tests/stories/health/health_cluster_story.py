@@ -75,13 +75,13 @@ def missing_nodes(rig):
         member = "http://" + rig.address("c", "etcd")
         rig.stop("c", "etcd")
         has(expect(rig, "etcd_member_down", member), "start that member")
-        has(rig.knarr("cluster", "status"), member + " of etcd does not answer")
+        has(rig.knarr("cluster", "status"), "etcd member %s does not answer" % member)
         until(lambda: member in receiver.next().text, "the message")
         rig.start_etcd("c")
         ends_ok(rig)
         until(lambda: "healthy again" in receiver.next().title, "the all-clear")
     rig.stop("c")
-    has(expect(rig, "node_incomplete", "c"), "start the node c")
+    has(expect(rig, "node_incomplete", "c"), "start the node 'c'")
     rig.stop("b")
     has(expect(rig, "leader_alone"), "start the missing nodes")
     for name in "bc":
@@ -98,7 +98,7 @@ def no_leader(rig):
     with notify(rig, "a") as receiver:
         for name in "bc":
             rig.stop(name, "etcd")
-        has(expect(rig, "no_leader", "", "etcd"), "start the missing nodes and members of etcd")
+        has(expect(rig, "no_leader", "", "etcd"), "start the missing nodes and etcd members")
         has(receiver.next().text, "UNHEALTHY: the cluster has no leader")
         for name in "bc":
             rig.start_etcd(name)

@@ -134,7 +134,7 @@ def no_recovery_point(site):
         expect(site, "copies_failing", "b1", "space")
         site.knarr("rm", "old", "--wait")
         put(site, "late", os.urandom(7 * MIB))
-        has(expect(site, "no_recovery_point", "b1"), "free space on b1")
+        has(expect(site, "no_recovery_point", "b1"), "free some space")
         os.remove(site.path("small/filler"))
         ends_ok(site)
 

@@ -101,7 +101,7 @@ def snapshots(site):
         move_story.put(it.data + move_story.INDEX, b"of an OpenViking that started too early", 0o644)
         site.conf = it.own
         server = site.start()
-        has(expect(site, "snapshots_failing", "", "knarr openviking attach"), "remove the cause")
+        has(expect(site, "snapshots_failing", "", "knarr openviking attach"), "fix the cause")
         it.init()
         ends_ok(site)
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(server.pid), "knarrd"])), signal.SIGKILL)

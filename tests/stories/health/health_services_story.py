@@ -94,7 +94,7 @@ def broken_program(site):
     os.chmod(site.steer("failing", "#!/bin/sh\nexit 3\n"), 0o755)
     os.rename(site.path("failing"), site.path("bin/knarr-gateway"))
     site.knarr("config", "reload")
-    expect(site, "api_down", "HTTP API", "keeps ending, last with status 3")
+    expect(site, "api_down", "HTTP API", "keeps stopping, most recently with status 3")
     until(lambda: is_refused(port), "no client waits at the port")
     os.rename(shutil.copy(gateway, site.path("working")), site.path("bin/knarr-gateway"))
     site.knarr("config", "reload")

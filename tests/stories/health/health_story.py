@@ -105,7 +105,7 @@ def refused_start(site):
     encryption_story.begin(site)
     put(site, "a", b"x")
     same(site.stop(), 0)
-    for lost, words in ("keys", "A new key opens none"), ("data/viking", "where files were"), ("data", "is new and empty"):
+    for lost, words in ("keys", "A new key cannot open"), ("data/viking", "where the primary's files were"), ("data", "is new and empty"):
         os.rename(site.path(lost), site.path("unmounted"))
         expect_refusal(site, "start_refused", words)
         shutil.rmtree(site.path(lost), ignore_errors=True)
@@ -123,7 +123,7 @@ def refused_first_start(site):
     os.makedirs(at(site, PRIMARY))
     site.steer(at(site, PRIMARY, "plain"), "x")
     for _ in "without a key", "with the key that the start has made":
-        expect_refusal(site, "start_refused", "is not encrypted")
+        expect_refusal(site, "start_refused", "are not encrypted")
 
 
 def closed_directories(site):
@@ -434,7 +434,7 @@ def last_backup_of_a_folder(is_running):
 def same_disk(site):
     """The disk is mounted while the server runs."""
     begin(site, backup("b1", site.path("usb/b1")))
-    has(expect(site, "same_disk", "b1"), "mount the disk of b1")
+    has(expect(site, "same_disk", "b1"), "a disk of its own, mount it")
     site.knarr("backup", "pause", "b1")
     shutil.rmtree(site.path("usb"))
     with Mounted(site, "usb", 16 * MIB):

@@ -76,7 +76,7 @@ def end(life):
 def check_refusal(life, reason):
     """A change may fail only if the change needs content that is damaged, or is redirected to an absent backup."""
     life.transcript.append("    refused: " + reason)
-    if not life.has_damage and not (life.has_done("redirect") and "kept elsewhere" in reason):
+    if not life.has_damage and not (life.has_done("redirect") and "redirected to a backup" in reason):
         life.fail("change is refused", reason)
 
 

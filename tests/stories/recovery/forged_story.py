@@ -322,7 +322,7 @@ def plain_versions_after_a_restore(site):
     marker = site.path("a/.knarr-place")
     replace(marker, content_of(marker).decode().replace("encrypted 1", "encrypted 2"))
     restore()
-    has(site.refused("cat", "file", "--at", before), "no right MAC")
+    has(site.refused("cat", "file", "--at", before), "cannot be authenticated")
 
 
 def forged_version(site):
@@ -345,7 +345,7 @@ def forged_version_beside_server(site):
     site.start()
     done = site.run("ls", ROOT, "--at", then)
     same(sorted(done.stdout.decode().split()), sorted(FILES))
-    has(done.stderr.decode(), "'c' was not seen", "no right MAC", "--from c")
+    has(done.stderr.decode(), "'c' was not seen", "cannot be authenticated", "--from c")
 
 
 def hidden_version(site):

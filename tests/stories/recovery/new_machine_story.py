@@ -186,7 +186,7 @@ def refusals(site):
     replace(site.path("no.key"), "my password")
     os.makedirs(site.path("photos/2026"))
     for words, reason in (((), "the backup is encrypted"), (("--key", "wrong.key"), "not the root key of the backup"),
-                          (("--key", "no.key"), "is no root key"), (("--key", key, "--dir", "photos"), "has other files"),
+                          (("--key", "no.key"), "is not a root key"), (("--key", key, "--dir", "photos"), "has other files"),
                           (("--key", key, "--to", "photos"), "has files"), (("--key", key, "--to", "a/in"), "contains")):
         has(recover(site, *words, code=1), reason)
         assert not os.path.exists(site.path("machine")) and not os.path.exists(site.path("a/in"))

@@ -330,7 +330,7 @@ def pruned(site):
     has(site.knarr("backup", "prune", "b", "--yes"), "2 files are removed from 'b'")
     site.in_sync()
     same(tree(site.path("b")), whole)
-    has(site.knarr("backup", "prune", "b"), "'b' has no file to prune")
+    has(site.knarr("backup", "prune", "b"), "nothing to prune on 'b'")
 
 
 def pruned_with_care(site):

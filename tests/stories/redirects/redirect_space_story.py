@@ -55,7 +55,7 @@ def slow_target(site):
         done = site.run("put", large, "more%d.mp4" % number)
         if done.returncode:
             break
-    has(done.stderr.decode(), "no space left", "wait for the backup store: the backup is paused")
+    has(done.stderr.decode(), "no space left", "wait for backup 'store': the backup is paused")
     site.knarr("put", small, "small.txt")
     site.knarr("backup", "resume", "store")
     site.knarr("put", large, "again.mp4")

@@ -164,7 +164,7 @@ def unreadable_directory(site):
     site.configure([old, new])
     same(json.loads(site.knarr("config", "reload", "--json"))["status"], "done")
     until(lambda: {"a", "z/c"} <= set(files_in(site.path("new/default/resources"))), "all else is copied", 30)
-    has(site.refused("config", "apply", "--wait"), "may not look at 1 files", "viking://resources/shut")
+    has(site.refused("config", "apply", "--wait"), "no permission to read 1 files", "viking://resources/shut")
     has(site.status("new")["reason"], "shut")
     same(site.status("old")["pending"], 0)
     same(set(files_in(site.path("old/default/resources"))), {"a", "shut/b", "z/c"})

@@ -145,9 +145,9 @@ def keys_that_do_not_fit(site):
     os.chmod(key, 0o644)
     start_is_refused(site, "encryption.local.key_file", "others could read the key file", "chmod 600")
     os.rename(key, key + ".away")
-    start_is_refused(site, "the key file", "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "the key file", "is missing, and the files in", "are encrypted")
     os.unlink(site.path("data/viking/backend_meta.json"))
-    start_is_refused(site, "the key file", "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "the key file", "is missing, and the files in", "are encrypted")
     replace(key, os.urandom(32).hex())
     os.chmod(key, 0o600)
     start_is_refused(site, "encrypted with another root key")
@@ -157,13 +157,13 @@ def keys_that_do_not_fit(site):
     with open(site.conf) as file:
         conf = file.read().replace('"encryption": {"enabled": false}', '"excludes": []')
     site.write_conf(conf)
-    start_is_refused(site, "what is stored at", "is encrypted, and the configuration says that it is not")
+    start_is_refused(site, "are encrypted, but encryption is off")
 
 
 def no_new_key(site):
     needs_no_worker("a start does not wait for workers")
     def makes_none(where):
-        has(site.refused("key", "init"), site.path(where), "is encrypted", "Bring back your copy of the key")
+        has(site.refused("key", "init"), site.path(where), "are encrypted", "Bring back your copy of the key")
         site.refused("key", "rotate")
         same(os.listdir(site.path("keys")), [])
 
@@ -178,7 +178,7 @@ def no_new_key(site):
     shutil.rmtree(site.path("data/.knarr"))
     makes_none("data")
     shutil.rmtree(site.path("data"))
-    start_is_refused(site, site.path("sealed"), "is encrypted")
+    start_is_refused(site, site.path("sealed"), "are encrypted")
     makes_none("sealed")
     os.remove(site.path("sealed/backend_meta.json"))
     makes_none("sealed")
@@ -193,10 +193,10 @@ def from_plain(site):
     site.in_sync()
     same(site.stop(), 0)
     configure(site, backup("sealed", site.path("sealed")))
-    start_is_refused(site, "is not encrypted, and the configuration says that it is", "run knarr key encrypt")
+    start_is_refused(site, "are not encrypted, but encryption is on", "run knarr key encrypt")
     os.unlink(site.path("data/viking/backend_meta.json"))
     for _ in range(2):  # without backend_meta.json, each start inspects the files
-        start_is_refused(site, "is not encrypted, and the configuration says that it is")
+        start_is_refused(site, "are not encrypted, but encryption is on")
     configure(site, backup("sealed", site.path("sealed")), knarr={"legacy_plaintext": "allow"})
     site.start()
     put(site, "new", 4, "x", "--wait")

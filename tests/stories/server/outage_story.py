@@ -99,7 +99,7 @@ def monitored(site):
     for i in range(5):
         site.write(A + str(i), "x")
     until(lambda: site.status()["state"] == "down", "down")
-    has(check(site, 1), "UNHEALTHY: b1 is down, 5 pending", "was told to fail")
+    has(check(site, 1), "UNHEALTHY: backup 'b1' is down, 5 pending", "was told to fail")
     site.steer("control", "change slow 600000")
     until(lambda: site.status()["state"] != "down" or site.status()["lag_ms"] > 1000, "slow")
     has(check(site, 1, "--max-lag", "0.1"), "b1 is ")

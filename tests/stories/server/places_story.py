@@ -101,7 +101,7 @@ def primary_is_away(site):
     os.makedirs(site.path("data/viking/lost+found"))
     start_is_refused(site, "there is nothing at")
     shutil.copytree(site.path("away/default"), site.path("data/viking/default"))
-    start_is_refused(site, "are other files than before", "knarr backup accept primary")
+    start_is_refused(site, "holds different files than before", "knarr backup accept primary")
     same(site.run("backup", "accept", "primary").returncode, 0)
     site.start()
     same(site.knarr("read", ROOT + "a"), "one")
@@ -413,7 +413,7 @@ def photos(site):
     site.configure([backup("b", site.path("b"), **READS)])
     site.start()
     site.write(ROOT + "a", "one")
-    await_down(site, "b", "that are not knarr's", "Choose an empty directory")
+    await_down(site, "b", "that knarr did not write", "Choose an empty directory")
     same(tree(site.path("b")), {b"2019": None, b"2019/a.jpg": b"mine"})
 
 
@@ -428,7 +428,7 @@ def beside_photos(site):
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
     site.write(ROOT + "a", "one")
-    await_down(site, "b", "that are not knarr's")
+    await_down(site, "b", "that knarr did not write")
     for when in ("without our account", "beside our account"):
         site.knarr("backup", "accept", "b")
         site.in_sync()
@@ -563,8 +563,8 @@ def swapped(site):
     with_one_write(site, *both)
     site.configure([backup("b1", site.path("p2")), backup("b2", site.path("p1"))])
     site.start()
-    await_down(site, "b1", "is the place of 'b2'")
-    await_down(site, "b2", "is the place of 'b1'")
+    await_down(site, "b1", "belongs to backup 'b2'")
+    await_down(site, "b2", "belongs to backup 'b1'")
 
 
 def set_back(site):

@@ -134,7 +134,7 @@ def explained(site):
     """Before the write, and after the release. A read counts as a redirect hit."""
     redirecting(site, ZIP)
     has(site.knarr("config", "explain", ROOT + "a.zip"), "read      primary",
-        "kept      not on the primary, by redirects[0]: FileExtensionPolicy '(pdf|zip)'",
+        "kept      not on the primary, because of redirects[0]: FileExtensionPolicy '(pdf|zip)'",
         "rest  excluded by redirects[0]")
     put(site, "a.zip", 3)
     await_released(site, "a.zip")
@@ -180,7 +180,7 @@ def only_holder_is_down(site):
     await_released(site, "a.zip")
     site.steer("one.control", "all down")
     same(files(site), {"a.zip": 3, "a.txt": 3})
-    has(site.refused("read", ROOT + "a.zip"), "kept elsewhere", "UNAVAILABLE")
+    has(site.refused("read", ROOT + "a.zip"), "redirected to a backup", "UNAVAILABLE")
     same(site.knarr("read", ROOT + "a.txt"), "xxx")
     put(site, "b.txt", 3)
     site.refused("get", "-r", ROOT, site.path("got"))
@@ -198,7 +198,7 @@ def a_target_that_is_not_configured_any_more(site):
     site.configure([backup("rest", site.path("rest"))])
     site.start()
     same(files(site), {"a.zip": 3})
-    has(site.refused("read", ROOT + "a.zip"), "kept by one, which is not configured any more")
+    has(site.refused("read", ROOT + "a.zip"), "no longer configured", "('one')")
 
 
 def lose(site, name):
@@ -227,7 +227,7 @@ def accept_of_the_only_holder(site):
     lose(site, "two")
     same(accept(site, "two"), "")
     os.rename(site.path("one"), site.path("one.lost"))
-    has(accept(site, "one"), "redirected files are where 'one' was, and nowhere else: 1, such as", "--yes")
+    has(accept(site, "one"), "of 'one' has the only copy of 1 redirected", "--yes")
     same(accept(site, "one", "--yes"), "")
     site.start()
     same(files(site), {"a.zip": 3})

@@ -283,7 +283,7 @@ def lone_piece(site, service):
                 same(site.run(*piece).stdout == source[offset:offset + length], True, "%s from %d" % (name, offset))
                 spoil = corrupt_at(offset + length // 2)
                 proxy.choose_fault = lambda method, path: spoil if method == "GET" and path.endswith(name) else None
-                has(site.refused(*piece), "is not what is there")
+                has(site.refused(*piece), "does not match its checksum")
                 proxy.choose_fault = lambda method, path: None
             same(site.stop(), 0)
 
@@ -588,7 +588,7 @@ def by_two_addresses(site, service):
     site.configure([store(service), other])
     done = site.run("doctor", name="knarrd")
     same(done.returncode, 1)
-    has(done.stdout.decode(), "'store' and 'other' have the same place")
+    has(done.stdout.decode(), "'store' and 'other' use the same directory or bucket prefix")
     same(objects(service, "openviking/"), {})
     site.configure([store(service), {**other, "s3": {**other["s3"], "prefix": "elsewhere"}}])
     same(site.run("doctor", name="knarrd").returncode, 0)

@@ -82,8 +82,8 @@ def no_new_key(site):
     vault.is_sealed = False
     kept = vault.secrets[SECRET]
     vault.secrets[SECRET] = kept + [None]  # deleted
-    start_is_refused(site, "is missing, and what is stored at", "is encrypted")
-    has(site.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
+    start_is_refused(site, "is missing, and the files in", "are encrypted")
+    has(site.refused("key", "init"), "is missing, and the files in", "are encrypted")
     vault.secrets[SECRET] = kept + [{"encrypted_root_key": "!"}]
     start_is_refused(site, "there is no encrypted root key in secret/" + SECRET)
     vault.secrets[SECRET] = kept

@@ -109,7 +109,7 @@ def at_once(site):
     refused = site.start_client("config", "set", "knarr.envelope", "v1")
     same([command.wait() for command in (*commands, refused)], [0] * 6 + [1])
     same(sorted(item["name"] for item in json.loads(content_of(site.conf))["storage"]["agfs"]["backups"]["items"]), list("abcdef"))
-    has(site.knarr("config", "reload"), "nothing is different")
+    has(site.knarr("config", "reload"), "nothing has changed")
 
 
 def settings(site):
@@ -164,7 +164,7 @@ def invited_worker(site):
     site.start()
     with socket.create_server(("", 0)) as taken:
         words = "backup", "add", "eu", "--worker", "--port", str(taken.getsockname()[1])
-        has(unchanged(site, *words), "is as before")
+        has(unchanged(site, *words), "was not changed")
     has(unchanged(site, *words, "--host", "a b", code=2), "address")
     line = site.knarr(*words, "--host", "localhost").strip()
     has(site.knarr("backup", "add", "us", "--worker", "--host", "localhost"), "knarr1:us@localhost:" + words[-1])
@@ -224,7 +224,7 @@ def lost_holder(site):
     same(site.knarr("read", "a.zip"), "zip")
     site.knarr("backup", "remove", "one", "--lost")
     has(site.refused("read", "a.zip"), "kept by one")
-    has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
+    has(site.knarr("status", "--check", code=1), "no longer in use ('one') has the only copy", "a.zip")
     site.knarr("backup", "add", "one", "one")
     until(lambda: site.run("read", "a.zip").stdout == b"zip", "the file is back")
     until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
@@ -235,7 +235,7 @@ def start_without_holder(site):
     same(site.stop(), 0)
     site.configure([backup("rest", site.path("rest"))])
     site.start()
-    has(site.knarr("status", "--check", code=1), "one is not in use, and has the only copy", "a.zip")
+    has(site.knarr("status", "--check", code=1), "no longer in use ('one') has the only copy", "a.zip")
     has(site.knarr("drill", code=1), "a.zip")
     site.knarr("rm", "a.zip")
     until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")

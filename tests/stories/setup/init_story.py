@@ -96,10 +96,10 @@ def refusals(site):
         same(len([line for line in output.splitlines() if not line.startswith("Usage:")]), 1, output)
     same(tree(site.directory), before)
     os.symlink("nowhere", site.conf)
-    has(site.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    has(site.refused(*INIT, "--dir", "d"), "never overwrites a configuration")
     os.remove(site.conf)
     create(site, "ov.conf")
-    has(site.refused(*INIT, "--dir", "d"), "replaces no configuration")
+    has(site.refused(*INIT, "--dir", "d"), "never overwrites a configuration")
     same(content_of(site.conf), b"mine")
 
 

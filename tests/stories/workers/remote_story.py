@@ -216,7 +216,7 @@ def encrypted(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data"))
     os.remove(site.path("keys/master.key"))
-    has(site.refused("key", "init"), "is missing, and what is stored at", "is encrypted")
+    has(site.refused("key", "init"), "is missing, and the files in", "are encrypted")
 
 
 def moved_and_replaced(site):
@@ -620,11 +620,11 @@ def several_keys(site):
     same(listed("near"), [("near", keys[0][1])])
     site.knarr("backup", "revoke", "far", keys[1][1])
     same(listed("far"), [keys[0], keys[2]])
-    has(site.refused("backup", "revoke", "far", site.path("other")), "far has no such key")
+    has(site.refused("backup", "revoke", "far", site.path("other")), "'far' has no such key")
     has(site.knarr("backup", "list", "--workers"), keys[0][1] + "  far\n", keys[0][1] + "  near\n", keys[2][1] + "  far\n")
     site.knarr("backup", "revoke", "far")
     same(listed(), [("near", keys[0][1])])
-    has(site.refused("backup", "allow", "far..2", site.path("one"), code=2), "is not a name of a backup")
+    has(site.refused("backup", "allow", "far..2", site.path("one"), code=2), "is not a valid name for a backup")
 
 
 def both_have_keys(site):
