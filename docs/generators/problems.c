@@ -11,7 +11,8 @@ static const char introduction[] =
     "# Problems and notes\n\n"
     "This page is printed from `base/health/codes.def`.\n\n"
     "`knarr status`, `knarr status --check`, `knarr doctor`, the page, the metrics and the\n"
-    "notifications show [one list](../users/status.md#the-verdict). A problem fails the check. "
+    "notifications show [one list](../users/status.md#the-health-report). A problem fails the "
+    "check. "
     "A note does not.\n";
 
 static void

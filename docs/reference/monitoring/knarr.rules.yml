@@ -18,7 +18,7 @@ groups:
           summary: "knarr on {{ $labels.instance }}: {{ $labels.code }} {{ $labels.subject }}"
           description: "Remedy: {{ $labels.remedy }}. `knarr status` has the details."
 
-  # Early warnings from past values and free space, while the verdict may still be OK.
+  # Early warnings from past values and free space, while the health report may still be OK.
   - name: knarr-trends
     rules:
       - alert: KnarrQuorumMissed
