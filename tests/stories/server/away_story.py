@@ -163,7 +163,7 @@ def after_a_recovery(site):
     plug_in(site)
     stays_paused(site)
     said = wait(site, "--on", "usb", code=1)
-    assert "left and returned" not in said, said
+    assert "connected again" not in said, said
     site.knarr("backup", "resume", "usb")
     catches_up(site, "new")
 
