@@ -383,7 +383,7 @@ assess_backups(const struct health_facts *facts, struct health *health)
         add_no_backup(facts, health);
     else if (facts->excluded)
         add(health, HEALTH_EXCLUDED_EVERYWHERE, "", facts->excluded,
-            "some files are excluded from every backup");
+            "some excluded files have no backup at all");
 }
 
 /* ---- findings and folders ------------------------------------------------------------------ */

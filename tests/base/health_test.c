@@ -105,7 +105,7 @@ a_note_is_on_the_ok_line_and_a_name_cannot_break_the_line(void)
 
     check(strcmp(health_word(&health), "OK") == 0);
     check(strcmp(summary,
-              "1 backup, 2 pending; note: some files are excluded from every backup, "
+              "1 backup, 2 pending; note: some excluded files have no backup at all, "
               "such as viking://a?b?\xc3\xa4") == 0);
     free(summary);
     health_fini(&health);

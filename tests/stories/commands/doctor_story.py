@@ -393,7 +393,7 @@ def by_its_server(site):
     site.steer("control", "all down")
     site.write("viking://resources/b", "b")
     until(lambda: site.status()["state"] == "down", "the backup is down")
-    finds(site, "Backup b1", "FAIL", "b1 is ")
+    finds(site, "Backup b1", "FAIL", "backup 'b1' is ")
     has(site.knarr("verify", code=1), "b1: not seen: ")
 
 

@@ -102,7 +102,7 @@ def monitored(site):
     has(check(site, 1), "UNHEALTHY: backup 'b1' is down, 5 pending", "was told to fail")
     site.steer("control", "change slow 600000")
     until(lambda: site.status()["state"] != "down" or site.status()["lag_ms"] > 1000, "slow")
-    has(check(site, 1, "--max-lag", "0.1"), "b1 is ")
+    has(check(site, 1, "--max-lag", "0.1"), "backup 'b1' is ")
     site.steer("control", "")
     site.in_sync()
     check(site, 0)
