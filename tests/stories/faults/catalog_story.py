@@ -476,7 +476,7 @@ def edits_are_set_aside(site):
     for name, root, content in ("primary", PRIMARY, b"title: MINE"), ("b1", "b1", b"title: OURS"):
         same(set_aside(site, name), [content])
         same(os.stat(site.path(root, ".knarr-aside")).st_mode & 0o777, 0o700)
-        has(site.knarr("backup", "prune", name, "--yes"), "1 file is removed")
+        has(site.knarr("backup", "prune", name, "--yes"), "1 file was removed")
         until(lambda: not set_aside(site, name), "the list is empty")
         same(os.listdir(site.path(root, ".knarr-aside")), [])
     same(read(site, "song"), b"title: none")

@@ -93,7 +93,7 @@ def monitored(site):
     site.write(A, "x", "--wait")
     same(check(site, 0, "--max-lag", "60s"), "OK: 1 backup, 0 pending\n")
     for action in "pause", "resume":  # saves the cursor; else the first file may be pending again
-        site.knarr("sync", action, "b1")
+        site.knarr("backup", action, "b1")
     site.in_sync()
     site.steer("control", "change fail retry io")
     for i in range(5):

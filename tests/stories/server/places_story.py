@@ -433,7 +433,7 @@ def beside_photos(site):
         site.knarr("backup", "accept", "b")
         site.in_sync()
         same(site.status("b")["unknown"], 0, when)
-    has(site.knarr("backup", "prune", "b", "--yes"), "0 files are removed")
+    has(site.knarr("backup", "prune", "b", "--yes"), "0 files were removed")
     site.in_sync()
     same(tree(site.path("b")), {**theirs, **tree(site.path("data/viking"))})
 
@@ -494,7 +494,7 @@ def newer_in_a_mirror(site):
     site.start()
     same(held(site, "b"), [older, *aside])
     site.in_sync()
-    has(site.knarr("backup", "prune", "b", "--yes"), "3 files are removed")
+    has(site.knarr("backup", "prune", "b", "--yes"), "3 files were removed")
     site.in_sync()
     same(tree(site.path("b")), tree(site.path("data/viking")))
 

@@ -304,7 +304,7 @@ def one_bad_path(site):
     site.steer("control", "")
     time.sleep(0.5)
     assert b"bad" not in replica(site)  # no retry comes before the quarantine ends
-    has(site.knarr("backup", "retry", "viking://resources/bad"), "1 path is tried again")
+    has(site.knarr("backup", "retry", "viking://resources/bad"), "1 path will be tried again")
     site.in_sync()
     same(replica(site)[b"bad"], b"bad")
     same(site.status()["quarantined"], 0)
