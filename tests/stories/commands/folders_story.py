@@ -552,7 +552,7 @@ def loss_is_undone(site):
     site.in_sync()
     with stopped(site):
         site.knarr("key", "rotate", "--key-only")
-    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?) ; Then", check(site))[1]))
+    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?) ; ", check(site))[1]))
     same(tree(top), before)
     until(lambda: "removed or replaced" not in check(site), "the alarm ends")
 
