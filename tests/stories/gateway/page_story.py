@@ -175,7 +175,7 @@ def restores(site):
             site.in_sync()
         click(tab, "[aria-label^=Share]")
         click(tab, ACT)
-        shows(tab, "dialog", "The link ends", "only on this machine")
+        shows(tab, "dialog", "The link expires", "only on this machine")
         same(ask(site, "GET", tab.switch_to.active_element.get_attribute("value")).body, b"old")
 
 
@@ -318,7 +318,7 @@ def key(site):
     with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")
         same((text(tab, "#backups"), text(tab, "#files")), ("", ""))
-        for word, answer in (("wrong", "This key does not fit"), (mine, "Everything is everywhere")):
+        for word, answer in (("wrong", "This key is not valid"), (mine, "Everything is everywhere")):
             tab.find_element(By.ID, "key-text").send_keys(word + "\n")
             shows(tab, "h1", answer)
         shows(tab, "#file-rows", "a.txt")

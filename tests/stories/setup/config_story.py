@@ -223,7 +223,7 @@ def lost_holder(site):
     has(site.refused("config", "reload"), "knarr backup remove one --lost")
     same(site.knarr("read", "a.zip"), "zip")
     site.knarr("backup", "remove", "one", "--lost")
-    has(site.refused("read", "a.zip"), "kept by one")
+    has(site.refused("read", "a.zip"), "redirected to a backup", "'one'")
     has(site.knarr("status", "--check", code=1), "no longer in use ('one') has the only copy", "a.zip")
     site.knarr("backup", "add", "one", "one")
     until(lambda: site.run("read", "a.zip").stdout == b"zip", "the file is back")

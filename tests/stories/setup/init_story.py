@@ -85,7 +85,7 @@ def refusals(site):
     before = tree(site.directory)
     for code, words, reason in [
             (2, [], "terminal"), (2, ["files"], "unexpected argument"), (2, ["--dir", ""], "empty"),
-            (2, ["--dsik", "d"], "did you mean '--disk'"), (2, ["--dir", "d", "--region", "r"], "need --bucket"),
+            (2, ["--dsik", "d"], "did you mean '--disk'"), (2, ["--dir", "d", "--region", "r"], "needs --bucket"),
             (1, ["--dir", "photos"], "has files"), (1, ["--disk", "photos"], "has files"),
             (1, ["--disk", "old"], ".knarr-place"), (1, ["--dir", "photos/a.jpg"], "Not a directory"),
             (1, ["--dir", "d", "--disk", "d/viking"], "primary"), (1, ["--dir", b"\xff"], "UTF-8"),
