@@ -326,6 +326,10 @@ change_leader(struct run *self, struct report *report)
         return REFUSE("name the leader or the node that is ahead. To keep the changes of that "
                       "node: knarr cluster switch %s --accept-loss",
             self->conf->nodes[ahead].name);
+    if (is_leading(self) && !cluster_is_complete(cluster, self->node))
+        return REFUSE(
+            "'%s' has stopped leading, but etcd has not noticed yet. Try again in a few seconds",
+            self->conf->nodes[self->node].name);
     if (is_leading(self) ||
         (self->accepts_loss && ahead != NO_NODE && cluster_is_complete(cluster, self->node)))
         return overrule(self, report);

@@ -261,6 +261,7 @@ def all_catalogs_lost(rig):
     os.remove(rig.file("a", "file"))
     rig.knarr("recover", at="a")
     rig.start_node("a")
+    until(lambda: rig.run("cluster", "status").returncode == 1, "the lease of the killed leader has ended")
     until(lambda: rig.run("cluster", "switch", "a", "--accept-loss").returncode == 0, "the restored node may lead")
     for name in "bc":
         rig.replace_disk(name)
