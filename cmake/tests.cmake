@@ -91,7 +91,7 @@ include(cmake/history.cmake)
 include(cmake/fuzzers.cmake)
 include(cmake/stories.cmake)
 include(cmake/sim.cmake)
-add_custom_target(quick_programs DEPENDS knarrd knarr knarr-gateway) # for KNARR_QUICK_NAMES
+add_custom_target(quick_programs DEPENDS knarrd knarr knarr-gateway knarr-worker) # for KNARR_QUICK_NAMES
 include(cmake/rig.cmake)
 if(KNARR_STORIES)
   include(cmake/form.cmake)

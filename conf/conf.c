@@ -368,7 +368,8 @@ find_usual(struct conf_reader *reader)
     }
     complain_line(reader, 0, NULL,
         "no configuration: neither --config nor $OPENVIKING_CONFIG_FILE names a file, and neither "
-        "%s nor %s exists. To write one: knarr init",
+        "%s nor %s exists. After losing a machine, see knarr recover --help. For a new server: "
+        "knarr init",
         usual_files[0], usual_files[1]);
     return NULL;
 }

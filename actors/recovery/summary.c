@@ -58,7 +58,7 @@ static const struct {
         "no recovery point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
     [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
-    [NOTE_KEY_ADVICE] = { "recovery", "a recovery on a new machine needs the root key" },
+    [NOTE_KEY_ADVICE] = { "recovery", "advice for a recovery on a new machine" },
 };
 
 void

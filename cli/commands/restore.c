@@ -234,8 +234,7 @@ print_summary(struct restore *self, const char *uri)
              "restore in knarr(1)");
     text_moment(self->rollback.time.at_ns, time);
     if (self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0)
-        return call_failed("the history has no file of %s%s%s", time, uri ? " at " : "",
-            uri ? uri : "");
+        return call_failed("no backup has %s as of %s", uri ? uri : "any file", time);
     if (!options.json)
         print_counts(self, time);
     return self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
@@ -323,7 +322,8 @@ usage_mistake(const struct call *call)
         return "--from takes the name of a backup. To recover from a directory or a URL, use "
                "--location with recover; see knarr recover --help";
     if (!options.at)
-        return "say with --at TIME which state you want back. If the primary is lost, see knarr "
+        return "say with --at TIME which state you want back; 'knarr versions PATH' lists the "
+               "times. If the primary is lost, see knarr "
                "recover --help. If it only has missing or damaged files, run knarr verify --repair";
     if (!is_complete)
         return "give either a PATH or --all";

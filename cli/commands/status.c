@@ -84,6 +84,8 @@ print_status(struct call *call)
         status_end_json(&status, result.outcome == KNARR_DONE);
     else
         status_end(&status, result.outcome == KNARR_DONE);
+    if (uri && result.outcome == KNARR_DONE)
+        call_notice_if_missing(call, uri);
     health_fini(&status.health);
     folders_fini(&status.folders);
     return call_end(&result);

@@ -58,6 +58,8 @@ run_wait(struct call *call)
         timeout_ms -= MIN(clock_ms() - began_ms, timeout_ms - 1);
     wait_and_name_away(call->knarr, &call->delay, timeout_ms, &result);
     code = receipt_end(what ? what : "", &result);
+    if (code == EXIT_DONE && call->delay.uri)
+        call_notice_if_missing(call, what);
     return code == EXIT_DONE ? flushed : code;
 }
 

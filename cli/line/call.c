@@ -105,6 +105,17 @@ call_end(struct knarr_result *result)
     return code;
 }
 
+void
+call_notice_if_missing(struct call *call, const char *uri)
+{
+    struct knarr_result result;
+
+    knarr_stat(call->knarr, uri, call_copy_entry, &(struct knarr_entry){ .size = 0 }, &result);
+    if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0)
+        call_notice("note that there is no file or directory %s", uri);
+    knarr_result_clear(&result);
+}
+
 bool
 call_copy_entry(void *into, const struct knarr_entry *entry)
 {

@@ -64,6 +64,9 @@ void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Print the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 
+/* Keep a mistyped path from looking backed up. It is no error, because it may have been removed. */
+void call_notice_if_missing(struct call *, const char *uri);
+
 /* Print a failure, clear the result, and return the exit code.  The last step of most commands. */
 enum exit_code call_end(struct knarr_result *);
 

@@ -125,8 +125,11 @@ static const struct synonym {
 } synonyms[] = {
     { "accept", NULL, "backup accept' or 'folder accept" },
     { "adopt", NULL, "verify --adopt" },
+    { "backup", "rm", "backup remove" },
     { "cluster", "promote", "cluster switch" },
+    { "delete", NULL, "rm" },
     { "import", NULL, "put -r" },
+    { "list", NULL, "ls' or 'backup list" },
     { "notify", NULL, "doctor --notify" },
     { "ping", NULL, "status" },
     { "plan", NULL, "config plan' or 'config apply" },
@@ -138,6 +141,8 @@ static const struct synonym {
     { "sync", "status", "status" },
     { "sync", "wait", "wait" },
     { "sync", NULL, "status', 'wait' or 'backup" },
+    { "undelete", NULL, "restore" },
+    { "version", NULL, "--version' or 'versions" },
     { "worker", "allow", "backup allow" },
     { "worker", "invite", "backup invite" },
     { "worker", "list", "backup list --workers" },
@@ -191,6 +196,17 @@ find_similar(const char **words, int count, char best[NAME_BYTES])
     return *best;
 }
 
+static bool
+is_about_service(const char *word)
+{
+    static const char *const words[] = { "log", "logs", "restart", "serve", "start", "stop" };
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strcmp(word, words[i]) == 0)
+            return true;
+    return false;
+}
+
 enum exit_code
 table_refuse(const char **words)
 {
@@ -201,6 +217,12 @@ table_refuse(const char **words)
 
     for (int i = 0; i <= (synonym ? synonym->second != NULL : count); i++)
         snprintf(strchr(given, '\0'), sizeof given - strlen(given), "%s%s", i ? " " : "", words[i]);
+    if (is_about_service(words[0]))
+        return call_usage(&call,
+            "'%s' is not a command. The server is the program knarrd, which logs "
+            "to standard error and stops at Ctrl-C. If it is a service, use systemctl and "
+            "journalctl",
+            given);
     if (synonym || find_similar(words, count, best))
         return call_usage(&call, "'%s' is not a command; did you mean '%s'? See knarr --help",
             given, synonym ? synonym->advice : best);

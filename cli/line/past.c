@@ -317,8 +317,8 @@ refuse_absent(const char *uri, struct knarr_result *result)
     char time[TEXT_FIELD_BYTES];
     struct report report;
 
-    report_set(&report, REFUSED, CAUSE_NOT_FOUND, "the history has no file of %s at %.300s",
-        text_moment(past.time.at_ns, time), uri);
+    report_set(&report, REFUSED, CAUSE_NOT_FOUND, "no backup has %.300s as of %s", uri,
+        text_moment(past.time.at_ns, time));
     return refuse(result, &report);
 }
 

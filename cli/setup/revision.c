@@ -87,7 +87,7 @@ revision_ask(struct revision *self, const char *key, const char *question)
     if (line && strcspn(line, "\r\n") > 0)
         revision_set(self, key, json_stringn(line, strcspn(line, "\r\n")));
     else
-        self->code = call_failed("%s needs a line on standard input", key);
+        self->code = call_failed("give the value of %s as a line on standard input", key);
 }
 
 bool

@@ -275,7 +275,8 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
     if (m->run != run->run && run->run != 0 && clock_ms() < run->asked_ms + CLAIM_MS)
         return report_set(report, RETRY, CAUSE_BUSY, "another client runs a scan");
     if (m->work == VERIFY_KEYS && !self->conf->keys)
-        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "the server has no root key");
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "encryption is off, so no file needs a root key");
     *run = (struct verifying){ m->run, (enum scan_depth) m->work,
         .places = m->local ? 1 : 1 + self->backup_count, .epoch = self->epoch,
         .position = catalog_head(self->catalog), .began_ms = clock_ms() };

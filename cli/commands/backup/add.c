@@ -229,6 +229,8 @@ run_backup_add(struct call *call)
 
     if (names_kind(call))
         return suggest_without_kind(call);
+    if (strchr(call->arguments[0], '/'))
+        return call_usage(call, "first give the backup a name, such as usb. A name has no '/'");
     if (call->count > 2 - has_worker)
         return call_usage(call, "unexpected argument '%s'", call->arguments[2 - has_worker]);
     if (!location && !has_worker)

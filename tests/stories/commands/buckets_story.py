@@ -146,7 +146,7 @@ def last_copies_stay(site):
     shutil.copy(site.path(BACKUP, "pics/d/vanished"), site.path(BACKUP, "pics/d/unknown"))
     same(cause_of(store.rmdir, "s3://pics/d"), "directory_not_empty")
     same(sorted(os.listdir(site.path(BACKUP, "pics/d"))), ["unknown", "vanished"])
-    has(site.knarr("verify", "--repair"), "1 repaired")
+    has(site.knarr("verify", "--repair", code=1), "1 repaired, 1 left")  # the unknown file stays
     same(site.knarr("cat", "s3://pics/d/vanished"), "x")
     store.rm("s3://pics/d/vanished")
     store.rmdir("s3://pics/d", wait=True)

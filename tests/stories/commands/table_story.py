@@ -81,6 +81,12 @@ def suggestions(site):
     has(mistake(site, "init", "--openviking", "ov.conf"), "knarr openviking attach")
     for words in ("backup", "prune", "b2"), ("backup", "accept", "b2"), ("wait", "--on", "b2"):
         has(site.refused(*words), "did you mean 'b1'?")
+    has(mistake(site, "start"), "knarrd")
+    has(mistake(site, "backup", "add", "/mnt/usb", "usb"), "give the backup a name")
+    site.write("here", "x")
+    for command in "wait", "status":
+        has(site.run(command, "her").stderr.decode(), "no file or directory viking://resources/her")
+        same(site.run(command, "here").stderr, b"")
     assert "did you mean" not in mistake(site, "xylophone")
 
 

@@ -178,7 +178,7 @@ def during_an_alarm(site):
     site.write("new", "x")
     expect(site, "folder_lost_files", URI)
     plug_in(site)
-    has(expect(site, "backup_paused", "usb", "is back", "alarm"), "knarr backup resume usb")
+    has(expect(site, "backup_paused", "usb", "is back", "has lost files"), "knarr backup resume usb")
     same(site.stop(), 0)
     site.start()
     stays_paused(site)

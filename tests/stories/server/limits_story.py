@@ -29,7 +29,7 @@ def paused(site):
     site.stop(signal.SIGKILL)
     site.start()
     site.write(ROOT + "a", "x", "--acks", "1")
-    for words in (("write", ROOT + "b", "--content", "x", "--wait"), ("wait"), ("backup", "retry", "--wait")):
+    for words in (("write", ROOT + "b", "--content", "x", "--wait"), ("wait",), ("backup", "retry", "--wait")):
         has(site.refused(*words), "b1: paused", "knarr backup resume b1")
     site.configure([backup("b2", site.path("b2")), backup("b1", site.path("b1"))])
     site.knarr("config", "reload")

@@ -166,7 +166,7 @@ def rotation(site):
     is_encrypted(site, "b1")
     site.knarr("backup", "pause", "b1")
     done = site.run("key", "rotate")
-    same((done.returncode, b"still have the old key" in done.stderr), (0, True))
+    same((done.returncode, b"still use the old key" in done.stderr), (0, True))
     site.knarr("key", "audit", code=1)
 
 
