@@ -38,7 +38,7 @@ VARYING = re.compile("|".join([
 NEXT_PROBE = re.compile(r"^ +next try in .*\n", re.M)  # missing during a probe
 ONE_DISK = re.compile("|".join([  # a test has a single disk
     r"^knarr: warning: (.* is on the primary's disk|nothing is mounted at).*\n",
-    r"^ +note: .* \[same_disk\]\n.*\n", r"; note: \S+ is on the primary's disk",
+    r"^ +note: .* \[same_disk\]\n.*\n", r"; note: backup \S+ is on the primary's disk",
 ]), re.M)
 ANY_LINES = r"(?:(?!\[exit status).*\n)*"
 END = "\x1e"  # follows the output of a command, with the exit status

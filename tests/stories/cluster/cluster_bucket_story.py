@@ -187,7 +187,7 @@ def added_on_each_node(rig, service, proxies):
 def wrong_secret(rig, service, proxies):
     same(await_bucket(rig), "a")
     rig.knarr("config", "set", "backup.store.s3.secret_key", "from before the rotation", at="b")
-    has(expect(rig, "node_lacks_bucket", "b", "the backup 'store'"), "knarr config reload")
+    has(expect(rig, "node_lacks_bucket", "b", "bucket of backup 'store'"), "knarr config reload")
     has(rig.knarr("doctor", at="b", code=1), "the node 'b' cannot use the bucket")
     rig.knarr("config", "set", "backup.store.s3.secret_key", service.secret, at="b")
     ends_ok(rig)
