@@ -144,7 +144,7 @@ def leftovers(site):
     site.knarr("verify", "--repair")
     site.knarr("backup", "remove", "gone")
     output = site.knarr("key", "encrypt", "--force", code=1)  # the server would refuse b1, and so its prune
-    has(output, "primary: 1 plain file is set aside", "b1: 1 plain file is set aside", "unfinished S3 uploads", "erase them yourself: gone")
+    has(output, "primary: 1 plain file is set aside", "b1: 1 plain file is set aside", "unfinished S3 uploads", "erase them yourself: 'gone'")
     follow_advice(site, output)
     has(site.knarr("key", "encrypt"), DONE)
     finds_nothing(site, "data", "b1", "far", "open")
