@@ -59,7 +59,7 @@ sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; doctor --notify; su
 sudo backup add second /mnt/second; sudo backup remove second
 sudo backup add cloud s3://my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
 sudo backup remove cloud; sudo backup add eu --worker; sudo backup invite eu; sudo backup allow eu laptop; sudo backup list --workers
-sudo backup revoke eu; sudo backup remove eu; backup list; sudo folder add photos watched; folder list; wait
+sudo backup revoke eu; sudo backup remove eu; backup list; config get server.port; sudo folder add photos watched; folder list; wait
 folder accept watched; sudo folder remove photos; wait
 """
 WITHOUT_SERVER = """

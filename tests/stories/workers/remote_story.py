@@ -587,7 +587,7 @@ def one_key(site):
     site.write(ROOT + "a", "1")
     until(lambda: site.status("far")["pending"] == 0, "the first is in sync")
     until(lambda: site.status("near")["state"] == "down", "the other is down")
-    has(site.status("near")["reason"], "keys/near holds the same key as ", "keys/far, so only 'far' has it")
+    has(site.status("near")["reason"], "keys/near holds the same key as ", "keys/far, so only 'far' can use it")
     same(os.path.exists(site.path("near/default")), False)
     site.knarr("config", "reload")
     has(site.run("doctor").stdout.decode(), "keys/near has the key of ")
