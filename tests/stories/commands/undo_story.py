@@ -149,7 +149,7 @@ def shown_times(site):
         same(said(site, "cat", "d/a", "--at", time, **berlin)[0], content, time)
     site.knarr("rm", "d/a", "--wait")
     same(site.knarr("cat", "d/a", "--at", deleted(site, "d")["d/a"]), "3")
-    has(site.refused("cat", "d/a", "--at", site.knarr("versions", "d/a").split()[0]), "has no file")
+    has(site.refused("cat", "d/a", "--at", site.knarr("versions", "d/a").split()[0]), "no backup has")
 
 
 stories = [

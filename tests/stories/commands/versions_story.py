@@ -82,7 +82,7 @@ def round_trip(site, name="b"):
     site.in_sync()
     site.knarr("restore", "--from", name, ROOT + "changed", "--at", after, "--overwrite")
     same(site.knarr("read", ROOT + "changed"), "later")
-    has(site.refused("restore", "--from", name, ROOT + "target", "--at", before), "has no file")
+    has(site.refused("restore", "--from", name, ROOT + "target", "--at", before), "no backup has")
     site.in_sync()
 
 
@@ -142,7 +142,7 @@ def browse_the_past(site, name="b", envelope=0, shares_content=True):
     same(len(listed.stderr.splitlines()), 1, listed.stderr)
     has(listed.stderr.decode(), ROOT + "seen/twice may have had a version")
     same([entry["size"] for entry in json.loads(site.knarr("ls", "seen/a", "--at", second, "--json"))], [2])
-    has(site.refused("get", "seen/old", "-", "--at", first), "has no file")
+    has(site.refused("get", "seen/old", "-", "--at", first), "no backup has")
     same(site.run("get", "-r", "seen", site.path("out"), "--at", second).returncode, 1)
     same(tree(site.path("out")), {b"a": b"22", b"is": b"1", b"twice": b"1", **tree(site.path("in"))})
     same(os.stat(site.path("out/old")).st_mtime, 1577836800)
@@ -393,7 +393,7 @@ def lost_before_the_change(site):
     site.knarr("mv", "d/source", "d/target", "--wait")
     site.knarr("mv", "d/moved", "d/new", "--wait")
     site.knarr("rm", "-r", "d", "--wait")
-    has(site.refused("restore", "--all", "--at", empty), "has no file")
+    has(site.refused("restore", "--all", "--at", empty), "no backup has")
     for words in ("get", "-r", "d", site.path("got")), ("restore", "--all"):
         done = site.run(*words, "--at", before)
         same(done.returncode, 1)

@@ -13,7 +13,7 @@ import zmq
 
 import paths  # noqa: F401
 from s3_api_support import Client, after, md5, serve
-from support import DISK, content_of, has, main, needs_root, same, until, without_checksums
+from support import DISK, content_of, has, main, needs_private_mounts, needs_root, same, until, without_checksums
 
 MIB = 1 << 20
 PART = 5 * MIB
@@ -115,7 +115,7 @@ def after_a_crash(site):
 
 
 def on_own_disk(site, file_system):
-    needs_root()
+    needs_private_mounts()
     site.disk(file_system, site.path("data"))
 
 
