@@ -4,6 +4,7 @@
 import concurrent.futures
 import glob
 import os
+import shutil
 import subprocess
 
 import paths  # noqa: F401
@@ -11,6 +12,8 @@ import knarr
 from support import backup, has, main, needs_private_mounts, same, until
 
 MIB = 1 << 20
+# The catalog, the journal and the reserve take about half of the disk. That leaves 15 MiB for files, or 14 MiB if
+# a change arrives during a checkpoint, because the journal then needs a third segment.
 DISK_MIB = 32
 
 
@@ -41,8 +44,8 @@ def await_release(site):
     until(lambda: not glob.glob(site.path("data/viking/default/resources/*.mp4")), "the files are released")
 
 
-def at_once(count, act):
-    with concurrent.futures.ThreadPoolExecutor(4) as clients:
+def at_once(count, act, threads=4):
+    with concurrent.futures.ThreadPoolExecutor(threads) as clients:
         list(clients.map(act, range(count)))
 
 
@@ -73,8 +76,8 @@ def small_files(site):
 
 
 def pipes(site):
-    """Together the four files do not fit, and no size is known."""
-    at_once(4, lambda number: site.knarr("put", "-", "%d.mp4" % number, stdin=b"x" * (9 * MIB)))
+    """Together the files do not fit, and no size is known. The oldest upload can count on half of the space."""
+    at_once(8, lambda number: site.knarr("put", "-", "%d.mp4" % number, stdin=b"x" * (6 * MIB)), threads=8)
 
 
 def too_large(site):
@@ -86,16 +89,16 @@ def too_large(site):
 
 
 def recalls(site):
-    """The stages of the released files still have their space."""
-    for number in range(6):
-        site.knarr("put", source(site, 7 * MIB), "%d.mp4" % number)
+    """The stages of released files keep their space until a checkpoint, and leave too little for the recall."""
+    site.knarr("put", source(site, 6 * MIB), "0.mp4")
+    site.knarr("put", source(site, shutil.disk_usage(site.path("data")).free - 5 * MIB - MIB // 2), "1.mp4")
     await_release(site)
     site.knarr("write", "0.mp4", "--append", "--content", "x")
 
 
 def own_base(site):
     """The disk takes the recalled file, but not its next version. The append has the lock that a release needs."""
-    site.knarr("put", source(site, 13 * MIB), "0.mp4")
+    site.knarr("put", source(site, 10 * MIB), "0.mp4")
     await_release(site)
     has(site.run("write", "0.mp4", "--append", "--content", "x").stderr.decode(), "no space left")
 
