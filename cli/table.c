@@ -77,7 +77,7 @@ static const struct command setup_commands[] = {
         .details = "KEY is the public key itself, or its file." },
     { "backup revoke", "NAME [KEY]", "Lock out one worker of a backup, or all of them",
         "knarr backup revoke office", 0, 1, 2, .run = run_backup_revoke },
-    { "backup check", "NAME [forced]", "Check a backup of the configuration on standard input",
+    { "backup check", "NAME [forced|lost]", "Check a backup of the configuration on standard input",
         "knarr backup check usb <next.conf", IS_INTERNAL, 1, 2,
         WITH_SERVER(run_backup_check, NULL) },
     { "folder add", "DIR [PATH]", "Keep a copy of a local folder, or change its excludes",

@@ -80,6 +80,15 @@ call_notice(const char *format, ...)
     va_end(args);
 }
 
+void
+call_warn_of_loss(const char *reason)
+{
+    const char *advice = remedy_find_advice(reason);
+
+    call_notice("warning: %.*s", (int) (advice ? (size_t) (advice - reason) : strlen(reason)),
+        reason);
+}
+
 enum exit_code
 call_refused(const struct knarr_result *result)
 {

@@ -61,6 +61,9 @@ void call_capture_errors(struct report *);
 /* Print like call_failed(), for a notice that is no error. */
 void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Print a refusal that --yes overrules as a warning, without its advice. */
+void call_warn_of_loss(const char *reason);
+
 /* Print the reason, the code, and the state of every backup in the result. */
 enum exit_code call_refused(const struct knarr_result *);
 

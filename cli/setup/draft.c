@@ -10,6 +10,7 @@
 #include "base/names/path.h"
 #include "base/names/shell.h"
 #include "cli/commands/doctor/doctor_checks.h"
+#include "cli/line/call.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
 #include "conf/changes.h"
@@ -235,7 +236,7 @@ check_removed(const struct conf *conf, const struct conf *next, bool is_forced,
 }
 
 _Noreturn void
-draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
+draft_check_backup(const struct conf *conf, const char *name, bool is_forced, bool is_lost)
 {
     char *text = memory_new(CONF_BYTES_MAX + 1);
     struct report report = { .text = "standard input is not a file with a configuration" };
@@ -252,9 +253,11 @@ draft_check_backup(const struct conf *conf, const char *name, bool is_forced)
         (added ? check_added(next, added, &report)
                : check_removed(conf, next, is_forced, &report)) == DONE)
         status = EXIT_SUCCESS;
+    else if (is_lost)
+        call_warn_of_loss(report.text);
     else
         text_advice(stderr, "knarr: %s", report.text);
-    _exit(status); /* the probe of the place may still hang */
+    _exit(is_lost ? EXIT_SUCCESS : status); /* the probe of the place may still hang */
 }
 
 /* ---- the file ------------------------------------------------------------------------------ */

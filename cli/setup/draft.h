@@ -31,8 +31,10 @@ enum outcome draft_save(const struct draft *, const char *file, struct report *)
 /*
  * Check the place of a new backup as the server's user, or the files of a removed backup.  For
  * `knarr backup add` and `remove`; standard input has the next configuration.  `is_forced`: files
- * may lose their last backup.  The exit status is the answer.
+ * may lose their last backup.  `is_lost`: the removal goes ahead in any case, so we only warn.  The
+ * exit status is the answer.
  */
-_Noreturn void draft_check_backup(const struct conf *, const char *name, bool is_forced);
+_Noreturn void draft_check_backup(const struct conf *, const char *name, bool is_forced,
+    bool is_lost);
 
 #endif

@@ -174,6 +174,7 @@ reload(struct revision *self)
     operate_reload(self->server.knarr, self->is_forced ? RELOAD_PLAIN : RELOAD_KEEPS_COVERAGE,
         on_reload_item, self, &result);
     if (self->lost && strcmp(result.cause, cause_name(CAUSE_CONFLICT)) == 0) {
+        call_warn_of_loss(result.reason);
         knarr_result_clear(&result);
         knarr_accept(self->server.knarr, self->lost, true, &result);
         self->has_changed_setting = true;
@@ -239,8 +240,9 @@ void
 revision_check_backup(struct revision *self, const char *name)
 {
     char *program = program_beside("knarrd");
+    char *const mode = self->lost ? "lost" : self->is_forced ? "forced" : NULL;
     char *const words[] = { "knarr", "backup", "check", "--config", self->conf->file, "--",
-        (char *) (uintptr_t) name, self->is_forced ? "forced" : NULL, NULL };
+        (char *) (uintptr_t) name, mode, NULL };
     const int input = memfd_create("ov.conf", MFD_CLOEXEC);
     int status = EXIT_FAILED;
     pid_t child;

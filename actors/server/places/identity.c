@@ -174,7 +174,8 @@ struct sole_copies {
     uint32_t id, *others;
     size_t other_count;
     uint64_t count, last;
-    char path[200]; /* an example */
+    uint64_t listed;
+    char list[sizeof(struct excerpt)]; /* the first files, as many as fit into a report */
 };
 
 static bool
@@ -197,6 +198,34 @@ add_other_holder(void *context, const struct catalog_backup *row)
 }
 
 static void
+list_sole(struct sole_copies *sole, const char *path)
+{
+    const size_t used = strlen(sole->list);
+    const char *comma = used > 0 ? ", " : "";
+    char uri[URI_BYTES_MAX + 1];
+    struct excerpt name;
+
+    path_to_uri_or_path(path, uri);
+    name = path_excerpt(uri);
+    if (used + strlen(comma) + strlen(name.text) >= sizeof sole->list)
+        return;
+    stpcpy(stpcpy(sole->list + used, comma), name.text);
+    sole->listed++;
+}
+
+/* Return a text such as "9 redirected files: A, B and 7 more". The caller frees it. */
+static char *
+describe_sole(const struct sole_copies *sole)
+{
+    char more[sizeof " and 18446744073709551615 more"] = "";
+
+    if (sole->count > sole->listed)
+        snprintf(more, sizeof more, " and %" PRIu64 " more", sole->count - sole->listed);
+    return memory_print("%" PRIu64 " redirected file%s: %s%s", sole->count,
+        sole->count == 1 ? "" : "s", sole->list, more);
+}
+
+static void
 count_sole(void *context, const struct catalog_redirected *redirected)
 {
     struct sole_copies *sole = context;
@@ -208,8 +237,8 @@ count_sole(void *context, const struct catalog_redirected *redirected)
     if (!redirected->is_released || has_other_holder ||
         !catalog_is_holder(redirected->holders, sole->id))
         return;
-    if (sole->count++ == 0)
-        snprintf(sole->path, sizeof sole->path, "%s", redirected->path);
+    if (sole->count++ == sole->listed)
+        list_sole(sole, redirected->path);
 }
 
 static struct sole_copies
@@ -249,20 +278,22 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
         const char *name = conf->backups[b].name;
         struct catalog_backup row;
         struct sole_copies sole;
+        char *files;
 
         if ((continuing >> b & 1) || !place_is_persistent(&conf->backups[b]) ||
             strcmp(name, lost) == 0 || !catalog_backup_find(catalog, name, &row))
             continue;
         sole = find_sole_copies(catalog, row.id, conf, continuing & ~absent);
-        if (sole.count > 0)
-            return report_set(report, REFUSED, CAUSE_CONFLICT,
-                "removing '%s' would lose %" PRIu64
-                " redirected file%s, such as %s%s. Keep the backup, "
-                "remove it only from the rules, "
-                "and run: knarr config apply --wait. If the backup is lost for good: knarr backup "
-                "remove %s --lost",
-                name, sole.count, sole.count == 1 ? "" : "s", log_quote(sole.path),
-                continuing & absent ? " (backups that are down or paused do not count)" : "", name);
+        if (sole.count == 0)
+            continue;
+        files = describe_sole(&sole);
+        report_set(report, REFUSED, CAUSE_CONFLICT,
+            "removing '%s' loses %s%s. To keep them, take it only out of the rules, and run: knarr "
+            "config apply --wait. If it is lost for good: knarr backup remove %s --lost --yes",
+            name, files,
+            continuing & absent ? " (backups that are down or paused do not count)" : "", name);
+        free(files);
+        return REFUSED;
     }
     return DONE;
 }
@@ -354,13 +385,17 @@ static enum outcome
 check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
 {
     const struct sole_copies sole = find_sole_copies(catalog, row->id, NULL, 0);
+    char *files;
 
     if (sole.count == 0)
         return DONE;
-    return report_set(report, REFUSED, CAUSE_CONFLICT,
-        "the previous disk or bucket of '%s' has the only copy of %" PRIu64
-        " redirected file(s), such as %s. Bring it back, or give them up with --yes",
-        row->name, sole.count, log_quote(sole.path));
+    files = describe_sole(&sole);
+    report_set(report, REFUSED, CAUSE_CONFLICT,
+        "the previous disk or bucket of '%s' has the only copy of %s. Bring it back, or give them "
+        "up: knarr backup accept %s --yes",
+        row->name, files, row->name);
+    free(files);
+    return REFUSED;
 }
 
 /* Refuse the place of another backup, and of the primary. */

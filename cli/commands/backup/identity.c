@@ -13,6 +13,31 @@
 
 #include <string.h>
 
+/* We ask without --yes first, because only the refusal lists what is given up. */
+static enum outcome
+accept_without_server(const struct conf *conf, const char *directory, const char *name,
+    struct report *report)
+{
+    const enum outcome outcome = identity_accept(conf, directory, name, false, report);
+
+    if (outcome != REFUSED || report->cause != CAUSE_CONFLICT || !options.yes)
+        return outcome;
+    call_warn_of_loss(report->text);
+    return identity_accept(conf, directory, name, true, report);
+}
+
+/* The same through a server. It also needs --yes for a backup that has left ov.conf. */
+static enum knarr_outcome
+accept_at_server(struct knarr *knarr, const char *name, struct knarr_result *result)
+{
+    if (knarr_accept(knarr, name, false, result) != KNARR_REFUSED || !options.yes)
+        return result->outcome;
+    if (strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0)
+        call_warn_of_loss(result->reason);
+    knarr_result_clear(result);
+    return knarr_accept(knarr, name, true, result);
+}
+
 static enum outcome
 accept_in_workspace(struct conf *conf, const struct call *call, struct report *report)
 {
@@ -30,7 +55,7 @@ accept_in_workspace(struct conf *conf, const struct call *call, struct report *r
     if (outcome == DONE && !is_primary)
         outcome = workers_open_and_wait(&workers, conf, false, report);
     if (outcome == DONE && !is_primary)
-        outcome = identity_accept(conf, workspace.directory, name, options.yes, report);
+        outcome = accept_without_server(conf, workspace.directory, name, report);
     bucket_lease_free(&lease);
     workers_close(&workers);
     workspace_close(&workspace);
@@ -58,7 +83,7 @@ run_backup_accept(struct call *call)
         return admin_run(call, AS_SERVER_USER, accept_in_workspace);
     if (!call_connect(call))
         return call->status;
-    if (knarr_accept(call->knarr, name, options.yes, &result) == KNARR_DONE)
+    if (accept_at_server(call->knarr, name, &result) == KNARR_DONE)
         text_advice(stdout,
             "Accepted '%s'. The backup now gets the files that it lacks; see knarr status", name);
     return call_end(&result);
@@ -98,5 +123,6 @@ run_backup_check(struct call *call)
 
     if (!conf)
         return call->status;
-    draft_check_backup(conf, call->arguments[0], call->count > 1);
+    draft_check_backup(conf, call->arguments[0], call->count > 1,
+        call->count > 1 && strcmp(call->arguments[1], "lost") == 0);
 }

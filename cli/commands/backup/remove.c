@@ -1,6 +1,7 @@
 /* remove - takes a backup out of ov.conf, and leaves its files where they are. */
 
 #include "cli/commands/commands.h"
+#include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 #include "conf/changes.h"
@@ -57,15 +58,17 @@ run_backup_remove(struct call *call)
     const char *name = call->arguments[0];
     struct revision revision;
 
+    if (options.yes && !is_lost)
+        return call_usage(call, "--yes only confirms --lost");
     if (!revision_begin(&revision))
         return revision_end(&revision);
-    revision.lost = is_lost ? name : NULL;
+    revision.lost = options.yes ? name : NULL;
     revision.is_forced = is_forced || is_lost;
     if (conf_find_backup(revision.conf, name))
         remove_item(&revision, conf_find_backup(revision.conf, name));
     else if (!is_lost || !server_has_backup(&revision, name))
         revision.code = call_failed("the configuration has no backup '%s'", name);
-    if (revision_check(&revision) && !revision.server.knarr && !is_lost)
+    if (revision_check(&revision) && !revision.server.knarr)
         revision_check_backup(&revision, name);
     if (revision_apply(&revision))
         text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
@@ -77,6 +80,9 @@ const struct poptOption backup_remove_options[] = {
     { "force", 0, POPT_ARG_NONE, &is_forced, 0, "remove it even if some files then have no backup",
         NULL },
     { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
-        "the backup is lost: remove it even if it has the only copy of redirected files", NULL },
+        "the backup is lost for good; if it has the only copy of redirected files, list them, and "
+        "stop unless --yes is given",
+        NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "with --lost: give those files up", NULL },
     POPT_TABLEEND,
 };

@@ -251,7 +251,7 @@ def lost_target(site):
     put(site, "a.zip", b"x")
     await_holders(site, "a.zip", ["b1"])
     site.knarr("config", "unset", "storage.agfs.redirects")
-    site.knarr("backup", "remove", "b1", "--lost")
+    site.knarr("backup", "remove", "b1", "--lost", "--yes")
     has(expect(site, "redirects_unreachable", "primary", "b1", ROOT + "a.zip"), "bring that backup back")
     site.knarr("backup", "add", "b1", "b1")
     ends_ok(site)

@@ -227,8 +227,9 @@ def accept_of_the_only_holder(site):
     lose(site, "two")
     same(accept(site, "two"), "")
     os.rename(site.path("one"), site.path("one.lost"))
-    has(accept(site, "one"), "of 'one' has the only copy of 1 redirected", "--yes")
-    same(accept(site, "one", "--yes"), "")
+    has(accept(site, "one"), "of 'one' has the only copy of 1 redirected", "a.zip", "knarr backup accept one --yes")
+    done = site.run("backup", "accept", "one", "--yes")
+    same((done.returncode, b"a.zip" in done.stderr), (0, True), done.stderr)
     site.start()
     same(files(site), {"a.zip": 3})
 

@@ -173,13 +173,15 @@ def invited_worker(site):
     assert line.startswith("knarr1:eu@") and "\n" not in line, line
 
 
-def redirected(site, *targets):
+def redirected(site, *targets, more=()):
     site.configure([backup(name, site.path(name)) for name in ("one", "two", "rest")],
                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": targets}]})
     site.start()
-    site.write("a.zip", "zip", "--wait")
+    for name in "a.zip", *more:
+        site.write(name, "zip", "--wait")
     site.knarr("config", "apply", "--wait")
-    until(lambda: not os.path.exists(site.path("data/viking/default/resources/a.zip")), "the file has left the primary")
+    until(lambda: not any(os.path.exists(site.path("data/viking/default/resources", name)) for name in ("a.zip", *more)),
+          "the files have left the primary")
     site.knarr(*shlex.split(unchanged(site, "backup", "remove", "one").split(": knarr ")[-1]))
 
 
@@ -217,12 +219,28 @@ def other_holder_is_gone(site):
     same(site.knarr("read", "a.zip"), "zip")
 
 
+def give_up(site, name):
+    done = site.run("backup", "remove", name, "--lost", "--yes")
+    same(done.returncode, 0, done.stderr)
+    return done.stderr.decode()
+
+
+def many_lost_files(site):
+    names = ["%d.zip" % number for number in range(11)]
+    redirected(site, "one", more=names)
+    same(site.stop(), 0)
+    listed = "12 redirected files: viking://resources/a.zip, viking://resources/0.zip, ", "6.zip and 4 more"
+    has(unchanged(site, "backup", "remove", "one", "--lost"), *listed, "knarr backup remove one --lost --yes")
+    has(give_up(site, "one"), *listed)
+
+
 def lost_holder(site):
     redirected(site, "one")
     site.configure([backup("rest", site.path("rest"))])
-    has(site.refused("config", "reload"), "knarr backup remove one --lost")
+    has(site.refused("config", "reload"), "knarr backup remove one --lost --yes")
+    has(unchanged(site, "backup", "remove", "one", "--lost"), "a.zip", "--yes")
     same(site.knarr("read", "a.zip"), "zip")
-    site.knarr("backup", "remove", "one", "--lost")
+    has(give_up(site, "one"), "warning: removing 'one' loses 1 redirected file: viking://resources/a.zip\n")
     has(site.refused("read", "a.zip"), "redirected to a backup", "'one'")
     has(site.knarr("status", "--check", code=1), "no longer in use ('one') has the only copy", "a.zip")
     site.knarr("backup", "add", "one", "one")
@@ -296,6 +314,7 @@ stories = [
     ("the only holder of a file stays until the file has moved", only_holder),
     ("of two holders, only one may be removed", two_holders),
     ("a holder that is down, paused or in memory is no second copy", other_holder_is_gone),
+    ("without a server, too, --lost lists the files and needs --yes", many_lost_files),
     ("a lost holder is given up with --lost, and may return", lost_holder),
     ("after a start without the holder, the status is unhealthy", start_without_holder),
     ("a worker that is the only holder of a file cannot be removed", worker_as_holder),
