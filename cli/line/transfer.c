@@ -3,6 +3,7 @@
 #include "cli/line/exclude_options.h"
 #include "cli/line/options.h"
 #include "cli/output/json.h"
+#include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "client/mirror/local_target.h"
@@ -72,20 +73,53 @@ struct tree_transfer {
     const struct knarr_read_options *read_options;   /* of a download */
 };
 
+/* With --json, a tree is one object: the receipts or the planned files, and then the counts. */
+static struct json json;
+
 static void
-print_json(const struct copy_plan *plan, const struct copy_item *item)
+begin_json(const struct copy_plan *plan)
+{
+    json = (struct json){ stdout, false };
+    json_open(&json, NULL, '{');
+    json_text(&json, "uri", plan->uri);
+    if (is_dry_run || plan->is_upload)
+        json_open(&json, is_dry_run ? "planned" : "receipts", '[');
+}
+
+static void
+add_receipt(void *context, const char *uri, const struct knarr_result *result)
+{
+    (void) context;
+    receipt_json(&json, uri, result);
+}
+
+static void
+add_planned(const struct copy_plan *plan, const struct copy_item *item)
 {
     char *path = copy_path(plan, item), *uri = copy_uri(plan, item);
-    struct json json = { stdout, false };
 
     json_open(&json, NULL, '{');
     json_text(&json, "uri", uri);
     json_text(&json, "path", path);
     json_number(&json, "size", item->size);
     json_close(&json, '}');
-    json_end(&json);
     free(path);
     free(uri);
+}
+
+static void
+end_json(const struct copy_plan *plan)
+{
+    const char *done = plan->is_upload ? "sent" : "fetched";
+
+    if (is_dry_run || plan->is_upload)
+        json_close(&json, ']');
+    json_number(&json, "files", plan->files);
+    json_number(&json, done, is_dry_run ? 0 : plan->copied);
+    json_number(&json, "skipped", plan->skipped);
+    json_number(&json, "failed", plan->files - plan->files_there - plan->copied);
+    json_close(&json, '}');
+    json_end(&json);
 }
 
 /* List the files of a dry run, and count them as copied. */
@@ -99,7 +133,7 @@ print_plan(struct copy_plan *plan)
             continue;
         plan->copied++;
         if (options.json)
-            print_json(plan, item);
+            add_planned(plan, item);
         else
             text_line(stdout, "%s", item->path);
     }
@@ -109,8 +143,10 @@ static void
 copy_all(struct tree_transfer *self)
 {
     struct copy_plan *plan = &self->plan;
+    const bool is_quiet = options.json && text_is_terminal(stdout); /* progress would erase JSON */
 
-    progress_begin_files(&self->progress, plan->files - plan->files_there, plan->bytes_missing);
+    progress_begin_files(&self->progress, is_quiet ? 0 : plan->files - plan->files_there,
+        plan->bytes_missing);
     if (plan->is_upload)
         tree_send(plan, self->write_options);
     else
@@ -121,51 +157,50 @@ copy_all(struct tree_transfer *self)
         tree_await_backups(plan, self->write_options);
 }
 
-/* With --json, standard output has only JSON, so the counts go to stderr. */
 static void
 print_counts(const struct copy_plan *plan)
 {
     const uint64_t failed = plan->files - plan->files_there - plan->copied;
     const char *done = plan->is_upload ? "sent" : "fetched";
     const char *planned = plan->is_upload ? "to send" : "to fetch";
-    FILE *out = options.json ? stderr : stdout;
     char files[TEXT_FIELD_BYTES], copied[TEXT_FIELD_BYTES], there[TEXT_FIELD_BYTES];
 
-    fprintf(out, "%s %s: %s %s, %s %s there", text_count(plan->files, files),
+    printf("%s %s: %s %s, %s %s there", text_count(plan->files, files),
         plan->files == 1 ? "file" : "files", text_count(plan->copied, copied),
         is_dry_run ? planned : done, text_count(plan->files_there, there),
         plan->files_there == 1 ? "was" : "were");
     if (plan->skipped > 0)
-        fprintf(out, ", %s skipped", text_count(plan->skipped, there));
+        printf(", %s skipped", text_count(plan->skipped, there));
     if (failed > 0)
-        fprintf(out, ", %s failed", text_count(failed, files));
-    fputc('\n', out);
+        printf(", %s failed", text_count(failed, files));
+    putchar('\n');
 }
 
-/* An upload prints a receipt for each file, and a dry run its list. A download has only this. */
 static void
-print_fetched_json(const struct copy_plan *plan)
+carry_out(struct tree_transfer *self)
 {
-    struct json json = { stdout, false };
-
-    json_open(&json, NULL, '{');
-    json_text(&json, "uri", plan->uri);
-    json_number(&json, "files", plan->files);
-    json_number(&json, "fetched", plan->copied);
-    json_number(&json, "skipped", plan->skipped);
-    json_number(&json, "failed", plan->files - plan->files_there - plan->copied);
-    json_close(&json, '}');
-    json_end(&json);
+    if (options.json)
+        begin_json(&self->plan);
+    if (is_dry_run)
+        print_plan(&self->plan);
+    else
+        copy_all(self);
+    if (options.json)
+        end_json(&self->plan);
+    else
+        print_counts(&self->plan);
 }
 
 static enum exit_code
 run(struct tree_transfer self)
 {
-    const struct frontend frontend = terminal_frontend(&self.progress);
+    struct frontend frontend = terminal_frontend(&self.progress);
     struct copy_plan *plan = &self.plan;
 
     if (!exclude_options_read())
         return EXIT_USAGE;
+    if (options.json)
+        frontend.on_receipt = add_receipt;
     plan->frontend = &frontend;
     plan->excludes = exclude_options_patterns();
     plan->ignores_existing = ignores_existing;
@@ -174,15 +209,8 @@ run(struct tree_transfer self)
     progress_begin_files(&self.progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
     copy_plan_make(plan);
     progress_end(&self.progress);
-    if (!plan->is_aborted) {
-        if (is_dry_run)
-            print_plan(plan);
-        else
-            copy_all(&self);
-        if (options.json && !plan->is_upload && !is_dry_run)
-            print_fetched_json(plan);
-        print_counts(plan);
-    }
+    if (!plan->is_aborted)
+        carry_out(&self);
     copy_plan_fini(plan);
     return plan->has_failed ? EXIT_FAILED : EXIT_DONE;
 }

@@ -1,7 +1,6 @@
 #include "cli/output/receipt.h"
 
 #include "cli/line/options.h"
-#include "cli/output/json.h"
 #include "cli/output/text.h"
 
 #include <inttypes.h>
@@ -49,20 +48,17 @@ begin_json(struct json *json, const char *uri, const struct knarr_result *result
     }
 }
 
-static void
-print_json(const char *uri, const struct knarr_result *result)
+void
+receipt_json(struct json *json, const char *uri, const struct knarr_result *result)
 {
-    struct json json = { stdout, false };
-
-    begin_json(&json, uri, result);
-    json_number(&json, "seq", result->seq);
-    json_number(&json, "size", result->size);
-    json_text(&json, "hash", result->hash);
-    json_number(&json, "required", result->required);
-    json_number(&json, "acked", result->acked);
-    print_copies_json(&json, result);
-    json_close(&json, '}');
-    json_end(&json);
+    begin_json(json, uri, result);
+    json_number(json, "seq", result->seq);
+    json_number(json, "size", result->size);
+    json_text(json, "hash", result->hash);
+    json_number(json, "required", result->required);
+    json_number(json, "acked", result->acked);
+    print_copies_json(json, result);
+    json_close(json, '}');
 }
 
 static void
@@ -93,8 +89,11 @@ has_receipt(const struct knarr_result *result)
 void
 receipt_print(const char *uri, const struct knarr_result *result, bool is_one_of_many)
 {
+    struct json json = { stdout, false };
+
     if (options.json) {
-        print_json(uri, result);
+        receipt_json(&json, uri, result);
+        json_end(&json);
     } else if (options.receipt && has_receipt(result)) {
         if (is_one_of_many || options.has_several)
             text_line(stdout, "uri       %s", uri);

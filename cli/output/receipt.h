@@ -6,6 +6,7 @@
  */
 
 #include "cli/line/call.h"
+#include "cli/output/json.h"
 
 /* Print the receipt of a change, if --receipt or --json asks for a receipt. */
 void receipt_print(const char *uri, const struct knarr_result *, bool is_one_of_many);
@@ -18,5 +19,8 @@ enum exit_code receipt_end(const char *uri, struct knarr_result *);
  * stderr.
  */
 enum exit_code receipt_end_read(const char *uri, bool is_printed, struct knarr_result *);
+
+/* Add the receipt of a change to an array. */
+void receipt_json(struct json *, const char *uri, const struct knarr_result *);
 
 #endif

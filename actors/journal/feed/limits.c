@@ -23,6 +23,7 @@
 #include "base/names/size.h"
 
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -337,14 +338,18 @@ describe_as_json(const struct journal *self, unsigned backup, struct report *rep
 {
     const uint64_t *numbers = self->feeds->at[backup].limits;
     const int from = (int) numbers[LIMIT_FROM], to = (int) numbers[LIMIT_TO];
-    char hours[96] = "null";
+    json_t *name = json_string(self->backups[backup].name);
+    char hours[96] = "null", *quoted = json_dumps(name, JSON_ENCODE_ANY);
 
     if (from != to)
         snprintf(hours, sizeof hours,
             "{\"from\":\"%02d:%02d\",\"to\":\"%02d:%02d\",\"rate\":%" PRIu64 "}", from / 60,
             from % 60, to / 60, to % 60, numbers[LIMIT_TIMED_BYTES]);
-    report_set(report, DONE, CAUSE_NONE, "{\"is_paused\":%s,\"rate\":%" PRIu64 ",\"between\":%s}",
+    report_set(report, DONE, CAUSE_NONE,
+        "{\"backup\":%s,\"is_paused\":%s,\"rate\":%" PRIu64 ",\"between\":%s}", quoted,
         numbers[LIMIT_IS_PAUSED] ? "true" : "false", numbers[LIMIT_BYTES], hours);
+    free(quoted);
+    json_decref(name);
 }
 
 static void

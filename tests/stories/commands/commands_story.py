@@ -188,11 +188,12 @@ def reports_as_json(site):
     site.start()
     site.write(A, "a", "--wait")
     same(report("backup limit b1 1M --between 8:00-18:30"),
-         {"is_paused": False, "rate": 0, "between": {"from": "08:00", "to": "18:30", "rate": 1 << 20}})
+         {"backup": "b1", "is_paused": False, "rate": 0, "between": {"from": "08:00", "to": "18:30", "rate": 1 << 20}})
     same([report("backup %s b1" % verb)["is_paused"] for verb in ("pause", "resume")], [True, False])
     same(report("backup prune b1 --yes"), {"files": 0, "removed": True})
     same([report("mkdir -p d")["outcome"] for _ in range(2)], ["done"] * 2)
     same([report("get -r . got")["fetched"] for _ in range(2)], [1, 0])
+    same([report("put -r got again")["sent"] for _ in range(2)], [1, 0])
     has(report("share " + A)["url"], "X-Amz-Signature")
     same(sorted(report("access add app --bucket photos --for 1d")), ["name", "secret"])
     site.knarr("access", "revoke", "--user", "ann")

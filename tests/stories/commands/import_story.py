@@ -144,7 +144,7 @@ def exclude_and_dry_run(site):
     same(sorted(site.on_primary()), ["copy/" + name for name in kept])
 
     output = site.knarr("get", "-r", "-n", URI, "got", "--exclude", "d", "--json")
-    same(json.loads(output), {"uri": URI + "/a.c", "path": "got/a.c", "size": 1})
+    same(json.loads(output)["planned"], [{"uri": URI + "/a.c", "path": "got/a.c", "size": 1}])
     same(os.path.exists(site.path("got")), False)
     site.knarr("get", "-r", URI, "got", "--exclude", "d")
     same(tree(site.path("got")), {b"a.c": b"x"})

@@ -223,7 +223,7 @@ def directories(site):
             with open(site.path(name), "w") as file:
                 file.write(name)
     output = site.knarr("put", "-r", site.path("source"), "viking://resources/copy", "--json")
-    same(sorted(json.loads(line)["uri"] for line in output.splitlines()),
+    same(sorted(receipt["uri"] for receipt in json.loads(output)["receipts"]),
          ["viking://resources/copy/a", "viking://resources/copy/deep/er/b"])
     has(site.knarr("put", "-r", site.path("source"), "viking://resources/again", "--receipt"),
         "uri       viking://resources/again/a\nseq  ")
