@@ -27,10 +27,14 @@ static const struct command setup_commands[] = {
         "Add a backup on a disk, in a bucket or on another machine",
         "knarr backup add usb /mnt/usb/knarr\n"
         "knarr backup add cloud s3://my-bucket/knarr --region eu-west-1\n"
+        "knarr backup add nas s3://my-bucket/knarr --s3-endpoint https://nas:9000 --access-key ID\n"
         "knarr backup add office --worker",
         0, 1, 3, .run = run_backup_add, .options = backup_add_options,
-        .details = "The directory or prefix must be new or empty. The server copies your existing\n"
-                   "files there by itself; 'knarr wait' returns when it has finished." },
+        .details =
+            "You choose the name. The directory or prefix must be new or empty, and a bucket\n"
+            "must already exist. For any service other than AWS, give --s3-endpoint.\n"
+            "The server copies your existing files there by itself; 'knarr wait' returns\n"
+            "when it has finished." },
     { "backup list", "[NAME]", "List the backups, or their workers",
         "knarr backup list\n"
         "knarr backup list --workers",
@@ -212,24 +216,29 @@ static const struct command check_commands[] = {
 };
 
 static const struct command rescue_commands[] = {
-    { "versions", "PATH", "List the earlier versions of a file",
+    { "versions", "PATH", "List the earlier versions of a file, with their times",
         "knarr versions notes/todo.txt\n"
         "knarr versions -r notes --since yesterday",
         READS_FILES, 1, 1, .run = run_versions, .options = versions_options,
         .details =
             "To find a deleted file, use 'knarr ls --deleted'. To get a version, give its time\n"
             "to 'knarr get --at' or 'knarr restore --at'." },
-    { "restore", "PATH|--all --at TIME", "Undo a mistake: set files back to an earlier time",
+    { "restore", "PATH|--all --at TIME [--overwrite]",
+        "Get files back as of --at TIME; changed ones need --overwrite",
         "knarr restore notes/todo.txt --at yesterday --overwrite\n"
         "knarr restore photos --at 2h --dry-run\n"
         "knarr restore --all --at '2026-05-12 10:00' --overwrite",
         READS_FILES, 0, 1, .run = run_restore, .options = restore_options,
         .details =
-            "The server must be running. It brings deleted files back, and with --overwrite also\n"
-            "the earlier content of changed ones. It deletes nothing, so newer files stay.\n"
-            "'knarr versions PATH' and 'knarr ls --deleted' show the times to choose from.\n"
-            "For files of a watched folder, use 'knarr get --at'. If a disk or the whole\n"
-            "machine is lost, use 'knarr recover'." },
+            "\n"
+            "You always need --at, with a time at which the file was still right.\n"
+            "'knarr versions PATH' and 'knarr ls --deleted -rl' show the times to choose from.\n"
+            "If the file still exists, you also need --overwrite. Nothing is deleted, so newer\n"
+            "files stay. The server must be running.\n"
+            "\n"
+            "For a file of a watched folder, or to look at a version first, download it instead:\n"
+            "'knarr get PATH FILE --at TIME'. If a disk or the whole machine is lost, use\n"
+            "'knarr recover'." },
     { "recover", "[--location DIR|URL] [[PATH] --to DIR]",
         "Rebuild a lost disk or machine from the backups",
         "knarr recover\n"

@@ -13,7 +13,7 @@
 static void
 note(struct conf_changes *changes, char *path, char *from, char *to, bool needs_restart)
 {
-    if (strcmp(from, to) == 0 && !(changes->wanted && strcmp(path, changes->wanted) == 0)) {
+    if (strcmp(from, to) == 0 && !changes->keeps_unchanged) {
         free(path);
         free(from);
         free(to);
@@ -384,16 +384,11 @@ conf_compare(const struct conf *was, const struct conf *is, struct conf_changes 
     compare_all(changes, was, is);
 }
 
-char *
-conf_show_setting(const struct conf *conf, const char *path)
+void
+conf_list_settings(const struct conf *conf, struct conf_changes *settings)
 {
-    struct conf_changes found = { .wanted = path };
-    char *value;
-
-    compare_all(&found, conf, conf);
-    value = found.count > 0 && *found.at->to ? memory_print("%s", found.at->to) : NULL;
-    conf_changes_free(&found);
-    return value;
+    *settings = (struct conf_changes){ .keeps_unchanged = true };
+    compare_all(settings, conf, conf);
 }
 
 bool

@@ -22,18 +22,15 @@ struct conf_change {
 struct conf_changes {
     struct conf_change *at;
     size_t count;
-    const char *wanted; /* a path that is recorded even if it has not changed; or NULL */
+    bool keeps_unchanged;
 };
 
 void conf_compare(const struct conf *was, const struct conf *is, struct conf_changes *);
 bool conf_changes_need_restart(const struct conf_changes *);
 void conf_changes_free(struct conf_changes *);
 
-/*
- * Return the value in force, which may be a default, as a comparison would show it. The caller frees
- * it. NULL: the setting has no value, or there is no such setting.
- */
-char *conf_show_setting(const struct conf *, const char *path);
+/* List all settings. `to` is the value in force, which may be a default; "" if there is none. */
+void conf_list_settings(const struct conf *, struct conf_changes *settings);
 
 /* Return true if an open handle of the one backup serves for the other.  Policies do not matter. */
 bool conf_same_place(const struct conf_backend *, const struct conf_backend *);

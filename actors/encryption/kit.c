@@ -209,7 +209,8 @@ read_sealed(struct blocking place, uint64_t key_id, struct bytes *sealed, struct
     const enum outcome outcome = blocking_read_file(place, reading, KIT_BYTES_MAX, sealed, report);
 
     return is_absent(outcome, report)
-        ? report_set(report, REFUSED, CAUSE_NOT_FOUND, "there is no recovery kit for this key")
+        ? report_set(report, REFUSED, CAUSE_NOT_FOUND,
+              "this root key opens none of the settings that are saved in the backup")
         : outcome;
 }
 

@@ -85,7 +85,10 @@ const struct poptOption ls_options[] = {
     { "recursive", 'r', POPT_ARG_NONE, &options.recursive, 0, "also list the subdirectories",
         NULL },
     { "deleted", 0, POPT_ARG_NONE, &options.deleted, 0,
-        "list the deleted files instead; -l shows the time that you can give to --at", NULL },
+        "list the deleted files instead, with -r also in subdirectories; -l shows the time that "
+        "you "
+        "can give to --at",
+        NULL },
     INCLUDE_OPTIONS(json_option),
     INCLUDE_OPTIONS(past_options),
     POPT_TABLEEND,

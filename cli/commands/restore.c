@@ -322,8 +322,9 @@ usage_mistake(const struct call *call)
         return "--from takes the name of a backup. To recover from a directory or a URL, use "
                "--location with recover; see knarr recover --help";
     if (!options.at)
-        return "say with --at TIME which state you want back; 'knarr versions PATH' lists the "
-               "times. If the primary is lost, see knarr "
+        return "say with --at TIME which state you want back, and add --overwrite if the file "
+               "still "
+               "exists. 'knarr versions PATH' lists the times. If the primary is lost, see knarr "
                "recover --help. If it only has missing or damaged files, run knarr verify --repair";
     if (!is_complete)
         return "give either a PATH or --all";

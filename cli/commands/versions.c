@@ -4,6 +4,7 @@
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
+#include "cli/line/several.h"
 #include "cli/output/entry.h"
 #include "cli/output/text.h"
 
@@ -43,6 +44,7 @@ struct changes {
     struct earlier_entry waiting; /* its URI and backups are the two texts below */
     char *uri, *backups;
     bool has_file, has_directory; /* also before `since_ns` */
+    bool needs_headings;          /* only people get them, because scripts read the lines */
 };
 
 static void
@@ -63,13 +65,25 @@ print_change_json(struct json *json, const struct earlier_entry *found, const ch
 }
 
 static void
-print_change(const struct earlier_entry *found, const char *change)
+print_headings(int time_width)
+{
+    if (options.recursive)
+        printf("%-*s  %-7s %12s  FILE  (BACKUPS)\n", time_width, "TIME", "CHANGE", "BYTES");
+    else
+        printf("%-*s %12s  BACKUPS\n", time_width, "TIME", "BYTES");
+}
+
+static void
+print_change(struct changes *self, const struct earlier_entry *found, const char *change)
 {
     const char *backups = *found->backups ? found->backups : "no backup has the content";
     const char *gap = found->has_gap ? "; the backups have missed the next change" : "";
     char since[MOMENT_BYTES], size[TEXT_FIELD_BYTES] = "";
 
     moment_print(found->since_ns, since);
+    if (self->needs_headings)
+        print_headings((int) strlen(since));
+    self->needs_headings = false;
     if (is_file(found))
         snprintf(size, sizeof size, "%" PRIu64, found->entry.size);
     if (options.recursive)
@@ -95,7 +109,7 @@ flush_change(struct changes *self, bool was_file)
         if (options.json)
             print_change_json(&self->json, found, change);
         else
-            print_change(found, change);
+            print_change(self, found, change);
     }
     free(self->uri);
     free(self->backups);
@@ -123,7 +137,7 @@ run_versions(struct call *call)
 {
     const char *uri = call->arguments[0];
     struct period since = { 0, 0 };
-    struct changes self = { .uri = NULL };
+    struct changes self = { .needs_headings = text_is_terminal(stdout) };
     char path[PATH_BYTES_MAX + 1];
     struct knarr_result result;
 
@@ -163,6 +177,7 @@ struct deleted {
     struct json json;
     char path[PATH_BYTES_MAX + 1], base[URI_BYTES_MAX + 1];
     bool is_known; /* the history has the path */
+    bool has_listed;
 };
 
 /* Return a time at which --at gives the entry. */
@@ -189,6 +204,7 @@ print_deleted(void *context, const struct earlier_entry *found)
     self->is_known = true;
     if (*below ? !options.all && strstr(below, "/.") : found->entry.is_directory)
         return true;
+    self->has_listed = true;
     if (options.json) {
         json_open(&self->json, NULL, '{');
         entry_json_members(&self->json, &found->entry);
@@ -200,6 +216,15 @@ print_deleted(void *context, const struct earlier_entry *found)
         entry_name(&found->entry, base);
     }
     return true;
+}
+
+/* Without -r, an empty or short list must not look as if nothing else was deleted. */
+static void
+hint_at_subdirectories(struct call *call, const struct deleted *self, const char *uri)
+{
+    if (!options.recursive && !options.json && (!self->has_listed || text_is_terminal(stdout)) &&
+        several_is_directory(call, uri))
+        call_notice("to see the deleted files in subdirectories too, add -r");
 }
 
 enum exit_code
@@ -224,5 +249,7 @@ versions_list_deleted(struct call *call, const char *uri)
     close_list(&self.json);
     if (result.outcome == KNARR_DONE && !self.is_known) /* a mistyped name must not look complete */
         knarr_stat(call->knarr, uri, call_copy_entry, &(struct knarr_entry){ .size = 0 }, &result);
+    if (result.outcome == KNARR_DONE)
+        hint_at_subdirectories(call, &self, uri);
     return call_end(&result);
 }

@@ -9,7 +9,7 @@ enum { WORD_COLUMNS = 12 };
 
 /* Print a line for each first word. The rows of a group are neighbours, and minor rows come last. */
 static void
-print_section(const struct section *section)
+print_section(const struct section *section, help_filter *is_refused)
 {
     const struct command *command = section->commands;
     const struct group *previous = NULL;
@@ -18,6 +18,8 @@ print_section(const struct section *section)
     for (; command->name && !(command->traits & IS_MINOR); command++) {
         const struct group *group = table_group(command->name);
 
+        if (is_refused && is_refused(command->name))
+            continue;
         if (!(command->traits & IS_UNLISTED) && (!group || group != previous))
             printf("  %-*s%s\n", WORD_COLUMNS, group ? group->word : command->name,
                 group ? group->summary : command->summary);
@@ -28,13 +30,13 @@ print_section(const struct section *section)
 }
 
 void
-help_print_program(void)
+help_print_program(help_filter *is_refused)
 {
     puts("knarr keeps copies of your files on other disks, in S3 and on other machines.\n"
          "\n"
          "Usage: knarr COMMAND [OPTION...] [ARGUMENT...]");
     for (const struct section *section = sections; section->title; section++)
-        print_section(section);
+        print_section(section, is_refused);
     puts("\n"
          "A PATH names a file on the server: photos/a.jpg, which is short for\n"
          "viking://resources/photos/a.jpg, or s3://BUCKET/KEY. You start the server with knarrd.\n"

@@ -5,7 +5,9 @@
 
 #include "cli/table.h"
 
-void help_print_program(void);
+typedef bool help_filter(const char *name);
+
+void help_print_program(help_filter *is_refused);     /* leaves those commands out; NULL: none */
 void help_print_group(const char **words, int count); /* the first `count` words name the group */
 void help_print_command(const struct command *, poptContext);
 

@@ -1,6 +1,7 @@
 #include "cli/line/line.h"
 
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/line/arguments.h"
 #include "cli/line/complete.h"
 #include "cli/line/help.h"
@@ -198,25 +199,6 @@ sort_words(const char **words, const char **plain, const char **sorted)
     free(others);
 }
 
-/* Print the help of the program or of a group, or say what is wrong. */
-static enum exit_code
-run_without_command(const char **plain, const char **sorted)
-{
-    const int count = table_group_words(plain);
-
-    if (plain[count])
-        return table_refuse(plain);
-    if (sorted[0] && strcmp(sorted[0], "--version") == 0) {
-        puts("knarr " KNARR_VERSION);
-        return EXIT_DONE;
-    }
-    if (count > 0)
-        help_print_group(plain, count);
-    else
-        help_print_program();
-    return options.help ? EXIT_DONE : EXIT_USAGE;
-}
-
 /* ---- the name "openviking" ----------------------------------------------------------------- */
 
 /*
@@ -253,6 +235,33 @@ refuse_verb(const struct verb *verb)
         verb->word, verb->job, verb->word, verb->ours);
 }
 
+/* OpenViking has many more verbs, and gets new ones, so any unknown word may be one of them. */
+static enum exit_code
+refuse_for_openviking(const char **words)
+{
+    table_refuse(words);
+    call_notice("if you meant a command of OpenViking, use its own client: ov %s",
+        shell_word(words[0]).text);
+    return EXIT_USAGE;
+}
+
+static bool
+is_verb(const char *name)
+{
+    return find_verb(name);
+}
+
+static void
+print_help_for_openviking(void)
+{
+    help_print_program(is_verb);
+    puts(
+        "\n"
+        "Under the name openviking, knarr leaves backup, config, restore and wait to OpenViking's\n"
+        "own client, ov, which also has find, search and the rest. For knarr's, see 'knarr "
+        "--help'.");
+}
+
 /* ---- the line ------------------------------------------------------------------------------ */
 
 bool
@@ -269,6 +278,27 @@ line_find(int argc, const char **argv)
 
     free(rest);
     return command;
+}
+
+/* Print the help of the program or of a group, or say what is wrong. */
+static enum exit_code
+run_without_command(const char **plain, const char **sorted, bool is_openviking)
+{
+    const int count = table_group_words(plain);
+
+    if (plain[count])
+        return is_openviking ? refuse_for_openviking(plain) : table_refuse(plain);
+    if (sorted[0] && strcmp(sorted[0], "--version") == 0) {
+        puts("knarr " KNARR_VERSION);
+        return EXIT_DONE;
+    }
+    if (count > 0)
+        help_print_group(plain, count);
+    else if (is_openviking)
+        print_help_for_openviking();
+    else
+        help_print_program(NULL);
+    return options.help ? EXIT_DONE : EXIT_USAGE;
 }
 
 static enum exit_code
@@ -291,7 +321,8 @@ run_words(const char **words, bool is_openviking)
     else if (command && !command->run)
         code = call_failed("this command needs the program knarrd beside knarr");
     else
-        code = command ? run_command(command, rest) : run_without_command(plain, sorted);
+        code = command ? run_command(command, rest)
+                       : run_without_command(plain, sorted, is_openviking);
     free(sorted);
     free(plain);
     free(rest);

@@ -20,14 +20,14 @@ print_oldest(const struct knarr_backup_status *status)
         printf("    next try in %.1f s\n", (double) status->probe_ms / 1000);
 }
 
-/* Print the state of the files that are older than the backup. */
+/* Print the state of the files that are older than the backup. After a recovery it may have them all. */
 static void
 print_older(const struct knarr_backup_status *status)
 {
     const uint64_t left = status->pending < status->older ? status->pending : status->older;
 
     if (status->older > 0)
-        printf("    filled to %" PRIu64 " %%: %" PRIu64 " of %" PRIu64
+        printf("    %" PRIu64 " %% compared with the primary: %" PRIu64 " of %" PRIu64
                " older files and directories are left\n",
             100 * (status->older - left) / status->older, left, status->older);
     if (status->left_out > 0)

@@ -74,7 +74,7 @@ function summary(state) {
 
 function stateNote(backup) {
     if (backup.state === "filling")
-        return backup.older > 0 ? `filled to ${Math.floor(100 * (1 - Math.min(backup.pending, backup.older) / backup.older))} %` : "counting files";
+        return backup.older > 0 ? `${Math.floor(100 * (1 - Math.min(backup.pending, backup.older) / backup.older))} % compared` : "counting files";
     return backup.pending > 0 ? `lag ${duration(backup.lag_s)}` : null;
 }
 

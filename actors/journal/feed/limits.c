@@ -319,18 +319,18 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
 }
 
 static void
-describe(const struct journal *self, unsigned backup, struct report *report)
+describe(const struct journal *self, unsigned backup, bool is_resumed, struct report *report)
 {
     const uint64_t *numbers = self->feeds->at[backup].limits;
     const int from = (int) numbers[LIMIT_FROM], to = (int) numbers[LIMIT_TO];
+    const char *state = numbers[LIMIT_IS_PAUSED] ? "paused; " : is_resumed ? "resumed; " : "";
     char text[RATE_TEXT_BYTES], hours[96] = "";
 
     if (from != to)
         snprintf(hours, sizeof hours, "; from %02d:%02d to %02d:%02d %s", from / 60, from % 60,
             to / 60, to % 60, rate_text(numbers[LIMIT_TIMED_BYTES], text));
-    report_set(report, DONE, CAUSE_NONE, "%s: %s; %s%s", self->backups[backup].name,
-        numbers[LIMIT_IS_PAUSED] ? "paused" : "not paused", rate_text(numbers[LIMIT_BYTES], text),
-        hours);
+    report_set(report, DONE, CAUSE_NONE, "%s: %s%s%s", self->backups[backup].name, state,
+        rate_text(numbers[LIMIT_BYTES], text), hours);
 }
 
 static void
@@ -403,7 +403,10 @@ limits_take_request(struct journal *self, const struct message_limit *m)
     if (!find_backup(self, m->id, m->backup, &backup))
         return false;
     if (m->action == LIMIT_DESCRIBE || m->action == LIMIT_DESCRIBE_JSON) {
-        (m->action == LIMIT_DESCRIBE ? describe : describe_as_json)(self, backup, &report);
+        if (m->action == LIMIT_DESCRIBE)
+            describe(self, backup, false, &report);
+        else
+            describe_as_json(self, backup, &report);
         send_response(self, m->id, DONE, &report);
         return false;
     }
@@ -411,7 +414,7 @@ limits_take_request(struct journal *self, const struct message_limit *m)
     limits_save(self, backup);
     limits_send(self, backup);
     self->feeds->has_new_limits = true;
-    describe(self, backup, &report);
+    describe(self, backup, m->action == LIMIT_RESUME, &report);
     LOG(INFO, "limits_changed", "to=%s", log_quote(report.text));
     asked = memory_new(sizeof *asked);
     *asked = (struct limit_request){ .request = m->id,

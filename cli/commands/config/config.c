@@ -10,6 +10,7 @@
 #include "cli/setup/revision.h"
 #include "conf/changes.h"
 #include "conf/text/edit.h"
+#include "conf/text/guess.h"
 
 #include <stdlib.h>
 
@@ -73,6 +74,63 @@ full_key(const struct conf *conf, const char *key)
     return memory_print(KEY_BACKUPS "['%.*s']%s", (int) length, name, name + length);
 }
 
+/* The opposite of full_key(). */
+static char *
+short_key(const char *key)
+{
+    const char *end = strstr(key, "']");
+
+    if (view_begins(view_of(key), KEY_KNARR "."))
+        return memory_print("knarr%s", key + strlen(KEY_KNARR));
+    if (!end || !view_begins(view_of(key), KEY_BACKUPS "['"))
+        return memory_print("%s", key);
+    key += strlen(KEY_BACKUPS "['");
+    return memory_print("backup.%.*s%s", (int) (end - key), key, end + strlen("']"));
+}
+
+/* Return the value of a setting that ov.conf does not mention, or NULL. */
+static char *
+default_of(const struct conf_changes *settings, const char *key)
+{
+    for (size_t i = 0; i < settings->count; i++)
+        if (strcmp(settings->at[i].path, key) == 0 && *settings->at[i].to)
+            return memory_print("%s", settings->at[i].to);
+    return NULL;
+}
+
+/* Return the setting of which the key looks like a misspelling, or NULL. */
+static char *
+find_similar(const struct conf_changes *settings, const char *key)
+{
+    char *given = short_key(key), *best = NULL;
+    struct guess guess = guess_begin(given);
+
+    for (size_t i = 0; i < settings->count; i++) {
+        char *known = short_key(settings->at[i].path);
+
+        guess_try(&guess, known);
+        free(guess.best == known ? best : known);
+        best = (char *) (uintptr_t) guess.best;
+    }
+    if (guess.distance == 0 || !guess_is_close(&guess)) {
+        free(best);
+        best = NULL;
+    }
+    free(given);
+    return best;
+}
+
+static enum exit_code
+refuse_unset(const char *given, const char *file, char *take_similar)
+{
+    if (take_similar)
+        call_failed("%s is not set in %s; did you mean '%s'?", given, file, take_similar);
+    else
+        call_failed("%s is not set in %s; ov.conf(5) lists the settings", given, file);
+    free(take_similar);
+    return EXIT_FAILED;
+}
+
 /* Print a value so that `config set` would take it back: a text as it is, anything else as JSON. */
 static void
 print_value(const char *text)
@@ -93,19 +151,21 @@ run_config_get(struct call *call)
 {
     struct conf *conf = call_conf(true);
     enum exit_code code = EXIT_DONE;
+    struct conf_changes settings;
     char *key, *value;
 
     if (!conf)
         return EXIT_USAGE;
     key = full_key(conf, call->arguments[0]);
+    conf_list_settings(conf, &settings);
     value = edit_get(conf->text, key);
     if (!value)
-        value = conf_show_setting(conf, key);
+        value = default_of(&settings, key);
     if (value)
         print_value(value);
     else
-        code = call_failed("%s is not set in %s; ov.conf(5) lists the settings", call->arguments[0],
-            conf->file);
+        code = refuse_unset(call->arguments[0], conf->file, find_similar(&settings, key));
+    conf_changes_free(&settings);
     free(value);
     free(key);
     conf_free(&conf);

@@ -354,8 +354,8 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     if (self->keys && kit_read_with_keys(&self->kit, place, self->keys, &failure) != DONE &&
         !is_encrypted)
         return recovery_refuse(self,
-            "%.200s, and the backup is not encrypted. Check the key. Without a key, the files come "
-            "back as they are, without the settings",
+            "%.200s. Check that you gave the right key. The files are not encrypted, so you can "
+            "also recover them without a key, but then without the settings",
             failure.text);
     if (is_encrypted && check_guard(self) != DONE)
         return REFUSED;

@@ -114,6 +114,9 @@ def verbs_of_openviking(site):
     for verb in "export", "import", "backup", "restore", "wait", "config":
         for words in (verb,), (verb, "list"), ("--config", "ov.conf", verb, "a.ovpack"):
             has(mistake(site, *words, name="openviking"), "ov " + verb)
+        assert "\n  %s " % verb not in site.knarr("--help", name="openviking"), verb
+    for verb in "find", "version", "add-resource", "system":
+        has(mistake(site, verb, "wait", name="openviking"), "ov " + verb)
 
 
 def server_only_serves(site):

@@ -19,6 +19,7 @@ from repair_story import rot
 from services import free_ports
 from support import (AT_WORKERS, backup, content_of, has, main, needs_no_worker, needs_root, replace, same, tree, until,
                      without_checksums)
+from terminal import Terminal
 
 ROOT = "viking://resources/"
 LARGE = os.urandom(1 << 20) * 2 + b"end"
@@ -106,6 +107,17 @@ def history(site, path, *more):
 
 def now():
     return datetime.datetime.now(datetime.timezone.utc).isoformat()
+
+
+def help_for_people(site):
+    site.configure([backup("b", site.path("b"), keep_days=1)])
+    site.start()
+    site.write("d/e/a", "1", "--wait")
+    site.knarr("rm", "d/e/a", "--wait")
+    has(Terminal(site, ["knarr", "versions", "d/e/a"]).end()[1], "TIME ", " BYTES  BACKUPS")
+    assert "TIME" not in site.knarr("versions", "d/e/a")
+    has(site.run("ls", "--deleted", "d").stderr.decode(), "add -r")
+    same(site.run("ls", "--deleted", "-r", "d").stderr, b"")
 
 
 def browse_the_past(site, name="b", envelope=0, shares_content=True):
@@ -826,6 +838,7 @@ def permission_to_prune(site):
 
 
 stories = [
+    ("versions has headings on a terminal, and ls --deleted points to -r", help_for_people),
     ("files come back from a disk, and the versions disturb no other command", on_a_disk),
     ("versions of encrypted files are encrypted, and come back", encrypted),
     ("a worker keeps versions", at_a_worker),

@@ -60,7 +60,7 @@ def paused_and_down(site):
 def rate_holds(site):
     """0.1 s of credit and the last piece are free."""
     begin(site)
-    same(site.knarr("backup", "limit", "b1", "1M"), "b1: not paused; at most 1 MiB/s\n")
+    same(site.knarr("backup", "limit", "b1", "1M"), "b1: at most 1 MiB/s\n")
     content = os.urandom(900 * KIB)
     assert seconds_of(lambda: site.knarr("put", "-", ROOT + "large", "--wait", stdin=content)) > 0.6
     same(content_of(at(site, "b1", "large")) == content, True)
@@ -84,7 +84,7 @@ def during_a_file(site):
     site.knarr("backup", "limit", "sealed", "9M")
     site.knarr("wait", "--on", "sealed")
     same(os.path.exists(at(site, "plain", "large")), False)
-    site.knarr("backup", "resume", "plain")
+    same(site.knarr("backup", "resume", "plain"), "plain: resumed; no limit\n")
     site.in_sync()
     site.knarr("verify", "--content")
 
@@ -101,7 +101,7 @@ def by_time_of_day(site):
     has(site.knarr("backup", "limit", "b1", "1K", "--between", hours(22, 3)), "no limit; from ", "at most 1 KiB/s")
     site.knarr("put", "-", ROOT + "slow", stdin=os.urandom(4096 * KIB))
     has(site.status()["reason"], "at most 1 KiB/s")
-    same(site.knarr("backup", "limit", "b1", "--between", "never"), "b1: not paused; no limit\n")
+    same(site.knarr("backup", "limit", "b1", "--between", "never"), "b1: no limit\n")
     site.in_sync()
 
 
@@ -111,7 +111,7 @@ def mistakes(site):
     for words in (("fast",), ("0",), ("nan",), ("1X",), ("1M", "--between", "8-18"), ("1M", "--between", "8:00-25:00"),
                   ("1M", "--between", "8:00-8:00"), ("--between", "8:00-9:00")):
         site.refused("backup", "limit", "b1", *words, code=2)
-    same(site.knarr("backup", "limit", "b1"), "b1: not paused; no limit\n")
+    same(site.knarr("backup", "limit", "b1"), "b1: no limit\n")
 
 
 stories = [

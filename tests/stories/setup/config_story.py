@@ -140,6 +140,9 @@ def reading(site):
     same([json.loads(get(key, "--json")) for key in ("backup.a.b.local", "knarr.log_level")], [{"local_dir": "a b"}, "info"])
     for key in "knarr.notify_url", "knarr.log_levl", "backup.c.keep_days", "server.port.x", "a..b":
         has(site.refused("config", "get", key), key + " is not set")
+    for key, meant in ("knarr.log_levl", "knarr.log_level"), ("backup.a.b.keepdays", "backup.a.b.keep_days"):
+        has(site.refused("config", "get", key), "did you mean '%s'?" % meant)
+    assert "did you mean" not in site.refused("config", "get", "knarr.notify_url")
 
 
 def advice(site):
