@@ -153,7 +153,7 @@ run_cp(struct call *call)
     code = self.source.uri ? copy_source(&self, call) : call_refused(&result);
     knarr_result_clear(&result);
     knarr_close(&second.knarr);
-    free((void *) (uintptr_t) self.source.uri);
+    call_free_uri(&self.source);
     free(self.target);
     return code;
 }

@@ -195,7 +195,7 @@ run_get(struct call *call)
     else
         code = call_refused(&result);
     knarr_result_clear(&result);
-    free((void *) (uintptr_t) found.uri);
+    call_free_uri(&found);
     return code;
 }
 

@@ -8,12 +8,11 @@
 #include "cli/output/entry.h"
 #include "cli/output/text.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 struct listing {
     struct json json;
-    char *base; /* printed names are relative to this URI; NULL: print the last part only */
+    struct knarr_entry top; /* names are relative to its URI; NULL: print the last part only */
 };
 
 static bool
@@ -25,16 +24,16 @@ print_entry(void *context, const struct knarr_entry *entry)
     if (options.json)
         entry_json(&listing->json, NULL, entry);
     else if (options.is_long)
-        entry_line(entry, listing->base, options.is_human, text_moment(entry->mtime_ns, time));
+        entry_line(entry, listing->top.uri, options.is_human, text_moment(entry->mtime_ns, time));
     else
-        entry_name(entry, listing->base);
+        entry_name(entry, listing->top.uri);
     return true;
 }
 
 static enum exit_code
-end_listing(const struct listing *listing, struct knarr_result *result)
+end_listing(struct listing *listing, struct knarr_result *result)
 {
-    free(listing->base);
+    call_free_uri(&listing->top);
     return call_end(result);
 }
 
@@ -65,7 +64,7 @@ run_ls(struct call *call)
         text_line(stdout, "%s:", uri);
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
-        past_stat(call->knarr, uri, call_copy_uri, &listing.base, &result) != KNARR_DONE)
+        past_stat(call->knarr, uri, call_copy_entry_and_uri, &listing.top, &result) != KNARR_DONE)
         return end_listing(&listing, &result);
     if (options.json)
         json_open(&listing.json, NULL, '[');

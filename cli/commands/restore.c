@@ -271,22 +271,21 @@ restore_all(struct restore *self, const char *uri)
 static enum exit_code
 restore_unwatched(struct restore *self, const char *uri)
 {
-    char path[PATH_BYTES_MAX + 1] = "";
+    char path[PATH_BYTES_MAX + 1];
     struct knarr_result result;
     enum exit_code code = EXIT_FAILED;
 
     if (folders_ask(self->writer->knarr, uri, FOLDER_LIST, &self->folders, &result) != KNARR_DONE)
         return call_end(&result);
-    if (uri)
-        call_path(uri, path, &(struct report){ CAUSE_NONE, "" });
+    call_path_or_empty(uri, path);
     if (!is_watched(self, path))
         code = past_connect(&self->reader, uri) ? restore_all(self, uri) : self->reader.status;
     fflush(stdout);
     for (size_t i = 0; i < self->folders.count; i++) {
         const struct folder *folder = &self->folders.at[i];
-        char top[PATH_BYTES_MAX + 1] = "", *command;
+        char top[PATH_BYTES_MAX + 1], *command;
 
-        call_path(folder->uri, top, &(struct report){ CAUSE_NONE, "" });
+        call_path_or_empty(folder->uri, top);
         command = folder_command_to_get(folder, top, path, options.at);
         code = call_failed("%s is not restored, because it follows a watched folder. To put the "
                            "earlier files into that folder: %s",

@@ -4,13 +4,11 @@
 #include "cli/line/options.h"
 #include "cli/output/entry.h"
 
-#include <stdlib.h>
-
 enum exit_code
 run_tree(struct call *call)
 {
     const char *uri = call->count > 0 ? call->arguments[0] : URI_TOP;
-    char *base = NULL;
+    struct knarr_entry top;
     struct branches branches = { .count = 0 };
     struct knarr_result result;
     uint64_t depth;
@@ -19,13 +17,13 @@ run_tree(struct call *call)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    if (knarr_stat(call->knarr, uri, call_copy_uri, &base, &result) != KNARR_DONE)
+    if (knarr_stat(call->knarr, uri, call_copy_entry_and_uri, &top, &result) != KNARR_DONE)
         return call_end(&result);
-    branches.base = base;
+    branches.base = top.uri;
     knarr_list(call->knarr, uri, depth, options.all, branches_add, &branches, &result);
     branches_print(&branches, options.json);
     branches_free(&branches);
-    free(base);
+    call_free_uri(&top);
     return call_end(&result);
 }
 

@@ -142,11 +142,10 @@ call_copy_entry_and_uri(void *into, const struct knarr_entry *entry)
     return false;
 }
 
-bool
-call_copy_uri(void *into, const struct knarr_entry *entry)
+void
+call_free_uri(struct knarr_entry *entry)
 {
-    *(char **) into = memory_print("%s", entry->uri);
-    return false;
+    free((void *) (uintptr_t) entry->uri);
 }
 
 bool

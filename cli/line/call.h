@@ -86,7 +86,7 @@ void call_path_or_empty(const char *uri, char path[PATH_BYTES_MAX + 1]); /* the 
 /* Copy the entry to `into`, a struct knarr_entry.  Both are callbacks of type knarr_found. */
 bool call_copy_entry(void *into, const struct knarr_entry *);         /* without the texts */
 bool call_copy_entry_and_uri(void *into, const struct knarr_entry *); /* with `uri`, on the heap */
-bool call_copy_uri(void *into, const struct knarr_entry *); /* only the URI, into a `char *` */
+void call_free_uri(struct knarr_entry *);
 
 /* The answer of knarr_describe or knarr_describe_copy, kept after the callback. */
 struct described {

@@ -139,17 +139,15 @@ suggest_commands(struct completion *self, const char **words)
 
     while (words[count])
         count++;
-    for (size_t i = 0; table_at(i); i++) {
-        const char *rest = table_rest(table_at(i), words, count);
+    for (const struct command *row = table_first(); row; row = table_next(row)) {
+        const char *rest = table_rest(row, words, count);
 
-        if (!rest || !*rest ||
-            table_at(i)->traits & (count == 0 ? IS_UNLISTED | IS_INTERNAL : IS_INTERNAL))
+        if (!rest || !*rest || row->traits & (count == 0 ? IS_UNLISTED | IS_INTERNAL : IS_INTERNAL))
             continue;
         snprintf(word, sizeof word, "%.*s", (int) strcspn(rest, " "), rest);
         if (strcmp(word, previous) != 0)
             suggest(self, word,
-                count == 0 && table_group(rest) ? table_group(rest)->summary
-                                                : table_at(i)->summary);
+                count == 0 && table_group(rest) ? table_group(rest)->summary : row->summary);
         strcpy(previous, word);
     }
 }

@@ -51,9 +51,7 @@ help_print_group(const char **words, int count)
     if (group)
         printf("%s.\n\n", group->summary);
     printf("Usage: knarr %s COMMAND [OPTION...] [ARGUMENT...]\n\n", words[0]);
-    for (size_t i = 0; table_at(i); i++) {
-        const struct command *command = table_at(i);
-
+    for (const struct command *command = table_first(); command; command = table_next(command)) {
         if (table_is_member(command, words, count))
             printf("  %s%s%s\n      %s\n", command->name, *command->arguments ? " " : "",
                 command->arguments, command->summary);

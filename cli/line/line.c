@@ -94,7 +94,7 @@ refuse_unknown(const struct call *call, const char *word)
     return call_usage(call, "%s: unknown option%s", word, guess_phrase(&guess));
 }
 
-/* An unset shell variable must not turn into a default, and a port has 16 bits. */
+/* An unset shell variable must not turn into a default, and a port has 16 bits. See usage.h. */
 static enum exit_code
 check_values(const struct call *call)
 {
@@ -105,10 +105,11 @@ check_values(const struct call *call)
          option < usage.options + usage.option_count; option++) {
         const void *value = option->row->arg;
         const char *text = option->row->argInfo == POPT_ARG_STRING ? *(char *const *) value : NULL;
+        const int number = option->row->argInfo == POPT_ARG_INT ? *(const int *) value : 0;
 
         if (text && !*text && strcmp(option->value, "TEXT") != 0)
             return call_usage(call, "the value of %s is empty", option->name);
-        if (strcmp(option->value, "PORT") == 0 && *(const int *) value > UINT16_MAX)
+        if (number > UINT16_MAX && strcmp(option->value, "PORT") == 0)
             return call_usage(call, "%s is at most 65535", option->name);
     }
     return EXIT_DONE;
@@ -170,8 +171,8 @@ is_value(const struct usage *shared, const char *option, const char *word)
 {
     if (usage_option(shared, option) || strchr(option, '=') || usage_is_option(word))
         return usage_value_after(shared, option);
-    for (size_t i = 0; table_at(i); i++)
-        if (table_rest(table_at(i), &word, 1))
+    for (const struct command *row = table_first(); row; row = table_next(row))
+        if (table_rest(row, &word, 1))
             return false;
     return true;
 }

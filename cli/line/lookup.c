@@ -9,13 +9,31 @@
 enum { NAME_WORDS_MAX = 3, NAME_BYTES = 64, GIVEN_BYTES = 256 };
 
 const struct command *
-table_at(size_t index)
+table_first(void)
 {
-    for (const struct section *section = sections; section->title; section++)
-        for (const struct command *command = section->commands; command->name; command++)
-            if (index-- == 0)
-                return command;
-    return NULL;
+    return sections->commands;
+}
+
+static const struct command *
+last_of(const struct section *section)
+{
+    const struct command *command = section->commands;
+
+    while (command[1].name)
+        command++;
+    return command;
+}
+
+const struct command *
+table_next(const struct command *command)
+{
+    const struct section *section = sections;
+
+    if (command[1].name)
+        return command + 1;
+    while (last_of(section) != command)
+        section++;
+    return section[1].commands;
 }
 
 const struct group *
@@ -91,9 +109,9 @@ matches(const struct command *command, const char **words, const char **rest)
 const struct command *
 table_find(const char **words, const char **rest)
 {
-    for (size_t i = 0; table_at(i); i++)
-        if (matches(table_at(i), words, rest))
-            return table_at(i);
+    for (const struct command *row = table_first(); row; row = table_next(row))
+        if (matches(row, words, rest))
+            return row;
     return NULL;
 }
 
@@ -110,8 +128,8 @@ table_group_words(const char **words)
 {
     int count = 0;
 
-    for (size_t i = 0; table_at(i); i++)
-        while (words[count] && table_is_member(table_at(i), words, count + 1))
+    for (const struct command *row = table_first(); row; row = table_next(row))
+        while (words[count] && table_is_member(row, words, count + 1))
             count++;
     return count;
 }
@@ -164,11 +182,11 @@ find_synonym(const char **words)
 static const struct command *
 find_by_last_word(const char *word)
 {
-    for (size_t i = 0; table_at(i); i++) {
-        const char *blank = strrchr(table_at(i)->name, ' ');
+    for (const struct command *row = table_first(); row; row = table_next(row)) {
+        const char *blank = strrchr(row->name, ' ');
 
-        if (blank && strcmp(blank + 1, word) == 0 && !(table_at(i)->traits & IS_INTERNAL))
-            return table_at(i);
+        if (blank && strcmp(blank + 1, word) == 0 && !(row->traits & IS_INTERNAL))
+            return row;
     }
     return NULL;
 }
@@ -181,11 +199,11 @@ find_similar(const char **words, int count, char best[NAME_BYTES])
     struct guess guess = guess_begin(words[count]);
 
     snprintf(best, NAME_BYTES, "%s", longer ? longer->name : "");
-    for (size_t i = 0; table_at(i) && !longer; i++) {
-        const char *name = table_at(i)->name, *rest = table_rest(table_at(i), words, count);
+    for (const struct command *row = table_first(); row && !longer; row = table_next(row)) {
+        const char *name = row->name, *rest = table_rest(row, words, count);
         char word[NAME_BYTES];
 
-        if (!rest || table_at(i)->traits & IS_INTERNAL)
+        if (!rest || row->traits & IS_INTERNAL)
             continue;
         snprintf(word, sizeof word, "%.*s", (int) strcspn(rest, " "), rest);
         guess.best = NULL;

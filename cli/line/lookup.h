@@ -5,8 +5,9 @@
 
 #include "cli/table.h"
 
-/* Return a command by its index in all sections; NULL after the last command. */
-const struct command *table_at(size_t index);
+/* Walk through the commands of all sections. NULL follows the last one. */
+const struct command *table_first(void);
+const struct command *table_next(const struct command *);
 
 /* Return the group of a command's name, or NULL. */
 const struct group *table_group(const char *name);

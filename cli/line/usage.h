@@ -17,6 +17,8 @@
  *     contains PATH|DIR              the same, or the directory of a watched folder
  *     NAME, BACKUP, OLD              the name of a backup
  *     FILE, DIR, KEY, *.conf         a local file or directory
+ *     TEXT                           any text; no other value of an option may be empty
+ *     PORT                           a number up to 65535
  *
  * The options come from the popt tables.
  */

@@ -9,9 +9,7 @@
 static void
 print_synopsis(void)
 {
-    for (size_t i = 0; table_at(i); i++) {
-        const struct command *command = table_at(i);
-
+    for (const struct command *command = table_first(); command; command = table_next(command)) {
         if (command->traits & IS_INTERNAL)
             continue;
         printf(".Nm\n.Cm %s\n", command->name);

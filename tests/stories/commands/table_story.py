@@ -60,6 +60,20 @@ def helps(site):
     assert "--unlisted" not in site.knarr("verify", "-h")
 
 
+def remedies(site):
+    """The server completes the commands in its advice, and has its own list of them for that."""
+    source = content_of(os.path.join(PROJECT, "base/health/remedy.c")).decode()
+    rows = re.findall(r'\{ "knarr ([a-z][^"]*)", RIGHTS_(\w+), (true|false) \}', source)
+    names = command_names()
+    assert len(rows) > 20, rows
+    for words, _, _ in rows:
+        assert any((name + " ").startswith(re.sub(" (--help|primary)$", "", words) + " ") for name in names), words
+    for name in names:
+        row = next((row for row in rows if (name + " ").startswith(row[0] + " ")), None)
+        if row and row[1] != "NONE":
+            same(row[2] == "true", "--endpoint=" in site.knarr(*name.split(), "--help"), name)
+
+
 def suggestions(site):
     site.configure()
     site.start()
@@ -157,6 +171,7 @@ def candidates(site):
 stories = [
     ("the overview is short, and names every first word", overview),
     ("every command and every group has --help, with examples that parse", helps),
+    ("remedies know the commands of the table, and which of them take --endpoint", remedies),
     ("an old or misspelt word gets a suggestion", suggestions),
     ("options may stand anywhere", order_of_options),
     ("an option that would have no effect is an error", ignored_options),
