@@ -105,7 +105,7 @@ def with_backups(world, pace):
         project.up()
         project.knarr("write", URI, "--content", "again", "--wait", "--timeout", "120")
         verdict = project.knarr("verify", "--content")
-        assert verdict.count("2 files, no findings") == 3, verdict
+        assert verdict.count("3 files, no findings") == 3, verdict  # the third file has the key of ann
         project.compose("down")
         must("docker", "volume", "rm", NAME + "_data")
         project.compose("up", "-d", "--no-build", "worker", "bucket")
