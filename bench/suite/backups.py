@@ -132,6 +132,6 @@ def changed(server, sources, count, _):
     def rate_of(*command):
         return count / (seconds_of(server.knarr, *command) + seconds_of(server.drain))
 
-    rate_of('import', sources[0], ROOT + 'old')
-    return {'overwrite': rate_of('import', sources[1], ROOT + 'old'), 'mv': rate_of('mv', ROOT + 'old', ROOT + 'new'),
+    rate_of('put', '-r', sources[0], ROOT + 'old')
+    return {'overwrite': rate_of('put', '-r', sources[1], ROOT + 'old'), 'mv': rate_of('mv', ROOT + 'old', ROOT + 'new'),
             'rm -r': rate_of('rm', '-r', ROOT + 'new')}

@@ -28,7 +28,7 @@ def openssl_speed(_):
 def cipher_rate(bench):
     results = interleave(
         bench.pairs, bench.image.quiesce,
-        lambda _: bench.programs.run('key', 'encrypt', size=MIB, seconds=1), openssl_speed)
+        lambda _: bench.programs.run('encrypt', size=MIB, seconds=1), openssl_speed)
     return row('E1', 'encrypt 1 MiB in segments of 64 KiB, bytes/s ÷ openssl speed', results,
                number('bytes_rate'), 0.9)
 

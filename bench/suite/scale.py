@@ -17,12 +17,12 @@ def w6(bench):
             failing.load('write', 'new', seconds=0.1, tag='first', drains='yes')
             full.fill()
             for threads in 1, 32:
-                def write(server, *healthy):
+                def write(server, *backups):
                     def side(i):
                         done = server.load('write', 'new', threads=threads, seconds=bench.seconds,
                                            tag=f'{threads}-{i}')
                         # The other side must not pay for pending copies.
-                        server.drain(*healthy)
+                        server.drain(*backups)
                         return done
                     return side
                 results = interleave(bench.pairs, bench.image.quiesce, write(failing, 'backup-0'),
