@@ -131,7 +131,7 @@ def recover(ann, original):
     ann.installs()
     output = ann.types("sudo knarr recover --location /mnt/usb/knarr --key /mnt/stick/knarr.key")
     print(output, flush=True)
-    has(output, "encryption  on", "backup 'second' was not seen", "The service runs")
+    has(output, "encryption  on", "backup 'second' was not seen", "The service is running")
     assert "backup 'eu' was not seen" not in output and "backup 'cloud' was not seen" not in output
     for command in re.findall(r"^    ((?:sudo )?knarr .*)", output, re.M):
         print("$", command, flush=True)
