@@ -101,7 +101,7 @@ def files_with_server(site):
         for words in ("verify", "--repair"), ("drill",), ("key", "audit"):
             done = site.run(*words, timeout=SOON_SECONDS)
             same(done.returncode, 1, words)
-            has((done.stdout + done.stderr).decode(), "far", "does not answer")
+            has((done.stdout + done.stderr).decode(), "far", "not answer")  # "has not answered" once the backup is down
         has(site.knarr("backup", "prune", "far"), "nothing to prune")
         site.servers[-1].kill()
         far.answer()  # a call that the file system has already taken outlives kill -9
