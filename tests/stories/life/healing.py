@@ -28,7 +28,7 @@ def follow_advice(life, advice, turn):
         if number == REMEDIES_MAX:
             life.fail("remedies do not help", advice)
         remedy = advised[number % len(advised)]
-        life.real.run(*remedy, *["--yes"] * (remedy[0] == "prune"))
+        life.real.run(*remedy, *["--yes"] * ("prune" in remedy))
     elif re.search("that the primary (has lost|never had)", advice):
         life.fail("false alarm", advice)
 
@@ -89,7 +89,7 @@ def heal(life):
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_reconfigured = False
-    life.remedies = {(verb, name) for verb, name in life.remedies if verb != "verify" and name not in life.model.backups}  # for its return
+    life.remedies = {words for words in life.remedies if "prune" in words and words[-1] not in life.model.backups}  # for its return
     life.recent = [Files(life.model.files)]
 
 

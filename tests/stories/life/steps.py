@@ -566,7 +566,7 @@ def damage(life, place, path, how):
     life.remedies.add(("verify", "--repair"))
     holders = life.model.holders(path)
     if place in holders and holders <= {place, NO_VERSIONS}:  # after the next change, this version has no other copy
-        life.remedies.add(("prune", place))
+        life.remedies.add(("backup", "prune", place))
         life.endangered.append(life.model.files[path])
 
 
