@@ -238,7 +238,8 @@ versions_list_deleted(struct call *call, const char *uri)
     if (!past_connect_now(call, uri, self.path))
         return call->status;
     self.knarr = call->knarr;
-    path_to_uri(view_of(self.path), self.base);
+    if (call->count > 0) /* otherwise print whole URIs: no command takes "resources/a" */
+        path_to_uri(view_of(self.path), self.base);
     if (options.has_several && !options.json)
         text_line(stdout, "%s:", uri);
     open_list(&self.json);

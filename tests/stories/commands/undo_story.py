@@ -37,7 +37,8 @@ def deleted_files(site):
     same(site.knarr("ls", "--deleted", "-ra", "d").split(), [".hidden", "gone", "old/", "old/a", "old/deep/", "old/deep/b", "sub/gone"])
     same(site.knarr("ls", "--deleted", "d/old", "d/gone", "d/stays").split(),
          [ROOT + "d/old:", "a", "deep/", ROOT + "d/gone:", "gone", ROOT + "d/stays:"])
-    same(len(site.knarr("ls", "--deleted", "-r").split()), 6)
+    same(site.knarr("ls", "--deleted", "-r").split(),
+         [ROOT + "d/" + name for name in ("gone", "old/", "old/a", "old/deep/", "old/deep/b", "sub/gone")])
     has(site.refused("ls", "--deleted", "d/never"), "NOT_FOUND")
     has(site.refused("ls", "--deleted", "--at", "1h", code=2), "--at")
 
