@@ -22,9 +22,8 @@
 enum { OTHERS = 067 }; /* forbidden for others; the group may enter, to reach the socket */
 
 static const uint64_t first_second = 1704067200; /* of 2024: an earlier time is wrong */
-static const uint64_t least_free_bytes = 1000000000;
 
-enum { LEAST_PERCENT = 5 };
+enum { LEAST_FREE_BYTES = 100 << 20, AMPLE_FREE_BYTES = 1 << 30, LEAST_PERCENT = 5 };
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
@@ -333,8 +332,9 @@ open_nearest(const char *path)
 void
 doctor_check_disk(struct doctor *self)
 {
-    static const char remedy[] = "free some space, or put the workspace on a larger disk: without "
-                                 "space for the journal every write is refused";
+    static const char remedy[] =
+        "free some space, or put the workspace on a larger disk. It needs 100 MiB, and should have "
+        "1 GiB and 5 % free, because a full disk refuses every write";
     int directory = open_nearest(self->conf->workspace);
     struct statvfs found;
     uint64_t free_bytes, percent;
@@ -346,11 +346,12 @@ doctor_check_disk(struct doctor *self)
     } else {
         free_bytes = (uint64_t) found.f_bavail * found.f_frsize;
         percent = found.f_blocks ? found.f_bavail * 100 / found.f_blocks : 100;
-        if (free_bytes < least_free_bytes)
+        if (free_bytes < LEAST_FREE_BYTES)
             checks_fail(self->checks, "Disk", remedy, "%s free", size_text(free_bytes, size));
-        else if (percent < LEAST_PERCENT)
-            checks_warn(self->checks, "Disk", remedy, "%s free, %" PRIu64 " %%",
-                size_text(free_bytes, size), percent);
+        else if (free_bytes < AMPLE_FREE_BYTES || percent < LEAST_PERCENT)
+            checks_warn(self->checks, "Disk", remedy,
+                "%s free, which is %" PRIu64 " %% of the disk", size_text(free_bytes, size),
+                percent);
         else
             checks_pass(self->checks, "Disk", "%s free", size_text(free_bytes, size));
     }

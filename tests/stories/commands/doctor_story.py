@@ -404,6 +404,8 @@ def small_disk(site):
                    check=True)
     try:
         finds(site, "Disk", "FAIL", "64.0 MiB free")
+        subprocess.run(["mount", "-o", "remount,size=200m", site.path("data")], check=True)
+        finds(site, "Disk", "WARN", "200.0 MiB free")
     finally:
         subprocess.run(["umount", site.path("data")], check=True)
 
@@ -536,7 +538,7 @@ stories = [
     ("a port that another program has is a failure", port_in_use),
     ("system directories such as lost+found are ignored", system_directories),
     ("with a running server, doctor reports the server's status of the backup", by_its_server),
-    ("a workspace on a small disk is a failure", small_disk),
+    ("a workspace on a small disk is a warning, and on a tiny one a failure", small_disk),
     ("two names for one place by a link are a failure", by_link),
     ("two names for one place by a bind mount are a failure", by_bind_mount),
     ("two places with one marker are a failure", by_marker),
