@@ -56,13 +56,13 @@ def added(site):
                                      (service.bucket + "/photos", service.secret, "has files")):
             status, output = add(name, secret)
             same((status, reason in output, content_of(site.conf)), (1, True, before), output)
-        status, output = add("s3://%s/new" % service.bucket, service.secret)
+        status, output = add(service.bucket + "/new", service.secret)
         same((status, "for 30 days" in output, b"keep_days" in content_of(site.conf)), (0, True, True), output)
         site.knarr("write", "a", "--content", "a", "--acks", "1")
 
 
 stories = [("init checks the bucket first, and shows no secret", bucket),
-           ("backup add checks s3://the bucket first, and shows no secret", added)]
+           ("backup add checks the bucket first, and shows no secret", added)]
 
 if __name__ == "__main__":
     main(stories)
