@@ -6,6 +6,7 @@
 #include "base/names/path.h"
 #include "conf/conf.h"
 
+#include <openssl/evp.h>
 #include <openssl/hmac.h>
 
 #define HASH_ACCOUNT "/manifest" /* no real account has a slash */
@@ -101,22 +102,52 @@ form_content(const struct form *self, const char *path, const struct body *conte
 
 /* ---- rows ---------------------------------------------------------------------------------- */
 
-/* Replace a SHA-256 by an HMAC of that hash, the layout and the account. */
+/* A keyed hash that begins with these bytes cannot be decrypted: see key_hash(). */
+static const uint8_t one_way[4] = { 0 };
+
+/* Encrypt or decrypt a hash in place, with a key for the layout and the account. */
+static void
+crypt_hash(struct keys *keys, unsigned root, bool is_large_whole, const char *path, bool encrypts,
+    uint8_t hash[CONTENT_HASH_BYTES])
+{
+    const struct view account = keys_account(path);
+    uint8_t key[KEY_BYTES], text[1 + NAME_BYTES_MAX] = { is_large_whole }, own[KEY_BYTES];
+    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
+    int length;
+
+    memcpy(text + 1, account.at, account.length);
+    keys_derive(keys, root, view_of(HASH_ACCOUNT), key);
+    if (!context || !HMAC(EVP_sha256(), key, sizeof key, text, 1 + account.length, own, NULL) ||
+        !EVP_CipherInit_ex(context, EVP_aes_256_ecb(), NULL, own, NULL, encrypts) ||
+        !EVP_CIPHER_CTX_set_padding(context, 0) ||
+        !EVP_CipherUpdate(context, hash, &length, hash, CONTENT_HASH_BYTES))
+        memory_exhausted();
+    EVP_CIPHER_CTX_free(context);
+    explicit_bzero(key, sizeof key);
+    explicit_bzero(own, sizeof own);
+}
+
+/*
+ * Replace a SHA-256 by its keyed hash. ECB is right here: both halves of a SHA-256 are random, and
+ * equal content must give an equal result. Decrypting with the wrong layout would silently give a
+ * wrong hash, so the rare layout is marked, at the price of its first bytes.
+ */
 static void
 key_hash(struct keys *keys, unsigned root, bool is_large_whole, const char *path,
     uint8_t hash[CONTENT_HASH_BYTES])
 {
-    const struct view account = keys_account(path);
-    uint8_t key[KEY_BYTES], text[CONTENT_HASH_BYTES + 1 + NAME_BYTES_MAX];
+    crypt_hash(keys, root, is_large_whole, path, true, hash);
+    if (is_large_whole)
+        memcpy(hash, one_way, sizeof one_way);
+}
 
-    memcpy(text, hash, CONTENT_HASH_BYTES);
-    text[CONTENT_HASH_BYTES] = is_large_whole;
-    memcpy(text + CONTENT_HASH_BYTES + 1, account.at, account.length);
-    keys_derive(keys, root, view_of(HASH_ACCOUNT), key);
-    if (!HMAC(EVP_sha256(), key, sizeof key, text, CONTENT_HASH_BYTES + 1 + account.length, hash,
-            NULL))
-        memory_exhausted();
-    explicit_bzero(key, sizeof key);
+bool
+form_decrypt_hash(struct keys *keys, const char *path, uint8_t hash[CONTENT_HASH_BYTES])
+{
+    if (memcmp(hash, one_way, sizeof one_way) == 0)
+        return false;
+    crypt_hash(keys, 0, false, path, false, hash);
+    return true;
 }
 
 void

@@ -49,6 +49,11 @@ bool form_content(const struct form *, const char *path, const struct body *, bo
 
 /* Replace the SHA-256 of the content by the hash for the backup. An unknown hash stays unknown. */
 void form_hash(const struct form *, const char *path, struct fingerprint *);
+/*
+ * Turn a keyed hash back into the SHA-256. Only the row's MAC can show that the current root key
+ * made the hash, so check that first. False: only the content can tell its SHA-256.
+ */
+bool form_decrypt_hash(struct keys *, const char *path, uint8_t hash[CONTENT_HASH_BYTES]);
 /* Return true if `recorded` stands for this SHA-256 in any form. The keys may be NULL. */
 bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
     struct view recorded);
