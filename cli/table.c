@@ -261,6 +261,22 @@ static const struct command rescue_commands[] = {
             "\n"
             "To only copy files out of a backup, add --to DIR. That changes nothing else, and\n"
             "works beside a running server. To undo a mistake, use 'knarr restore'." },
+    { "promote", "NAME", "Make a backup the primary, without copying the files",
+        "knarr promote new-disk --yes\n"
+        "knarr promote usb --without cloud --yes",
+        0, 1, 1, WITH_SERVER(run_promote, promote_options),
+        .details =
+            "\n"
+            "To move to another disk or bucket: add it with 'knarr backup add', and promote it\n"
+            "while the server runs. Clients wait for a few seconds, and the old primary becomes a\n"
+            "backup. The way back is the same command.\n"
+            "\n"
+            "After the loss of the primary or its catalog: stop the server, connect all backups,\n"
+            "and promote one of them. That is much quicker than 'knarr recover', but leaves you\n"
+            "with one backup less.\n"
+            "\n"
+            "Without --yes, the command only shows what it would change. If the server runs as a\n"
+            "system service, use sudo. After an interruption, repeat the command." },
     { .name = NULL },
 };
 

@@ -353,6 +353,10 @@ compare_all(struct conf_changes *changes, const struct conf *was, const struct c
     compare_s3_lists(changes, &was->s3, &is->s3);
     note(changes, memory_print("storage.agfs.backend"), memory_print("%s", was->primary.kind),
         memory_print("%s", is->primary.kind), true);
+    if (was->primary.resolved.name && is->primary.resolved.name &&
+        strcmp(was->workspace, is->workspace) == 0)
+        note(changes, memory_print("storage.agfs.knarr." PRIMARY_DIR),
+            memory_print("%s", was->primary.place), memory_print("%s", is->primary.place), true);
     if (was->primary.bucket && is->primary.bucket)
         compare_buckets(changes, was->primary.bucket, is->primary.bucket);
     compare_backups(changes, was, is);

@@ -249,6 +249,12 @@ places_below(const char *directory, const char *path)
 }
 
 char *
+places_default_primary(const char *workspace)
+{
+    return places_below(workspace, "viking");
+}
+
+char *
 places_default_backup(const char *workspace, const char *name)
 {
     return memory_print("%s/_backups/%s", strcmp(workspace, "/") == 0 ? "" : workspace, name);

@@ -60,6 +60,9 @@ char *places_given(const char *file, const char *path);
 
 char *places_below(const char *directory, const char *path); /* "/data", "a/b": "/data/a/b" */
 
+#define PRIMARY_DIR "primary_dir"                    /* in storage.agfs.knarr */
+char *places_default_primary(const char *workspace); /* without that setting */
+
 /* Return the directory of a local backup whose configuration names no directory. */
 char *places_default_backup(const char *workspace, const char *name);
 

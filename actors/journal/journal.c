@@ -14,6 +14,7 @@
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/promotion.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
 #include "actors/journal/replay/replay.h"
@@ -216,6 +217,8 @@ static const struct handler handlers[] = {
     { VERIFY, on_verify_places },
     { SCANNED, on_scanned },
     { DRILL, on_drill_passing },
+    { PROMOTE, on_promote },
+    { CATCH_UP, on_catch_up },
     { MEMBERS, on_members },
     { NODE_REPORT, on_node_report },
     { SHARE_KEYS, on_share_keys },

@@ -12,6 +12,7 @@
  *               LOCATE INSPECTED, content             from the reader
  *               WORKER_CONNECTED                      from the hub
  *               RECONFIGURE                           from the supervisor; see reload.h
+ *               PROMOTE CATCH_UP                      see promotion.h
  *     sends     COMMITTED PAGE_RESPONSE ROUTED        to the router
  *               RELEASE_FILE REWRITE_FILE             to the router
  *               REPAIR_FILE RECALLED ADMIN_RESPONSE   to the router
@@ -45,6 +46,7 @@
  *     replay/        a start: repeats changes, and imports unknown files
  *     checkpoint.c   flushes the primary, commits the catalog, releases old records
  *     reload.c       changes to the next configuration
+ *     promotion.c    checks a backup that is to become the primary
  *     health/        the status, and the facts for the verdict
  *     cluster/       a node of a cluster; the standby
  *     sessions.c     passes the events of a backup to the parts below
@@ -118,6 +120,15 @@ enum outcome journal_salvage(const struct conf *, const char *directory, struct 
  */
 enum outcome journal_expect_recovered(struct catalog *, uint64_t passed_seq, struct report *);
 uint64_t journal_passed_seq(struct catalog *);
+/* The same after a promotion. Its rows are complete, so the next start scans nothing. */
+void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
+/* Hide the rows that exist now, until they are put again: their files are missing. */
+void journal_hide_rows(struct catalog *);
+/* The backup at this place becomes the primary. The caller commits. */
+enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
+/* After a planned promotion, the former primary becomes a backup of `conf`. The caller commits. */
+enum outcome journal_note_demoted(struct catalog *, const struct conf *,
+    const struct conf_backend *, const char *place_id, struct report *);
 /*
  * After a recovery of the whole primary, a backup may have files of clients that the catalog does
  * not know. Unless the recovery explains them, they count as lost, and no prune removes them, until the

@@ -161,7 +161,7 @@ recovery_decide_missing(const struct missing_facts *facts)
 enum leftover_rule
 recovery_leftover_rule(const struct recovery_destination *destination, bool is_exact)
 {
-    if (destination->is_consistent || is_exact)
+    if (destination->is_consistent || destination->is_in_place || is_exact)
         return LEFTOVERS_ASIDE;
     return destination->is_described ? LEFTOVERS_ASIDE_IF_LISTED : LEFTOVERS_STAY;
 }

@@ -11,6 +11,7 @@
  *     nothing, and the file is redirected the content is verified, and stays on its backup
  *
  * The next start scans the primary, and hides the rows without a file (journal/replay/rebuild.c).
+ * A promotion differs: see in_place.c.
  */
 #include "actors/recovery/recovery_internal.h"
 
@@ -98,6 +99,11 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the files at %.200s belong to another workspace. Correct the path, or move them away",
             args.place);
+    if (destination->is_in_place) { /* another server may still use it */
+        outcome = destination->begin(destination, report);
+        return outcome == DONE ? destination->kind->open(&primary->place.backend, &args, report)
+                               : outcome;
+    }
     outcome = destination->kind->open(&primary->place.backend, &args, report);
     if (outcome == DONE && is_empty_disk &&
         destination->kind->space(primary->place.backend, &space, report) == DONE &&
@@ -110,12 +116,24 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
 
 /* ---- setting aside ------------------------------------------------------------------------- */
 
+/* Return a free name. A promotion prefers the name under which it finds the content again. */
+static char *
+choose_aside_name(struct recovery_run *self, struct fiber *fiber, const char *path)
+{
+    char *name = run_is_in_place(self) ? in_place_aside_name(self, path) : NULL;
+
+    if (name && !lookup_primary(self, fiber, &(struct lookup){ .path = name }))
+        return name;
+    free(name);
+    return aside_name(path, ++self->number);
+}
+
 static enum outcome
 set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
     const struct entry *entry, struct report *report)
 {
-    char *name = aside_name(path, ++self->number);
-    const enum outcome outcome = aside_link(primary_of(self, fiber), "primary", self->number,
+    char *name = choose_aside_name(self, fiber, path);
+    const enum outcome outcome = aside_link(primary_of(self, fiber), "primary", ++self->number,
         &(struct verification){ .path = path, .entry = *entry }, name, report);
 
     if (outcome == DONE) {
@@ -131,18 +149,16 @@ set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
     return outcome;
 }
 
-typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct report *);
-
-static enum outcome
-walk_primary(struct recovery_run *self, struct fiber *fiber, const char *path,
+enum outcome
+destination_walk(struct recovery_run *self, struct blocking primary, const char *path,
     walk_callback *callback, struct report *report)
 {
-    const struct blocking primary = primary_of(self, fiber);
     enum outcome outcome = DONE;
     struct walk walk;
 
     walk_init(&walk, primary.kind, primary.backend, path);
-    walk.fiber = fiber;
+    walk.fiber = primary.fiber;
+    walk.reads_ahead = !path[1];
     while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
         outcome = callback(self, &walk, report);
     if (walk.outcome != DONE)
@@ -170,9 +186,21 @@ destination_make_way(struct recovery_run *self, struct fiber *fiber, const char 
         *report = self->report;
         return self->outcome;
     }
-    outcome = here.entry.is_directory ? walk_primary(self, fiber, path, set_file_aside, report)
-                                      : set_aside(self, fiber, path, &here.entry, report);
+    outcome = here.entry.is_directory
+        ? destination_walk(self, primary_of(self, fiber), path, set_file_aside, report)
+        : set_aside(self, fiber, path, &here.entry, report);
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
+}
+
+/* Set aside whatever lies at the path, and remove it. */
+static enum outcome
+take_away(struct recovery_run *self, struct fiber *fiber, const char *path, struct report *report)
+{
+    const enum outcome outcome = destination_make_way(self, fiber, path, report);
+
+    return outcome == DONE
+        ? change_primary(self, fiber, (struct change){ .kind = REMOVE_TREE, .path = path }, report)
+        : outcome;
 }
 
 /*
@@ -431,7 +459,12 @@ put_on_primary(struct attempt *attempt)
 bool
 destination_put_file(struct attempt *attempt)
 {
-    return keeps_present_file(attempt) || put_on_primary(attempt);
+    if (!in_place_vouches(attempt))
+        return keeps_present_file(attempt) || put_on_primary(attempt);
+    attempt->writes = false;
+    note_redirect(attempt, false, 0);
+    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    return true;
 }
 
 /* Make a directory and its row. The directory gets its mode and time at the end. */
@@ -443,6 +476,11 @@ destination_put_directory(struct attempt *attempt)
     enum outcome outcome;
 
     attempt_fill_row(attempt);
+    if (in_place_vouches(attempt)) {
+        destination_remove_row(run, attempt->path);
+        catalog_row_put(run->destination->catalog, &attempt->row);
+        return;
+    }
     if (!clear_directory(attempt, view_of(attempt->path)))
         return;
     outcome = change_primary(run, attempt->fiber,
@@ -511,7 +549,10 @@ destination_put_missing(struct attempt *attempt)
             .lacks_size = attempt->version->size > INT64_MAX,
             .wants_point = is_exact(run, attempt->path) });
     struct catalog_row row;
+    struct report report;
 
+    if (is_occupied && run_is_in_place(run)) /* no scan follows that could give it a row */
+        run_check(run, take_away(run, attempt->fiber, attempt->path, &report), &report);
     /* A row that stays protects the copies at its own path, so those cast no doubt on other files. */
     run->has_missed_copy |=
         attempt->may_have_copy || (action == MISSING_KEEP_ROW ? is_occupied : has_other_version);
@@ -553,12 +594,13 @@ handle_leftover(struct recovery_run *self, struct walk *walk, struct report *rep
     const struct recovery_destination *destination = self->destination;
     const enum leftover_rule rule = recovery_leftover_rule(destination, is_exact(self, walk->path));
     struct catalog_row row;
-    enum outcome outcome;
 
     assert(self->job_count == 0); /* else the row could still come */
     if (catalog_row_get(destination->catalog, walk->path, &row) ||
-        inventory_wants_below(self->inventory, walk->path, 0))
+        inventory_wants_below(self->inventory, walk->path, 0)) {
+        in_place_show_row(self, walk);
         return DONE;
+    }
     if (catalog_is_broken(destination->catalog, report) || self->outcome != DONE)
         return RETRY;
     if (rule == LEFTOVERS_STAY ||
@@ -568,10 +610,18 @@ handle_leftover(struct recovery_run *self, struct walk *walk, struct report *rep
         return DONE;
     }
     walk_prune(walk);
-    outcome = destination_make_way(self, walk->fiber, walk->path, report);
-    return outcome == DONE ? change_primary(self, walk->fiber,
-                                 (struct change){ .kind = REMOVE_TREE, .path = walk->path }, report)
-                           : outcome;
+    return take_away(self, walk->fiber, walk->path, report);
+}
+
+static enum outcome
+handle_leftovers(struct recovery_run *self, struct fiber *fiber, struct report *report)
+{
+    if (self->destination->place.is_empty || self->destination->extraction)
+        return DONE;
+    if (!run_is_in_place(self))
+        return destination_walk(self, primary_of(self, fiber), "/", handle_leftover, report);
+    in_place_hide_rows(self);
+    return in_place_walk(self, fiber, handle_leftover, report);
 }
 
 /*
@@ -606,9 +656,7 @@ enum outcome
 destination_finish(struct recovery_run *self, struct fiber *fiber, struct report *report)
 {
     struct recovery_destination *destination = self->destination;
-    enum outcome outcome = destination->place.is_empty || destination->extraction
-        ? DONE
-        : walk_primary(self, fiber, "/", handle_leftover, report);
+    enum outcome outcome = handle_leftovers(self, fiber, report);
     char path[PATH_BYTES_MAX + 1] = "";
     struct catalog_row row;
 

@@ -355,6 +355,22 @@ fetch_any_kept(struct attempt *attempt)
     return false;
 }
 
+/* A promotion may have replaced the copy by now, if a client has renamed the file. */
+static bool
+fetch_set_aside(struct attempt *attempt, const struct copy_address *copy)
+{
+    const struct recovery_run *run = attempt->run;
+    struct copy_address aside = { SOURCE_PRIMARY, NULL, false };
+    bool is_done;
+
+    if (!run_is_in_place(run) || &run->sources[copy->source] != run->named)
+        return false;
+    aside.path = in_place_aside_name(run, copy->path);
+    is_done = fetch_from(attempt, &aside);
+    free(aside.path);
+    return is_done;
+}
+
 /*
  * Try the copies that the inventory finds. Mark each source in `tried` that was asked for the path
  * itself.
@@ -369,7 +385,7 @@ fetch_listed(struct attempt *attempt, enum search_scope scope, bool *tried)
     for (size_t i = 0; i < count; free(found[i++].path)) {
         const bool is_own = strcmp(found[i].path, attempt->path) == 0;
 
-        is_done = is_done || fetch_from(attempt, &found[i]);
+        is_done = is_done || fetch_from(attempt, &found[i]) || fetch_set_aside(attempt, &found[i]);
         tried[found[i].source] |= is_own;
     }
     return is_done;

@@ -15,6 +15,7 @@ static const char schema[] =
     "CREATE TABLE version (path BLOB, number, source, seq, role, presence, kind, size, hash, time,"
     " at, packed, PRIMARY KEY (path, number)) WITHOUT ROWID;"
     "CREATE TABLE suspect (path BLOB, seq, PRIMARY KEY (path, seq)) WITHOUT ROWID;"
+    "CREATE TABLE listed (path BLOB PRIMARY KEY, entry) WITHOUT ROWID;"
     "CREATE TABLE later (path BLOB PRIMARY KEY) WITHOUT ROWID;";
 
 _Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOVE == 2,
@@ -48,6 +49,8 @@ enum query {
     ADD_LATER,
     ADD_SUSPECT,
     HAS_SUSPECT,
+    ADD_ENTRY,
+    GET_ENTRY,
     SIZES,
     QUERIES
 };
@@ -73,6 +76,8 @@ static const char *const queries[QUERIES] = {
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
     [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
     [HAS_SUSPECT] = "SELECT 1 FROM suspect WHERE path = ?1 AND seq = ?2",
+    [ADD_ENTRY] = "INSERT OR REPLACE INTO listed VALUES (?1, ?2)",
+    [GET_ENTRY] = "SELECT entry FROM listed WHERE path = ?1",
     [SIZES] = "SELECT path, min(max(size, 0)) FILTER (WHERE kind = 0 AND " IS_WANTED
               ") AS bytes, max(presence) FROM version GROUP BY path HAVING bytes NOT NULL",
 };
@@ -311,13 +316,34 @@ inventory_has_suspect(struct inventory *self, const char *path, uint64_t seq)
     return execute(self, begin(self, HAS_SUSPECT, view_of(path), seq));
 }
 
+void
+inventory_add_entry(struct inventory *self, const char *path, const struct entry *entry)
+{
+    sqlite3_stmt *statement = begin(self, ADD_ENTRY, view_of(path), 0);
+
+    sqlite3_bind_blob(statement, 2, entry, sizeof *entry, SQLITE_STATIC);
+    execute(self, statement);
+}
+
+bool
+inventory_get_entry(struct inventory *self, const char *path, struct entry *entry)
+{
+    sqlite3_stmt *statement = begin(self, GET_ENTRY, view_of(path), 0);
+    const bool is_found = step(statement);
+
+    if (is_found)
+        memcpy(entry, sqlite3_column_blob(statement, 0), sizeof *entry);
+    check(self, sqlite3_reset(statement));
+    return is_found;
+}
+
 /* Return the space that a file takes on the primary. Only a large file is worth a question. */
 static uint64_t
 space_for(struct recovery_run *run, const char *path, uint64_t size)
 {
     enum { SPARSE_MIN_BYTES = 8 << 20 };
-    const bool may_keep_holes =
-        size >= SPARSE_MIN_BYTES && run->destination && !run->conf->primary.is_encrypted;
+    const bool may_keep_holes = size >= SPARSE_MIN_BYTES && run->destination &&
+        !run_is_in_place(run) && !run->conf->primary.is_encrypted;
     const uint64_t holes = may_keep_holes ? sources_count_holes(run, path) : 0;
 
     return holes < size ? size - holes : 0;

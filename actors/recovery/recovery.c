@@ -206,8 +206,10 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
 
     if (!make_inventory(self, report) || !for_each_backup(self, source_find_unlisted))
         return;
-    if (self->destination)
-        sources_warn_of_acknowledged(self);
+    if (run_is_in_place(self))
+        run_check(self, in_place_check(self, report), report);
+    else if (self->destination)
+        unseen_warn(self);
     if (run_time(self) && !run_check(self, earlier_load(self, fiber, report), report))
         return;
     self->summary.planned = inventory_measure(self->inventory, &needed_bytes);
@@ -224,6 +226,8 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
         run_check(self, refuse_empty(self, report), report);
     if (self->destination && self->outcome == DONE)
         run_check(self, destination_begin(self, needed_bytes, report), report);
+    if (run_is_in_place(self) && self->outcome == DONE)
+        run_check(self, in_place_walk(self, fiber, in_place_note_entry, report), report);
     if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();

@@ -65,6 +65,8 @@ struct recovery_destination {
     struct catalog *catalog; /* NULL: lost. Gets the recovered rows, without a commit */
     bool is_described;       /* the catalog is not older than the files of the primary */
     bool is_consistent, takes_unlisted;
+    bool is_in_place;              /* a promotion: this is the place of the named backup */
+    uint64_t without;              /* the backups that a promotion does not read */
     bool pauses_others;            /* beside the named backup; these may be lost */
     struct extraction *extraction; /* or NULL */
     /* Has the changes from the intake log of the named backup, which must not change; or NULL. */

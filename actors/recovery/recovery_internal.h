@@ -3,6 +3,7 @@
  *
  *     recovery.c      the actor, and the order of the steps
  *     sources.c      reads markers, manifests, the catalog and the journal
+ *     unseen.c       what a backup that does not answer means for the result
  *     segments.c     reads a manifest ahead
  *     authenticate.c checks MACs
  *     kits.c         for a drill: checks the recovery kits, and the operator's copy of the key
@@ -12,6 +13,7 @@
  *     choice.c       what happens to one path
  *     fetch.c        finds and verifies content
  *     destination.c  writes the primary and its rows
+ *     in_place.c     for a promotion: keeps the files that the manifest vouches for
  *     decide.c       the decisions of these parts, as pure functions
  *     summary.c      what the operator reads
  */
@@ -23,6 +25,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/recovery/recovery.h"
 #include "actors/verifier/proxy.h"
+#include "backends/place/walk.h"
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "base/names/path.h"
@@ -220,6 +223,13 @@ source_place(const struct recovery_source *source, struct fiber *fiber)
     return (struct blocking){ source->place.kind, source->place.backend, fiber };
 }
 
+/* Return the index of a backup in the configuration. */
+static inline unsigned
+source_index(const struct recovery_run *run, const struct recovery_source *source)
+{
+    return (unsigned) (source->backup - run->conf->backups);
+}
+
 /* Return true if the source has changes of a fork, which are left out. */
 static inline bool
 source_has_forked(const struct recovery_source *source)
@@ -237,6 +247,13 @@ static inline bool
 run_is_consistent(const struct recovery_run *self)
 {
     return self->destination && self->destination->is_consistent;
+}
+
+/* Return true for a promotion: the named backup is the destination. */
+static inline bool
+run_is_in_place(const struct recovery_run *self)
+{
+    return self->destination && self->destination->is_in_place;
 }
 
 /* Return true if only a recovery point counts for the path. */
@@ -289,8 +306,6 @@ bool run_check(struct recovery_run *, enum outcome, const struct report *);
 enum outcome sources_open(struct recovery_run *, struct view preferred, struct report *);
 void sources_close(struct recovery_run *);
 fiber_job source_load, source_find_unlisted;
-/* Fail the run for each unseen backup that the settings let acknowledge a write alone. */
-void sources_warn_of_acknowledged(struct recovery_run *);
 enum outcome sources_load_catalog(struct recovery_run *, struct report *);
 void source_add_earlier(struct recovery_run *, struct recovery_source *,
     const struct message_item *);
@@ -301,6 +316,12 @@ uint64_t sources_count_holes(struct recovery_run *, const char *path);
 /* After a failed request: wait a moment, or give the source up. Start with *until_ms 0. */
 bool source_await_retry(struct recovery_run *, struct recovery_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
+
+/* unseen.c */
+/* Fail the run for each unseen backup that the settings let acknowledge a write alone. */
+void unseen_warn(struct recovery_run *);
+/* Refuse a promotion while any backup is unseen, unless the operator goes on without it. */
+enum outcome unseen_refuse(const struct recovery_run *, struct report *);
 
 /* segments.c: as manifest_open(). */
 enum outcome segments_read(const struct recovery_source *, struct fiber *, const char *index,
@@ -356,6 +377,9 @@ void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
 void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
 bool inventory_has_suspect(struct inventory *, const char *path, uint64_t seq);
+/* What the listing of a promoted backup has shown. */
+void inventory_add_entry(struct inventory *, const char *path, const struct entry *);
+bool inventory_get_entry(struct inventory *, const char *path, struct entry *);
 /* All wanted files, and the bytes that certainly need space on the primary. */
 struct amount inventory_measure(struct inventory *, uint64_t *needed_bytes);
 
@@ -379,6 +403,23 @@ void destination_remove_row(struct recovery_run *, const char *path);
 enum outcome destination_make_way(struct recovery_run *, struct fiber *, const char *path,
     struct report *);
 enum outcome destination_finish(struct recovery_run *, struct fiber *, struct report *);
+
+typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct report *);
+enum outcome destination_walk(struct recovery_run *, struct blocking, const char *path,
+    walk_callback *, struct report *);
+
+/* in_place.c */
+enum outcome in_place_check(struct recovery_run *, struct report *); /* before any change */
+/* Walk the stored files, whose listing costs no request for each file. */
+enum outcome in_place_walk(struct recovery_run *, struct fiber *, walk_callback *, struct report *);
+walk_callback in_place_note_entry;
+/* Return true if the manifest vouches for the path. The attempt's row is then complete. */
+bool in_place_vouches(struct attempt *);
+/* Return the name that a file of the promoted backup gets aside. The caller frees it. */
+char *in_place_aside_name(const struct recovery_run *, const char *path);
+/* Around the last walk: show the rows whose files are there. */
+void in_place_hide_rows(struct recovery_run *);
+void in_place_show_row(struct recovery_run *, const struct walk *);
 
 /* summary.c. `path` or `detail` may be NULL. */
 void summary_note(struct recovery_run *, enum note_kind, const char *path, const char *detail);

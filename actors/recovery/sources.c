@@ -30,13 +30,6 @@ enum {
     BACKOFF_MS = 200,
 };
 
-/* Return the index of a backup in the configuration. */
-static unsigned
-backup_index(const struct recovery_run *self, const struct recovery_source *source)
-{
-    return (unsigned) (source->backup - self->conf->backups);
-}
-
 /* ---- opening ------------------------------------------------------------------------------- */
 
 static void
@@ -215,7 +208,8 @@ give_up(struct recovery_run *self, struct recovery_source *source, const struct 
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
         view_begins(view_of(why->text + length), ": ");
-    const bool may_be_lost = self->destination && self->destination->pauses_others &&
+    const bool may_be_lost = self->destination &&
+        (self->destination->pauses_others || self->destination->is_in_place) &&
         source != self->named && !source->has_rows;
     char *text = memory_print("backup '%s' %s: %s", source->name,
         source->has_rows ? "stopped answering" : "was not seen",
@@ -251,44 +245,6 @@ source_await_retry(struct recovery_run *self, struct recovery_source *source, st
     return source->answers &&
         pool_wait(&(struct waiter){ .pool = host_pool(self->host), .fiber = fiber },
             clock_ms() + BACKOFF_MS);
-}
-
-/* Return what the operator can do to let a recovery read this backup. The caller frees the text. */
-static char *
-print_way_to(const struct conf_backend *backup)
-{
-    if (backup_has_worker(backup))
-        return memory_print(
-            "set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
-            "address of this machine, and run there: sudo systemctl restart knarr-worker@%s",
-            backup->name, backup->name);
-    return memory_print(backup->bucket ? "check the address and the keys of %.200s in ov.conf"
-                                       : "connect its disk at %.200s",
-        backup->place);
-}
-
-void
-sources_warn_of_acknowledged(struct recovery_run *self)
-{
-    const struct recovery_source *const end = &self->sources[self->source_count];
-    uint64_t unseen = 0;
-
-    for (const struct recovery_source *source = &self->sources[SOURCE_BACKUPS]; source < end;
-         source++)
-        unseen |= (uint64_t) (!source->has_rows && !source->answers) << backup_index(self, source);
-    unseen = rules_sole_acknowledgers(self->conf, unseen);
-    for (size_t b = 0; b < self->conf->backup_count; b++) {
-        const struct conf_backend *backup = &self->conf->backups[b];
-        char *way = print_way_to(backup);
-
-        if (unseen >> b & 1)
-            summary_warn(self,
-                "'%s' may have acknowledged writes that no other backup has. To get them, %s, and "
-                "repeat this command before you start the server. To go on without them: knarr "
-                "backup remove %s --force",
-                backup->name, way, backup->name);
-        free(way);
-    }
 }
 
 /* ---- rows ---------------------------------------------------------------------------------- */
@@ -358,7 +314,7 @@ note_excluded(const struct recovery_run *self, struct recovery_source *source,
 {
     char *path = view_dup(row->path);
 
-    if (!rules_exclusion(self->conf, backup_index(self, self->named), path, row->size))
+    if (!rules_exclusion(self->conf, source_index(self, self->named), path, row->size))
         source->excluded_seq = MAX(source->excluded_seq, row->seq);
     free(path);
 }
@@ -472,6 +428,9 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));
     marker_apply_escaping(marker, source->backup->bucket);
+    if (marker->workspace[0] && !marker->name[0])
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.200s is a primary, and its list of files is out of date", source->backup->place);
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;
@@ -570,7 +529,7 @@ static enum outcome
 check_guard(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
-    const enum outcome outcome = form_check_guard(self->conf, backup_index(self, source),
+    const enum outcome outcome = form_check_guard(self->conf, source_index(self, source),
         source_place(source, fiber), report);
 
     if (outcome == DONE || !run_time(self))
@@ -619,6 +578,11 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 
     source->has_rows = false;
     source->is_rewound = source == self->named && run_time(self) && self->destination->can_rewind;
+    if (self->destination && (self->destination->without >> source_index(self, source) & 1)) {
+        report_set(report, REFUSED, CAUSE_CONFIG, "you have left it out");
+        give_up(self, source, report);
+        return DONE;
+    }
     if (self->worker_failure && backup_has_worker(source->backup)) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s", self->worker_failure);
         give_up(self, source, report);
@@ -676,7 +640,8 @@ handle_file(struct recovery_run *self, struct recovery_source *source, const cha
     if (takes || is_listed || path_is_in_snapshot(view_of(path)) ||
         strstr(strrchr(path, '/'), ASIDE_INFIX))
         return false;
-    summary_note(self, NOTE_UNLISTED, path, source->name);
+    if (!run_is_in_place(self) || source != self->named) /* else it is set aside */
+        summary_note(self, NOTE_UNLISTED, path, source->name);
     return true;
 }
 
@@ -695,6 +660,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
 
     (void) report;
     if (source_has_forked(source) || source->is_rewound ||
+        (run_is_in_place(self) && source == self->named && !is_short) ||
         (!self->destination && (self->is_beside_server || !is_short)))
         return DONE;
     walk_init(&walk, source->place.kind, source->place.backend, "/");

@@ -177,7 +177,7 @@ on_verify(void *arg, struct envelope *envelope)
         send_journal(r->router,
             &(struct message){ .tag = VERIFY,
                 .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"),
-                    m->local } },
+                    m->only } },
             NULL);
 }
 
@@ -326,26 +326,46 @@ on_admin_response(void *arg, struct envelope *envelope)
 
 /* ---- for the supervisor --------------------------------------------------------------------- */
 
+/* Return true if the client may restart the server. Otherwise refuse and answer the request. */
+static bool
+may_restart(struct request *r, const struct envelope *envelope)
+{
+    struct report report;
+
+    if (sender_is_owner(envelope) && !sender_may_be_gateway(envelope))
+        return true;
+    report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+        "only root and the server's user may restart the server, and plain TCP does not "
+        "identify the user. Run the command with sudo, or stop the server first");
+    request_answer(r, REFUSED, &report);
+    return false;
+}
+
 void
 on_reload(void *arg, struct envelope *envelope)
 {
     const struct message_reload *m = &envelope_message(envelope)->reload;
     struct router *self = arg;
     struct request *r = request_new(self, envelope, m->id);
-    struct report report;
 
-    if (!r)
+    if (!r || (m->restarts && !may_restart(r, envelope)))
         return;
-    if (m->restarts && (!sender_is_owner(envelope) || sender_may_be_gateway(envelope))) {
-        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "only root and the server's user may restart the server, and plain TCP does not "
-            "identify the user. Run the command with sudo, or stop the server first");
-        request_answer(r, REFUSED, &report);
-        return;
-    }
     host_post(self->host, "supervisor",
         &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage, m->restarts } },
         NULL);
+}
+
+/* The journal checks the backup, and passes the request on to the supervisor. */
+void
+on_promote_request(void *arg, struct envelope *envelope)
+{
+    const struct message_promote *m = &envelope_message(envelope)->promote;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && may_restart(r, envelope) && is_backup(r, m->backup))
+        send_journal(r->router,
+            &(struct message){ .tag = PROMOTE, .promote = { r->number, m->backup, m->old_name } },
+            NULL);
 }
 
 void

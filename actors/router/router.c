@@ -397,6 +397,7 @@ static const struct handler handlers[] = {
     { CONFIG_APPLY, on_config_apply },
     { RELOAD, on_reload },
     { DRILL, on_drill_request },
+    { PROMOTE, on_promote_request },
     { ACCEPT, on_accept },
     { CANCEL, on_cancel },
     { COMMITTED, on_committed },

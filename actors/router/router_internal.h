@@ -237,6 +237,7 @@ void on_wait_sync(void *, struct envelope *);
 void on_admin_response(void *, struct envelope *);
 void on_reload(void *, struct envelope *);
 void on_drill_request(void *, struct envelope *);
+void on_promote_request(void *, struct envelope *);
 void on_accept(void *, struct envelope *);
 
 /* router.c */

@@ -5,6 +5,9 @@
  *
  * The catalog has a single commit, and no server starts while .knarr/recovering exists. So a recovery
  * may end at any moment, and the same command goes on.
+ *
+ * A promotion after a loss is a recovery whose destination is the named backup itself. It leaves
+ * `recovering` to the command, which must change ov.conf first (promotion.h).
  */
 #include "actors/recovery/recovery.h"
 #include "actors/catalog/catalog.h"
@@ -13,26 +16,32 @@
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"
+#include "actors/server/promotion.h"
 #include "actors/server/serve.h"
 #include "actors/server/server.h"
 #include "backends/s3/s3.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
+#include "conf/changes.h"
 
 #include <czmq.h>
 #include <sys/param.h>
 
 enum { STOP_MS = 1000 };
+enum { BUCKET_FENCE_MS = 15000 }; /* the old server's last change has arrived: see backup/claim.c */
 
 struct offline_recovery {
     struct recovery_destination target; /* first: the actor hands back a pointer to it */
     struct recovery_options *options;
     struct server server;
     struct report worker_failure;
-    uint64_t promoted_s; /* of our fence; or 0 */
+    uint64_t promoted_s;       /* of our fence; or 0 */
+    const struct conf *result; /* whose primary gets the files */
+    bool awaits_fence;         /* the run has ended early, and begins again */
 };
 
 void
@@ -144,8 +153,12 @@ open_target(struct offline_recovery *self, struct report *report)
     struct recovery_destination *target = &self->target;
     struct server *s = &self->server;
     const struct conf_backend *primary = &s->conf->primary;
-    enum outcome outcome = server_take_lease(s, true, report);
+    struct promotion promotion;
+    enum outcome outcome;
 
+    if (promotion_is_recorded(s->conf, &promotion))
+        return workspace_check_recovered(s->workspace.directory, report);
+    outcome = server_take_lease(s, true, report);
     if (!place_is_persistent(primary))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary is in memory. Configure a directory or a bucket first");
@@ -154,7 +167,7 @@ open_target(struct offline_recovery *self, struct report *report)
     if (outcome == DONE)
         outcome = place_check_shape(&target->place, &target->args, report);
     if (outcome == DONE)
-        outcome = primary_lock(s->conf, &s->workspace, report);
+        outcome = primary_lock(s->conf, &s->conf->primary, &s->workspace, report);
     if (outcome == DONE)
         outcome = load_workspace(self, report);
     if (outcome != DONE)
@@ -171,16 +184,21 @@ static enum outcome
 commit(struct offline_recovery *self, struct report *report)
 {
     struct recovery_destination *target = &self->target;
-    enum outcome outcome = journal_expect_recovered(target->catalog, target->passed_seq, report);
+    enum outcome outcome = DONE;
 
+    if (target->is_in_place)
+        journal_expect_promoted(target->catalog, target->passed_seq);
+    else
+        outcome = journal_expect_recovered(target->catalog, target->passed_seq, report);
     /* A rewound bucket shows an earlier marker, and our own fence must not stop the new server. */
     target->marker.promoted_s = MAX(target->marker.promoted_s, self->promoted_s);
     if (!target->is_complete)
         catalog_forget_passed(target->catalog, catalog_head(target->catalog));
     if (outcome == DONE)
-        outcome = primary_commit_recovery(self->server.conf, target, report);
-    return outcome == DONE ? workspace_set_recovering(&self->server.workspace, NULL, report)
-                           : outcome;
+        outcome = primary_commit_recovery(self->result, target, report);
+    if (outcome != DONE || target->is_in_place)
+        return outcome;
+    return workspace_set_recovering(&self->server.workspace, NULL, report);
 }
 
 /* ---- the server ---------------------------------------------------------------------------- */
@@ -202,10 +220,9 @@ check_key(const struct conf *conf, struct report *report)
 
 /* Raise the number `promoted` in the backup's marker. With --at, an intruder's key is no obstacle. */
 static enum outcome
-mark_promoted(struct offline_recovery *self, struct report *report)
+mark_promoted(struct offline_recovery *self, const struct conf *conf,
+    const struct conf_backend *backup, struct report *report)
 {
-    const struct conf *conf = self->server.conf;
-    const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
     struct backend_args args;
     struct marker marker;
     struct place place;
@@ -215,8 +232,8 @@ mark_promoted(struct offline_recovery *self, struct report *report)
         (self->options->at_ns == 0 && place_check_shape(&place, &args, report) != DONE))
         return REFUSED;
     if (!place.marker.name[0])
-        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s", backup->place,
-            PLACE_MARKER + 1);
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s of a backup",
+            backup->place, PLACE_MARKER + 1);
     marker = place.marker;
     marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
     self->promoted_s = marker.promoted_s;
@@ -231,7 +248,9 @@ mark_promoted(struct offline_recovery *self, struct report *report)
 static enum outcome
 fence(struct offline_recovery *self, struct report *report)
 {
-    const enum outcome outcome = mark_promoted(self, report);
+    const struct conf *conf = self->server.conf;
+    const enum outcome outcome =
+        mark_promoted(self, conf, place_find_backup(conf, self->options->backup, report), report);
 
     if (outcome == DONE || report->cause == CAUSE_BUSY || report->cause == CAUSE_NETWORK ||
         report->cause == CAUSE_TIMEOUT)
@@ -239,6 +258,108 @@ fence(struct offline_recovery *self, struct report *report)
     self->options->fence_failure = *report;
     return DONE;
 }
+
+/* ---- a promotion --------------------------------------------------------------------------- */
+
+/* Return the options that a repetition of this promotion needs. The caller frees the text. */
+static char *
+print_promotion_options(const struct offline_recovery *self)
+{
+    const struct conf *conf = self->server.conf;
+    struct bytes text = { NULL, 0, 0 };
+
+    bytes_add_text(&text, self->options->is_consistent ? " --consistent" : "");
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (self->options->without >> b & 1) {
+            bytes_add_text(&text, " --without ");
+            bytes_add_text(&text, shell_word(conf->backups[b].name).text);
+        }
+    return bytes_text(&text);
+}
+
+/* Raise `promoted` in the marker. The role stays until the catalog has the rows. */
+static enum outcome
+record_and_fence(struct offline_recovery *self, struct report *report)
+{
+    const struct conf *conf = self->result;
+    struct promotion promotion = { .old_name = "" };
+    char *options = print_promotion_options(self);
+    enum outcome outcome;
+
+    snprintf(promotion.backup, sizeof promotion.backup, "%s", self->options->backup);
+    snprintf(promotion.place, sizeof promotion.place, "%s", conf->primary.place);
+    self->server.workspace.is_new = false;
+    outcome = promotion_record(&self->server.workspace, &promotion, options, report);
+    free(options);
+    if (outcome == DONE)
+        outcome = mark_promoted(self, conf, &conf->primary, report);
+    fault_point("promotion_fenced");
+    return outcome;
+}
+
+/*
+ * Fence the old server once nothing can refuse the promotion. A disk is locked, but an old server
+ * may have changed a bucket since we read its manifest, and may go on for some seconds. So that run
+ * ends here, and another follows.
+ */
+static enum outcome
+begin_promotion(struct recovery_destination *target, struct report *report)
+{
+    struct offline_recovery *self = (struct offline_recovery *) target;
+    enum outcome outcome = self->promoted_s > 0 ? DONE : record_and_fence(self, report);
+
+    self->awaits_fence = outcome == DONE && target->args.bucket && !self->awaits_fence;
+    if (self->awaits_fence)
+        return report_set(report, RETRY, CAUSE_BUSY, "the old server may still write");
+    if (outcome == DONE && !target->catalog)
+        outcome = open_catalog(self, report);
+    return outcome == DONE ? journal_note_promoted(target->catalog, target->marker.id, report)
+                           : outcome;
+}
+
+/* Wait until the old server has stopped writing, and forget what the first run has salvaged. */
+static enum outcome
+await_fence(struct offline_recovery *self, struct report *report)
+{
+    const uint64_t until_ms = clock_ms() + BUCKET_FENCE_MS;
+    const struct conf *conf = self->result;
+    struct place place;
+    enum outcome outcome = DONE;
+
+    for (uint64_t now = clock_ms(); now < until_ms && outcome == DONE; now = clock_ms()) {
+        struct envelope *envelope;
+
+        outcome = server_receive(&self->server, (int) (until_ms - now), &envelope, report);
+        envelope_close(&envelope);
+    }
+    if (outcome == DONE)
+        outcome = place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &place, report);
+    if (outcome == DONE && place.marker.promoted_s != self->promoted_s)
+        return report_set(report, RETRY, CAUSE_CONFLICT,
+            "another server has written to %.200s just now. Stop it, and repeat this command",
+            conf->primary.place);
+    catalog_close(&self->target.catalog);
+    return outcome == DONE ? load_workspace(self, report) : outcome;
+}
+
+/* The destination counts as unmarked: its marker is that of a source. */
+static enum outcome
+open_promoted(struct offline_recovery *self, struct report *report)
+{
+    struct server *s = &self->server;
+    const struct conf_backend *backup = conf_find_backup(s->conf, self->options->backup);
+    struct place place;
+    enum outcome outcome = place_inspect_timed(s->conf, backup, PRIMARY_TIMEOUT_MS, &place, report);
+
+    memcpy(self->target.marker.id, place.marker.id, PLACE_ID_BYTES);
+    if (outcome == DONE)
+        outcome = place_check_shape(&place, &self->target.args, report);
+    if (outcome == DONE)
+        outcome = promotion_lock(s->conf, backup, &s->workspace, report);
+    return outcome == DONE ? load_workspace(self, report) : outcome;
+}
+
+/* ---- the run ------------------------------------------------------------------------------- */
 
 /* Refuse to turn a primary with files back unasked. An interrupted recovery goes on. */
 static enum outcome
@@ -277,30 +398,24 @@ static enum outcome
 start(struct offline_recovery *self, struct report *report)
 {
     struct server *s = &self->server;
-    struct recovery_args args = { s->conf,
-        .destination = self->options->is_drill ? NULL : &self->target };
+    const bool is_drill = self->options->is_drill;
     enum outcome outcome = check_key(s->conf, report);
 
-    if (!args.destination)
+    if (is_drill)
         s->workspace.directory = memory_print("%s/.knarr", s->conf->workspace);
-    if (outcome == DONE && args.destination)
+    if (outcome == DONE && !is_drill)
         outcome = workspace_open(&s->workspace, s->conf, report);
-    if (outcome == DONE && args.destination)
-        outcome = open_target(self, report);
+    if (outcome == DONE && !is_drill)
+        outcome = (self->target.is_in_place ? open_promoted : open_target)(self, report);
     if (outcome == DONE && self->options->at_ns > 0)
         outcome = check_overwrite(self, report);
     if (outcome == DONE && self->options->at_ns > 0)
         outcome = examine_bucket(self, report);
-    if (outcome == DONE && workers_open(&s->workers, s->conf, false, &self->worker_failure) != DONE)
-        args.worker_failure = self->worker_failure.text; /* the keys may be lost with the machine */
+    if (outcome == DONE && workers_open(&s->workers, s->conf, false, &self->worker_failure) == DONE)
+        self->worker_failure.text[0] = '\0'; /* else the keys may be lost with the machine */
     if (outcome == DONE && self->options->fences)
         outcome = fence(self, report);
-    if (outcome == DONE)
-        outcome = replication_start_backups(s, report);
-    if (outcome != DONE)
-        return outcome;
-    s->recovery = actor_start(&recovery_actor, "recovery", &args, report);
-    return s->recovery ? DONE : REFUSED;
+    return outcome == DONE ? replication_start_backups(s, report) : outcome;
 }
 
 /* Show a summary; the last summary only after the commit. True: ask again, with `*after`. */
@@ -347,10 +462,18 @@ read_disk_keys(const struct offline_recovery *self, struct body *body)
 static enum outcome
 run(struct offline_recovery *self, struct report *report)
 {
+    const struct recovery_args args = { self->server.conf,
+        .destination = self->options->is_drill ? NULL : &self->target,
+        .worker_failure = self->worker_failure.text[0] ? self->worker_failure.text : NULL };
     enum outcome outcome = DONE;
-    char *after = memory_new(1);
     struct body disk_keys;
+    char *after;
 
+    actor_stop(&self->server.recovery);
+    self->server.recovery = actor_start(&recovery_actor, "recovery", &args, report);
+    if (!self->server.recovery)
+        return REFUSED;
+    after = memory_new(1);
     read_disk_keys(self, &disk_keys);
     for (bool has_more = true; has_more;) {
         struct envelope *envelope = NULL;
@@ -391,6 +514,7 @@ stop(struct offline_recovery *self)
 enum outcome
 serve_recovery(struct conf *conf, struct recovery_options *options, struct report *report)
 {
+    const struct conf *result = options->promoted ? options->promoted : conf;
     struct offline_recovery *self = memory_new(sizeof *self);
     enum outcome outcome;
 
@@ -402,17 +526,22 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         .workspace = { .lock = -1, .primary = -1 },
         .signals = -1,
         .inbox = inbox_open("supervisor") };
-    self->target = (struct recovery_destination){ .kind = backend_kind_of(conf, &conf->primary),
+    self->result = result;
+    self->target = (struct recovery_destination){ .kind = backend_kind_of(result, &result->primary),
         .is_consistent = options->is_consistent && options->at_ns == 0,
         .time = { options->at_ns, options->is_consistent },
         .takes_unlisted = options->takes_unlisted,
         .redone_directory = options->redone_directory,
         .pauses_others = options->fences,
         .extraction = options->extraction,
-        .begin = begin_changes };
-    backend_args_of(conf, &conf->primary, &self->target.args);
+        .is_in_place = options->promoted != NULL,
+        .without = options->without,
+        .begin = options->promoted ? begin_promotion : begin_changes };
+    backend_args_of(result, &result->primary, &self->target.args);
     outcome = start(self, report);
     if (outcome == DONE)
+        outcome = run(self, report);
+    if (self->awaits_fence && await_fence(self, report) == DONE)
         outcome = run(self, report);
     stop(self);
     free(self);

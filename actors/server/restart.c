@@ -1,6 +1,6 @@
 /*
  * restart - the server stops, and executes knarrd again: to become a node of a cluster, for another
- * role there, or for other settings of the encryption.
+ * role there, for other settings of the encryption, or after a promotion.
  *
  * The pid stays, so a service manager or a shell notices nothing, and clients wait for the next
  * process. But nothing starts a server again that fails here. So a client may make only these
@@ -28,6 +28,14 @@ concerns_encryption(const char *setting)
 }
 
 static enum outcome
+refuse_change(const struct conf_change *change, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "ov.conf has another change, which the server does not use yet: %.200s. First %s",
+        change->path, change->needs_restart ? "restart the server" : "run knarr config reload");
+}
+
+static enum outcome
 check_changes(const struct conf *old, const struct conf *next, struct report *report)
 {
     enum outcome outcome = DONE;
@@ -37,10 +45,7 @@ check_changes(const struct conf *old, const struct conf *next, struct report *re
     for (size_t i = 0; i < changes.count && outcome == DONE; i++)
         if (next->cluster.name ? !strstr(changes.at[i].path, ".knarr.cluster.")
                                : !concerns_encryption(changes.at[i].path))
-            outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-                "ov.conf has another change, which the server does not use yet: %.200s. First %s",
-                changes.at[i].path,
-                changes.at[i].needs_restart ? "restart the server" : "run knarr config reload");
+            outcome = refuse_change(&changes.at[i], report);
     conf_changes_free(&changes);
     return outcome;
 }
@@ -103,6 +108,29 @@ restart_check(const struct server *s, struct conf *next, struct report *report)
         return check_node(next, report);
     return check_keys(s->conf, next, report) == DONE ? primary_check_encryption(next, report)
                                                      : REFUSED;
+}
+
+enum outcome
+restart_check_unchanged(const struct server *s, struct report *report)
+{
+    struct reload_report ignored = { 0 };
+    struct conf *next = reload_report_read(&ignored, s->conf, s->options.named);
+    struct conf_changes changes = { 0 };
+    enum outcome outcome;
+
+    if (next)
+        conf_compare(s->conf, next, &changes);
+    if (s->options.is_private || s->conf->next)
+        outcome = report_set(report, REFUSED, CAUSE_BUSY, "another command is changing the server");
+    else if (!next)
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+            "the server cannot use its ov.conf. See knarr config reload");
+    else
+        outcome = changes.count > 0 ? refuse_change(changes.at, report) : check_program(report);
+    conf_changes_free(&changes);
+    conf_free(&next);
+    reload_report_fini(&ignored);
+    return outcome;
 }
 
 /* After an upgrade of the package, the new program starts. */

@@ -236,6 +236,8 @@ run(struct server *s, struct report *report)
         outcome = server_receive(s, server_supervise(s), &envelope, report);
         if (envelope && envelope_message(envelope)->tag == DRILL)
             server_drill(s, envelope);
+        else if (envelope && envelope_message(envelope)->tag == PROMOTABLE)
+            promotion_begin(s, &envelope);
         else if (envelope)
             outcome = reload_receive(s, &envelope, report);
         envelope_close(&envelope);
@@ -338,28 +340,28 @@ start(struct server *s, struct report *report)
     return outcome;
 }
 
-/* Wait for the checkpoint that the router's last message requests. */
-static void
-await_finish(struct server *s)
+bool
+server_await_finish(struct server *s)
 {
-    uint64_t until_ms = clock_ms() + FINISH_MS;
-    bool is_over = false;
+    const uint64_t until_ms = clock_ms() + FINISH_MS;
 
-    while (!is_over) {
-        uint64_t now = clock_ms();
+    for (;;) {
+        const uint64_t now = clock_ms();
         struct envelope *envelope =
             inbox_wait(s->inbox, -1, now < until_ms ? (int) (until_ms - now) : 0);
-        enum message_tag tag = envelope ? envelope_message(envelope)->tag : FATAL;
+        const enum message_tag tag = envelope ? envelope_message(envelope)->tag : FATAL;
 
-        is_over = tag == FINISHED || tag == FATAL;
         if (!envelope)
             LOG(WARN, "not_finished", "ms=%d", FINISH_MS);
         envelope_close(&envelope);
+        if (tag == FINISHED || tag == FATAL)
+            return tag == FINISHED;
     }
 }
 
+/* Stop everything that leads changes to the journal, and wait for its last checkpoint. */
 static void
-stop(struct server *s)
+stop_clients(struct server *s)
 {
     uint64_t by_ms = clock_ms() + STOP_MS;
     bool has_served = s->router != NULL;
@@ -376,8 +378,21 @@ stop(struct server *s)
     actor_stop(&s->node.etcd_monitor);
     actor_stop(&s->policy);
     actor_stop(&s->encryption);
-    if (has_served)
-        await_finish(s);
+    if (!has_served || !server_await_finish(s))
+        envelope_close(&s->promotable);
+}
+
+/* Not DONE: a promotion is half done. */
+static enum outcome
+stop(struct server *s, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    stop_clients(s);
+    if (s->promotable) {
+        promotion_catch_up(s);
+        actors_stop_by(clock_ms() + STOP_MS);
+    }
     actor_stop(&s->journal);
     actor_stop(&s->recovery);
     actor_stop(&s->reader);
@@ -387,10 +402,15 @@ stop(struct server *s)
     catalog_close(&s->catalog);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         actor_stop(&s->backups[i]);
+    if (s->promotable) {
+        outcome = promotion_end(s, report);
+        actors_stop_by(clock_ms() + STOP_MS);
+    }
     actor_stop(&s->renewer);
     actor_stop(&s->node.election);
     bucket_lease_free(&s->lease);
     workspace_close(&s->workspace);
+    return outcome;
 }
 
 /*
@@ -491,7 +511,10 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
         outcome = start(s, report);
     if (outcome == DONE)
         outcome = run(s, report);
-    stop(s);
+    if (stop(s, report) != DONE) {
+        outcome = REFUSED;
+        s->is_ending = true;
+    }
     if (s->node.has_next_role)
         node_pass_role(s);
     if ((s->node.has_next_role || s->is_restarting) && !s->is_ending) {

@@ -32,10 +32,13 @@ struct recovery_options {
     uint64_t key_copy; /* as in DRILL */
     bool is_consistent, takes_unlisted;
     bool fences; /* takes `backup` from its server first, and pauses the other backups */
-    struct extraction *extraction;                 /* as in struct recovery_destination */
-    const char *redone_directory;                  /* as in struct recovery_destination */
-    uint64_t at_ns;                                /* an earlier time; or 0 */
-    bool overwrites;                               /* a primary with files may go back */
+    struct extraction *extraction; /* as in struct recovery_destination */
+    const char *redone_directory;  /* as in struct recovery_destination */
+    uint64_t at_ns;                /* an earlier time; or 0 */
+    bool overwrites;               /* a primary with files may go back */
+    /* For a promotion: the configuration with `backup` as its primary; else NULL. */
+    const struct conf *promoted;
+    uint64_t without;                              /* the backups that a promotion does not read */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;
     struct report fence_failure; /* a result: why the old server is not fenced; or "" */

@@ -8,7 +8,8 @@
  *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
  *     restart.c       the change to the next process
- *     recovery.c       recoveries and drills
+ *     recovery.c      recoveries and drills
+ *     promotion.c     a backup becomes the primary
  *     node.c          the role in a cluster
  *
  * Only the supervisor uses this structure, in the program's first thread.
@@ -42,7 +43,7 @@ struct server {
     struct inbox *inbox;
     int signals;
     bool is_stopping;   /* after a signal, or for the next process */
-    bool is_restarting; /* for other settings of the encryption */
+    bool is_restarting; /* for other settings of the encryption, or for a promotion */
     bool is_ending;     /* after a signal */
     bool wants_reload;  /* after SIGHUP */
 
@@ -62,6 +63,8 @@ struct server {
         struct thread *link;        /* of a standby */
         struct wakeup *stop;        /* for the link */
     } node;
+
+    struct envelope *promotable; /* promotion.c: the request that has stopped the server; or NULL */
 
     /* replication.c */
     struct actor **late; /* did not stop in time, and may hang for ever */
@@ -89,6 +92,8 @@ enum outcome server_receive(struct server *, int timeout_ms, struct envelope **,
 int server_supervise(struct server *);
 /* Take the lease of a primary in a bucket. `is_forced`: from another server, for an operator. */
 enum outcome server_take_lease(struct server *, bool is_forced, struct report *);
+/* Wait for the checkpoint that a FINISH has requested. False: the journal has not made it. */
+bool server_await_finish(struct server *);
 void server_forbid_dumps(void);
 size_t server_connections_max(const struct conf *);
 /* The file descriptors for all places, without those for clients. */
@@ -115,10 +120,18 @@ void node_pass_role(const struct server *); /* to the next process */
 /* restart.c */
 /* REFUSED: `next` changes more than the encryption, or the next process could fail to start. */
 enum outcome restart_check(const struct server *, struct conf *next, struct report *);
+/* REFUSED: ov.conf has any change at all, or the next process could fail to start. */
+enum outcome restart_check_unchanged(const struct server *, struct report *);
 _Noreturn void restart_execute(const struct server *); /* after the stop */
 
 /* recovery.c: pass a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, struct envelope *);
+
+/* promotion.c: the three steps of a planned promotion. A step that fails clears `promotable`. */
+void promotion_begin(struct server *, struct envelope **take_promotable);
+void promotion_catch_up(struct server *); /* after the router's stop */
+/* After the stop of all backups. Not DONE: the promotion is half done, so the server must end. */
+enum outcome promotion_end(struct server *, struct report *);
 
 /* replication.c */
 enum outcome replication_start_backups(struct server *, struct report *); /* in the empty slots */

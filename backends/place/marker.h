@@ -11,7 +11,7 @@
  *     escaped #%+?@                                 in a backup: how its names are spelled
  *     seq 4711                                      the highest change that the place has
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
- *     promoted 1766430000                     the last fence of `knarr recover`; only grows
+ *     promoted 1766430000                     the last fence after a loss; only grows
  *     encrypted 1766420000000000000 9f3c5a7e1b2d4c61  in a backup: see mac_of_plain_time()
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a recovery

@@ -155,11 +155,11 @@ enum outcome
 ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "this server takes no changes: a recovery has given '%.100s' to a new server. Use that "
-        "server. To return to this machine, stop both servers, and run: knarr recover --from "
-        "%.100s. To "
-        "give up the new server's changes: knarr backup accept %.100s",
-        backup, backup, backup);
+        "this server takes no changes: a new server has taken over '%.64s'. Use that server. If "
+        "'%.64s' is still a backup there, you can return to this machine: stop both servers, and "
+        "run: knarr recover --from %.100s. To give up the new server's changes: knarr backup "
+        "accept %.100s",
+        backup, backup, backup, backup);
 }
 
 /* Classify a place whose marker is from this workspace. */
@@ -169,12 +169,12 @@ classify_marked(const struct candidate *self, struct report *report)
     const struct marker *found = self->found;
     const struct known_place *backup = self->backup, *owner;
 
-    if (strcmp(found->id, self->known->primary.id) == 0 || !found->name[0])
-        return UNUSABLE("%.200s belongs to the primary", self->where);
-    if (found->promoted_s > self->known->primary.promoted_s) {
+    if (found->promoted_s > self->known->primary.promoted_s) { /* it may be a primary by now */
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
+    if (strcmp(found->id, self->known->primary.id) == 0 || !found->name[0])
+        return UNUSABLE("%.200s belongs to the primary", self->where);
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
         return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);
@@ -274,8 +274,9 @@ ownership_decide_start(const struct known_primary *known, const char *where,
     enum start_action by_age;
 
     if (found->name[0])
-        return REFUSE_START("%.200s: these are the files of backup '%s'. Give the primary an empty "
-                            "directory, and run: knarr recover",
+        return REFUSE_START("%.200s: these are the files of backup '%s', so ov.conf may be out of "
+                            "date. After a loss, give the primary an empty directory, and run: "
+                            "knarr recover",
             where, found->name);
     if (!known->is_known)
         return decide_for_new_workspace(known, place);

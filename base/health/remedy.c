@@ -43,6 +43,8 @@ static const struct command {
     { "knarr openviking export", RIGHTS_OWNER, false },
     { "knarr openviking", RIGHTS_NONE, false },
     { "knarr doctor", RIGHTS_OWNER, false },
+    { "knarr promote --help", RIGHTS_NONE, false },
+    { "knarr promote", RIGHTS_OWNER, false },
     { "knarr recover --help", RIGHTS_NONE, false },
     { "knarr recover", RIGHTS_OWNER, false },
     { "knarr restore --help", RIGHTS_NONE, false },

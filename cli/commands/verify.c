@@ -342,7 +342,9 @@ static enum exit_code
 verify_places(struct call *call, enum verify_work scan, enum verify_work remedy, const char *uri)
 {
     struct verify self = { call,
-        { .run = clock_wall_ns(), .uri = view_of(uri), .local = remedy == VERIFY_ADOPT },
+        { .run = clock_wall_ns(),
+            .uri = view_of(uri),
+            .only = view_of(remedy == VERIFY_ADOPT ? "primary" : "") },
         .reads_files = scan != VERIFY_ENTRIES, .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
@@ -394,6 +396,27 @@ void
 verify_silently(struct call *call)
 {
     scan_silently(call, VERIFY_ENTRIES, NULL);
+}
+
+bool
+verify_and_repair(struct call *call, const char *backup)
+{
+    struct verify self = { call, .asked = { .run = clock_wall_ns(), .only = view_of(backup) } };
+    bool is_done = await_work(&self, VERIFY_CONTENT);
+    struct knarr_result result;
+    struct message m;
+
+    for (struct view rest = bytes_view(&self.answer); is_done && message_next(&rest, &m);)
+        if (m.tag == VERIFIED && view_is(m.verified.place, backup) &&
+            m.verified.unseen.length > 0) {
+            call_failed("cannot verify '%s': %.*s", backup, VIEW(m.verified.unseen));
+            is_done = false;
+        }
+    is_done = is_done && await_work(&self, VERIFY_REPAIR);
+    ask(&self, VERIFY_END, &result);
+    knarr_result_clear(&result);
+    bytes_free(&self.answer);
+    return is_done;
 }
 
 enum exit_code

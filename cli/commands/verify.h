@@ -17,4 +17,10 @@ bool verify_keys(struct call *, struct bytes *answer);
 /* Scan without content, and only leave the findings in the server. */
 void verify_silently(struct call *);
 
+/*
+ * Read every byte of the primary and of one backup, and repair what can be repaired. The findings
+ * that remain are not printed. False: the scan has failed, and the reason is printed.
+ */
+bool verify_and_repair(struct call *, const char *backup);
+
 #endif

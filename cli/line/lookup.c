@@ -151,7 +151,6 @@ static const struct synonym {
     { "notify", NULL, "doctor --notify" },
     { "ping", NULL, "status" },
     { "plan", NULL, "config plan' or 'config apply" },
-    { "promote", NULL, "recover" },
     { "sync", "limit", "backup limit" },
     { "sync", "pause", "backup pause" },
     { "sync", "resume", "backup resume" },

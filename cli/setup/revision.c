@@ -42,15 +42,21 @@ lock_and_read(struct revision *self, const char *name)
     return EXIT_DONE;
 }
 
-/* Lock and read the file, and connect now: the new text may have a different endpoint. */
 bool
-revision_begin(struct revision *self)
+revision_open(struct revision *self)
 {
     *self = (struct revision){ EXIT_USAGE, call_conf(true), .server.is_for_own_node = true,
         .directory = -1 };
     if (self->conf)
         self->code = lock_and_read(self, self->conf->file);
-    if (revision_check(self) && call_has_server() && !call_connect(&self->server))
+    return revision_check(self);
+}
+
+/* Connect now, because the new text may have a different endpoint. */
+bool
+revision_begin(struct revision *self)
+{
+    if (revision_open(self) && call_has_server() && !call_connect(&self->server))
         self->code = self->server.status;
     return self->code == EXIT_DONE;
 }

@@ -38,6 +38,7 @@ struct revision {
  * revision_end() follows in any case.
  */
 bool revision_begin(struct revision *);
+bool revision_open(struct revision *); /* the same without a connection to the server */
 void revision_edit(struct revision *, const char *key, const char *value); /* conf/text/edit.h */
 void revision_set(struct revision *, const char *key, json_t *take_value);
 /* Set a line of standard input as the value.  A terminal does not show the line. */

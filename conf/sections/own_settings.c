@@ -74,6 +74,7 @@ static const struct key own_keys[] = {
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("openviking_workspace", conf, openviking_workspace, NULL), .needs_restart = true },
     { ROW_TEXT("openviking_config", conf, openviking_config, NULL) },
+    { ROW_ALLOWED("primary_dir", KEY_TEXT) }, /* read with the primary */
     { ROW_ALLOWED("cluster", KEY_OBJECT) },
     { ROW_FLAG("http", conf, http.is_on, true) },
     { ROW_READ("read_consistency", read_consistency) },
@@ -135,6 +136,9 @@ read_own_settings(struct conf_reader *self, json_t *json, const struct json_path
     if (json)
         read_object(self, json, where, &own_object, conf);
     conf->http.is_requested |= json_object_get(json, "http") != NULL;
+    if (json_object_get(json, PRIMARY_DIR) && strcmp(conf->primary.kind, "local") != 0)
+        warn_about(self, &(struct json_path){ where, PRIMARY_DIR, 0 },
+            "has no effect: the primary's backend is '%s'", conf->primary.kind);
     if (conf->openviking_config && conf->openviking_config[0] != '/')
         complain(self, &(struct json_path){ where, "openviking_config", 0 },
             "the value is not an absolute path");

@@ -74,10 +74,29 @@ resolve_primary_store(struct conf_reader *self, json_t *json, const struct json_
     resolve_store(self, &where, &given, &self->conf->primary);
 }
 
+static char *
+resolve_primary_directory(struct conf_reader *self, const struct json_path *where,
+    const char *given)
+{
+    char *directory = given && *given ? places_given(self->conf->file, given) : NULL;
+    struct shown shown;
+
+    if (directory && is_printable(directory) && strlen(directory) < PATH_BYTES_MAX)
+        return directory;
+    if (given)
+        complain(self, where, "%s is not a path of a directory", show_text(given, &shown));
+    free(directory);
+    return places_default_primary(self->conf->workspace);
+}
+
 static void
-resolve_primary_place(struct conf_reader *self, const struct json_path *at_workspace)
+resolve_primary_place(struct conf_reader *self, json_t *json, const struct json_path *at_agfs)
 {
     struct conf *conf = self->conf;
+    const char *given = json_string_value(json_object_get(object_in(json, "knarr"), PRIMARY_DIR));
+    const struct json_path at_own = { at_agfs, "knarr", 0 };
+    const struct json_path where = { given ? &at_own : at_agfs->above,
+        given ? PRIMARY_DIR : "workspace", 0 };
     struct resolved_path journal;
     char *own;
 
@@ -85,13 +104,13 @@ resolve_primary_place(struct conf_reader *self, const struct json_path *at_works
         conf->primary.place = memory_print("primary");
         return;
     }
-    conf->primary.place = places_below(conf->workspace, "viking");
+    conf->primary.place = resolve_primary_directory(self, &where, given);
     own = places_below(conf->workspace, ".knarr");
     resolved_path_init(&conf->primary.resolved, conf->primary.place, conf->workspace);
     resolved_path_init(&journal, own, conf->workspace);
     if (resolved_path_compare(&conf->primary.resolved, &journal) != APART)
-        complain(self, at_workspace, "the primary's directory %s and %s overlap",
-            conf->primary.place, own);
+        complain(self, &where, "the primary's directory %s and %s overlap", conf->primary.place,
+            own);
     resolved_path_fini(&journal);
     free(own);
 }
@@ -111,7 +130,7 @@ read_agfs(struct conf_reader *self, json_t *json, const struct json_path *where)
     if (strcmp(primary->kind, "s3") == 0)
         resolve_primary_store(self, json, where);
     else
-        resolve_primary_place(self, &(struct json_path){ where->above, "workspace", 0 });
+        resolve_primary_place(self, json, where);
     read_backups(self, object_in(json, "backups"), &(struct json_path){ where, "backups", 0 });
     read_redirects(self, json, where);
     self->conf->has_redirects = self->conf->redirects;

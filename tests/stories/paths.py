@@ -8,5 +8,6 @@ import sys
 
 STORIES = os.path.dirname(os.path.realpath(__file__))
 sys.path[1:1] = [os.path.normpath(os.path.join(STORIES, folder))
-                 for folder in (".", "cluster", "commands", "faults", "gateway", "health", "large", "recovery", "redirects", "server",
-                                "setup", "workers", "../services", "../../client/python", "../../packaging/examples/cluster")]
+                 for folder in (".", "cluster", "commands", "faults", "gateway", "health", "large", "promotion", "recovery",
+                                "redirects", "server", "setup", "workers", "../services", "../../client/python",
+                                "../../packaging/examples/cluster")]

@@ -53,11 +53,14 @@ void feeds_renumber(struct journal *, const struct conf *next, const unsigned ol
 void feed_note_excludes(struct journal *, unsigned backup); /* of a backup that outlives a reload */
 
 /* places.c */
+#define PROMOTED_NAME "primary" /* of the retired row of a backup that has become the primary */
 enum outcome feed_register(struct journal *, unsigned backup, struct report *); /* sets the id */
 enum outcome feed_load(struct journal *, unsigned backup, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);
 void feeds_compare_all(struct catalog *);       /* no cursor in any place is valid any longer */
 uint64_t feeds_lowest_cursor(struct journal *); /* in the catalog; new backups do not count */
+/* Add a retired row without a name, for a place that the catalog has not met. Commits nothing. */
+void feeds_add_earlier_disk(struct catalog *, const char *place_id);
 void feeds_begin_checkpoint(struct journal *);
 void feeds_save(struct journal *); /* before the catalog commits */
 /* Record the id of the place that follows. True: the backup has another disk now. */

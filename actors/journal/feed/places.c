@@ -485,7 +485,7 @@ name_plain_removed(void *context, const struct catalog_backup *row)
     char name[NAME_BYTES];
 
     if (!row->retired || !row->place_id[0] || strstr(row->name, RETIRED_INFIX) ||
-        seen_s > removed->before_s ||
+        strcmp(row->name, PROMOTED_NAME) == 0 || seen_s > removed->before_s ||
         catalog_number(removed->catalog, audit_name(row->id, name)) != 0)
         return;
     bytes_add_text(removed->names, removed->names->length > 0 ? ", '" : "'");
@@ -594,9 +594,8 @@ raise_id(void *next_id, const struct catalog_backup *row)
     *(uint32_t *) next_id = MAX(*(uint32_t *) next_id, row->id + 1);
 }
 
-/* Add the row of a disk that a backup has used before this catalog. Commits nothing. */
-static void
-add_earlier_disk(struct catalog *catalog, const char *place_id)
+void
+feeds_add_earlier_disk(struct catalog *catalog, const char *place_id)
 {
     struct catalog_backup row = { .retired = true };
 
@@ -619,7 +618,7 @@ feed_note_place(struct journal *self, unsigned b, struct view place)
     self->feeds->at[b].is_place_unsaved = true;
     journal_commit_soon(self);
     if (row.place_id[0] && !catalog_backup_by_place(self->catalog, id, &other))
-        add_earlier_disk(self->catalog, id);
+        feeds_add_earlier_disk(self->catalog, id);
     if (catalog_backup_by_place(self->catalog, id, &other) && other.retired) {
         change_disk(self, b, &row, &other);
         return true;

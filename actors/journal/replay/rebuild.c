@@ -126,6 +126,12 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
     return catalog_set_number(self->catalog, NEXT_SCAN, denied > 0 ? SCAN_ADDS : SCAN_NONE, report);
 }
 
+void
+journal_hide_rows(struct catalog *catalog)
+{
+    catalog_note_number(catalog, LOST, catalog_head(catalog));
+}
+
 enum outcome
 rebuild_rows(struct journal *self, struct report *report)
 {
@@ -134,7 +140,7 @@ rebuild_rows(struct journal *self, struct report *report)
     struct walk walk;
 
     if (scan == SCAN_REPLACES)
-        catalog_note_number(self->catalog, LOST, catalog_head(self->catalog));
+        journal_hide_rows(self->catalog);
     if (scan == SCAN_REPLACES) /* a backup may be ahead of the primary */
         feeds_compare_all(self->catalog);
     rows_load(self);

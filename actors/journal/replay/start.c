@@ -33,6 +33,16 @@ journal_expect_recovered(struct catalog *catalog, uint64_t passed_seq, struct re
     return journal_expect_scan(catalog, SCAN_REPLACES, report);
 }
 
+void
+journal_expect_promoted(struct catalog *catalog, uint64_t passed_seq)
+{
+    catalog_note_number(catalog, RECOVERED, passed_seq);
+    catalog_note_number(catalog, NEXT_SCAN, SCAN_NONE);
+    catalog_note_number(catalog, IMPORTED, 1);
+    catalog_note_number(catalog, UNVERIFIED, 1);
+    feeds_compare_all(catalog);
+}
+
 bool
 journal_has_stopped_cleanly(struct catalog *catalog)
 {

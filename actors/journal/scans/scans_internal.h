@@ -44,7 +44,7 @@ struct verifying {
     enum scan_depth depth;
     enum verify_work work;
     char tree[PATH_BYTES_MAX + 1]; /* for the remedies */
-    unsigned places;               /* that take part, from the primary on */
+    uint64_t backups;              /* the set that takes part, beside the primary */
     uint64_t epoch, position;      /* of the journal and the catalog, when the work began */
     uint64_t began_ms, asked_ms, worked_ms;
     bool has_saved; /* the work has asked for its checkpoint */

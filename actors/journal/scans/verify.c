@@ -267,6 +267,22 @@ advance(struct journal *self)
     run->is_busy |= self->awaits_commit;
 }
 
+static uint64_t
+chosen_backups(const struct journal *self, struct view only)
+{
+    uint64_t chosen = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        chosen |= (uint64_t) (only.length == 0 || view_is(only, self->backups[b].name)) << b;
+    return chosen;
+}
+
+static bool
+takes_part(const struct verifying *run, unsigned place)
+{
+    return place == 0 || (run->backups >> (place - 1) & 1);
+}
+
 static enum outcome
 begin_run(struct journal *self, const struct message_verify *m, struct report *report)
 {
@@ -278,12 +294,12 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "encryption is off, so no file needs a root key");
     *run = (struct verifying){ m->run, (enum scan_depth) m->work,
-        .places = m->local ? 1 : 1 + self->backup_count, .epoch = self->epoch,
+        .backups = chosen_backups(self, m->only), .epoch = self->epoch,
         .position = catalog_head(self->catalog), .began_ms = clock_ms() };
     for (unsigned place = 0; place <= self->backup_count; place++) {
         if (scanning_of(self, place)->running == ASKED_SCAN)
             scan_give_up(self, place, "another client has asked");
-        scanning_of(self, place)->asked = (struct asked_scan){ .is_open = place < run->places &&
+        scanning_of(self, place)->asked = (struct asked_scan){ .is_open = takes_part(run, place) &&
                 !place_unscanned_reason(self, place) };
     }
     return DONE;
@@ -309,8 +325,9 @@ begin_work(struct journal *self, const struct message_verify *m, struct report *
     run->work = (enum verify_work) m->work;
     run->has_saved = false;
     snprintf(run->tree, sizeof run->tree, "%.*s", VIEW(m->uri));
-    for (unsigned place = 0; place < run->places && m->work == VERIFY_REPAIR; place++)
-        scanning_of(self, place)->wanted = ASKED_REMEDIES;
+    for (unsigned place = 0; place <= self->backup_count && m->work == VERIFY_REPAIR; place++)
+        if (takes_part(run, place))
+            scanning_of(self, place)->wanted = ASKED_REMEDIES;
     return m->work == VERIFY_ADOPT ? remedies_adopt(self, report) : DONE;
 }
 
@@ -331,8 +348,9 @@ on_verify_places(void *arg, struct envelope *envelope)
 
     if (page.outcome == DONE)
         advance(self);
-    for (unsigned place = 0; place < self->scans->verifying.places && page.outcome == DONE; place++)
-        page.count += pack_place(self, place, &packed);
+    for (unsigned place = 0; place <= self->backup_count && page.outcome == DONE; place++)
+        if (takes_part(&self->scans->verifying, place))
+            page.count += pack_place(self, place, &packed);
     page.cause = report.cause;
     page.reason = view_of(report.text);
     body_take(&body, &packed);

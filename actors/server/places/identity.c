@@ -407,6 +407,11 @@ check_free(const struct known_places *places, const struct conf_backend *backend
         found->workspace[0] && strcmp(found->workspace, places->primary.workspace) == 0;
     const char *owner = NULL;
 
+    if (is_ours && !found->name[0] && found->promoted_s > places->primary.promoted_s)
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "%.200s is now the primary of another server. To return to this machine, add a backup "
+            "here to that server, and promote it",
+            backend->place);
     if (found->id[0] && strcmp(found->id, places->primary.id) == 0)
         owner = "primary";
     for (unsigned b = 0; b < places->count && found->id[0]; b++)
@@ -475,6 +480,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
             "will serve again: knarr backup accept %s --yes",
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
+    wanted.has_escaped = false; /* a promoted primary has a spelling of its own */
     if (self->is_own_place)
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
     else

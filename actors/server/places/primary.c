@@ -7,6 +7,7 @@
 #include "actors/verifier/proxy.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
@@ -176,13 +177,14 @@ check_backups_are_empty(const struct conf *conf, struct report *report)
 
 /* Report which server uses the primary. The marker names its workspace, which has the pid. */
 static enum outcome
-report_other_server(const struct conf *conf, struct report *report)
+report_other_server(const struct conf *conf, const struct conf_backend *primary,
+    struct report *report)
 {
     char host[MARKER_USER_BYTES] = "", pid[16] = "";
     struct place place;
     char *colon;
 
-    if (place_inspect_timed(conf, &conf->primary, INSPECT_MS, &place, report) == DONE)
+    if (place_inspect_timed(conf, primary, INSPECT_MS, &place, report) == DONE)
         memcpy(host, place.marker.used_by, sizeof host);
     colon = strchr(host, ':');
     if (colon) {
@@ -190,21 +192,22 @@ report_other_server(const struct conf *conf, struct report *report)
         workspace_read_text(colon + 1, ".knarr/lock", pid, sizeof pid);
     }
     return report_set(report, REFUSED, CAUSE_CONFLICT, "another server (pid %s on %s) uses %.200s",
-        *pid ? pid : "unknown", host[0] ? host : "this machine", conf->primary.place);
+        *pid ? pid : "unknown", host[0] ? host : "this machine", primary->place);
 }
 
 /* Lock the directory, which two workspaces may share. Some file systems have no locks. */
 enum outcome
-primary_lock(const struct conf *conf, struct workspace *workspace, struct report *report)
+primary_lock(const struct conf *conf, const struct conf_backend *primary,
+    struct workspace *workspace, struct report *report)
 {
-    if (strcmp(conf->primary.kind, "local") != 0 || workspace->primary >= 0)
+    if (strcmp(primary->kind, "local") != 0 || workspace->primary >= 0)
         return DONE;
     workspace->primary =
-        disk->openat(AT_FDCWD, conf->primary.place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+        disk->openat(AT_FDCWD, primary->place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (workspace->primary < 0 || disk->lock(workspace->primary, LOCK_EX) == 0 ||
         errno != EWOULDBLOCK)
         return DONE;
-    return report_other_server(conf, report);
+    return report_other_server(conf, primary, report);
 }
 
 /* ---- the record of this run ----------------------------------------------------------------- */
@@ -262,16 +265,25 @@ commit_number(struct catalog *catalog, const char *name, uint64_t number, struct
                            : outcome;
 }
 
+void
+primary_note_id(struct catalog *catalog, const char *id)
+{
+    char name[sizeof PRIMARY + PLACE_ID_BYTES], old[PLACE_ID_BYTES] = "";
+
+    catalog_numbers(catalog, PRIMARY, take_id, old);
+    snprintf(name, sizeof name, PRIMARY "%s", old);
+    if (old[0] && strcmp(old, id) != 0)
+        catalog_note_number(catalog, name, 0);
+    snprintf(name, sizeof name, PRIMARY "%s", id);
+    catalog_note_number(catalog, name, 1);
+}
+
 static enum outcome
 commit_primary(struct catalog *catalog, const struct marker *marker, struct report *report)
 {
-    char name[sizeof PRIMARY + PLACE_ID_BYTES];
-    const enum outcome outcome =
-        catalog_set_number(catalog, RUN_ID, marker_last_run(marker)->id, report);
-
-    snprintf(name, sizeof name, PRIMARY "%s", marker->id);
+    primary_note_id(catalog, marker->id);
     catalog_note_bytes(catalog, LEADER_MARKER, view_of(""));
-    return outcome == DONE ? commit_number(catalog, name, 1, report) : outcome;
+    return commit_number(catalog, RUN_ID, marker_last_run(marker)->id, report);
 }
 
 static enum outcome
@@ -476,7 +488,8 @@ decide_start(struct startup *self, enum start_action *action, struct report *rep
     *action = START_REFUSE;
     if (outcome != DONE)
         return outcome;
-    if (primary_lock(conf, self->workspace, report) != DONE || load_known(self, report) != DONE)
+    if (primary_lock(conf, &conf->primary, self->workspace, report) != DONE ||
+        load_known(self, report) != DONE)
         return REFUSED;
     *action = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
     if (*action == START_EMPTY)
@@ -533,6 +546,17 @@ primary_check(const struct conf *conf, struct workspace *workspace, struct repor
     return outcome == DONE ? check_encryption(&self, report) : outcome;
 }
 
+bool
+primary_is_intact(const struct conf *conf, struct workspace *workspace)
+{
+    struct startup self = { .conf = conf, .workspace = workspace };
+    enum start_action action;
+    struct report ignored;
+
+    return place_is_persistent(&conf->primary) && decide_start(&self, &action, &ignored) == DONE &&
+        action == START_CONTINUE;
+}
+
 enum outcome
 primary_begin(const struct conf *conf, struct workspace *workspace, bool is_promoted,
     struct marker *primary, uint64_t *since, struct report *report)
@@ -555,7 +579,8 @@ primary_begin(const struct conf *conf, struct workspace *workspace, bool is_prom
         if (outcome == DONE)
             outcome = place_check_shape(&self.place, &args, report);
         if (outcome == DONE)
-            outcome = primary_lock(conf, workspace, report); /* a new directory exists only now */
+            outcome = primary_lock(conf, &conf->primary, workspace,
+                report); /* a new directory exists only now */
     }
     workspace->is_new = workspace->is_new && outcome != DONE;
     *since = outcome == DONE ? primary->seq : 0;
@@ -592,7 +617,7 @@ primary_accept(const struct conf *conf, struct workspace *workspace, struct repo
 {
     struct startup self = { .conf = conf, .workspace = workspace };
     struct marker marker;
-    enum outcome outcome = primary_lock(conf, workspace, report);
+    enum outcome outcome = primary_lock(conf, &conf->primary, workspace, report);
 
     if (outcome == DONE)
         outcome =
@@ -623,15 +648,14 @@ primary_commit_recovery(const struct conf *conf, struct recovery_destination *ta
     struct marker *marker = &target->marker;
     enum outcome outcome =
         is_new_catalog(&target->known) ? record_older_backups(conf, target->catalog, report) : DONE;
-    char name[sizeof PRIMARY + PLACE_ID_BYTES];
     const struct server_run *last = marker_last_run(marker);
 
-    snprintf(name, sizeof name, PRIMARY "%s", marker->id);
     primary_print_user(conf, marker->used_by);
-    catalog_note_number(target->catalog, name, 1);
+    primary_note_id(target->catalog, marker->id);
     catalog_note_number(target->catalog, RUN_ID, last ? last->id : 0);
     catalog_note_number(target->catalog, NEXT_RUN_ID, last ? last->id : 0);
     if (outcome == DONE)
         outcome = catalog_checkpoint(target->catalog, ((highest >> 32) + 1) << 32, report);
+    fault_point("recovery_committed");
     return outcome == DONE ? write_marker(&self, marker, report) : outcome;
 }

@@ -39,6 +39,8 @@ enum outcome primary_begin(const struct conf *, struct workspace *, bool is_prom
 
 /* Decide like primary_begin(), but change nothing. The workspace need not exist. */
 enum outcome primary_check(const struct conf *, struct workspace *, struct report *);
+/* Return true if the primary and its catalog are both there, and fit together. */
+bool primary_is_intact(const struct conf *, struct workspace *);
 /* Only compare the encryption of the files with the configuration. A server may be running. */
 enum outcome primary_check_encryption(const struct conf *, struct report *);
 
@@ -48,6 +50,9 @@ void primary_print_user(const struct conf *, char used_by[MARKER_USER_BYTES]);
 /* Read what the workspace knows about the primary, and change nothing. */
 enum outcome primary_load_known(const struct conf *, struct workspace *, struct known_primary *,
     struct report *);
+
+/* Record the id in the primary's marker. The caller commits. */
+void primary_note_id(struct catalog *, const char *id);
 
 /* True if this backup was configured when the catalog was lost. */
 bool primary_has_older_backup(struct catalog *, const char *backup);
@@ -59,7 +64,8 @@ void primary_drop_unused_run(struct catalog *, struct marker *);
 enum outcome primary_accept(const struct conf *, struct workspace *, struct report *);
 
 /* Lock the primary's directory. REFUSED: the server of another workspace has the lock. */
-enum outcome primary_lock(const struct conf *, struct workspace *, struct report *);
+enum outcome primary_lock(const struct conf *, const struct conf_backend *, struct workspace *,
+    struct report *);
 
 /* Commit the catalog of a recovery, and write the primary's marker. */
 struct recovery_destination;

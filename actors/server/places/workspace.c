@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
  * (actors/runtime/connection_limit.h).
  */
 enum { OWN_MODE = 0710 };
+enum { LOCK_TRIES = 500, LOCK_AGAIN_MS = 2 };
 enum { RESERVE_FILES = 8, RESERVE_FILE_BYTES = 256 << 10 };
 
 /* Like mkdir -p; existing directories stay unchanged. */
@@ -42,6 +44,19 @@ make_directories(const char *path, const char *workspace, bool *is_new, struct r
     return outcome;
 }
 
+/* A command that asks whether a server runs holds a shared lock for a moment. Wait for that. */
+static bool
+lock_exclusively(int lock)
+{
+    for (int tries = 0; disk->lock(lock, LOCK_EX) != 0; tries++) {
+        if (tries == LOCK_TRIES || disk->lock(lock, LOCK_SH) != 0)
+            return false;
+        disk->lock(lock, LOCK_UN);
+        poll(NULL, 0, LOCK_AGAIN_MS);
+    }
+    return true;
+}
+
 static enum outcome
 take_lock(struct workspace *workspace, struct report *report)
 {
@@ -52,7 +67,7 @@ take_lock(struct workspace *workspace, struct report *report)
     workspace->lock = disk->openat(AT_FDCWD, path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (workspace->lock < 0) {
         outcome = report_errno_at(report, errno, path, "cannot open %s", path);
-    } else if (disk->lock(workspace->lock, LOCK_EX) != 0) {
+    } else if (!lock_exclusively(workspace->lock)) {
         ssize_t got = disk->pread(workspace->lock, holder, sizeof holder - 1, 0);
 
         holder[got > 0 ? got : 0] = '\0';
@@ -201,7 +216,7 @@ workspace_set_recovering(const struct workspace *workspace, const char *command,
         command ? disk->openat(directory, RECOVERING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     const bool is_done = command
         ? fd >= 0 && disk_write_all(fd, command, strlen(command) + 1, 0) == 0 && disk->sync(fd) == 0
-        : disk->unlinkat(directory, RECOVERING, 0) == 0;
+        : disk->unlinkat(directory, RECOVERING, 0) == 0 || errno == ENOENT;
     const enum outcome outcome = is_done && disk->sync(directory) == 0
         ? DONE
         : report_errno(report, errno, "cannot change %s/" RECOVERING, workspace->directory);
@@ -216,13 +231,17 @@ workspace_set_recovering(const struct workspace *workspace, const char *command,
 enum outcome
 workspace_check_recovered(const char *directory, struct report *report)
 {
-    char command[NAME_BYTES_MAX + 1];
+    char command[REPORT_TEXT_BYTES];
     const int error = workspace_read_text(directory, RECOVERING, command, sizeof command);
 
     if (error != 0 && error != ENOENT)
         return report_errno(report, error, "cannot read %s/" RECOVERING, directory);
     if (!command[0])
         return DONE;
+    if (view_begins(view_of(command), PROMOTING))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "a promotion was interrupted. To finish it: %.*s", (int) strcspn(command, "\n"),
+            command);
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "a recovery was interrupted, so the primary has only a part of its files. To go on: %s",
         command);

@@ -40,10 +40,11 @@ void workspace_take_reserve(const struct workspace *);
 /* The start of a small file, such as the pid in `lock`, as a text. Returns 0, or errno with "". */
 int workspace_read_text(const char *directory, const char *name, char *text, size_t capacity);
 
-#define RECOVERING "recovering" /* a file with the command, until the recovery has ended */
+#define RECOVERING "recovering"    /* a file with the command, until the recovery has ended */
+#define PROMOTING "knarr promote " /* begins that file during a promotion */
 enum outcome workspace_set_recovering(const struct workspace *,
     const char *command /* NULL: ended */, struct report *);
-/* REFUSED while the primary has only a part of its files. */
+/* REFUSED until an interrupted recovery or promotion is finished. */
 enum outcome workspace_check_recovered(const char *directory, struct report *);
 
 #endif

@@ -1,0 +1,188 @@
+/*
+ * in_place - a promotion after a loss: the named backup is a source, and also the destination.
+ *
+ * The server should be back long before anybody could read all files. So the manifest vouches for
+ * a file that the listing shows as it was recorded: by its ETag, or by its size and time. Such a
+ * file costs no request, and gets its row unread. The server checks the hashes later. Every other
+ * path takes the way of a recovery, and any file without a chosen row is set aside.
+ *
+ * The next start does not scan the primary. So the last walk does here what rebuild.c would do: it
+ * renews each row that has its file, and the other rows stay hidden as missing.
+ */
+#include "actors/recovery/recovery_internal.h"
+
+#include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
+#include "actors/journal/journal.h"
+#include "backends/place/aside.h"
+#include "base/mtime.h"
+
+enum { PAGE_FILES = 1024 };
+
+enum outcome
+in_place_check(struct recovery_run *self, struct report *report)
+{
+    const struct recovery_source *named = self->named;
+    const char *note = json_string_value(json_array_get(self->summary.names[NOTE_BACKUP], 0));
+
+    if (!named->has_rows)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s", note);
+    if (named->has_gap || named->has_forgery || source_has_forked(named))
+        return report_set(report, REFUSED, CAUSE_DAMAGED,
+            "the list of files in '%s' is missing, damaged or not signed with your key. Promote "
+            "another backup, or copy the files back: knarr recover",
+            named->name);
+    return unseen_refuse(self, report);
+}
+
+enum outcome
+in_place_walk(struct recovery_run *self, struct fiber *fiber, walk_callback *callback,
+    struct report *report)
+{
+    struct blocking stored = { place_kind(self->named->backup->kind), NULL, fiber };
+    struct backend_args args = self->destination->args;
+    enum outcome outcome;
+
+    args.pool = host_pool(self->host);
+    args.is_reader = true;
+    outcome = stored.kind->open(&stored.backend, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = destination_walk(self, stored, "/", callback, report);
+    stored.kind->close(&stored.backend);
+    return outcome;
+}
+
+enum outcome
+in_place_note_entry(struct recovery_run *self, struct walk *walk, struct report *report)
+{
+    inventory_add_entry(self->inventory, walk->path, &walk->entry);
+    *report = self->report;
+    return self->outcome;
+}
+
+/* The name is the same in a repeated promotion, because the backup's last run does not change. */
+char *
+in_place_aside_name(const struct recovery_run *self, const char *path)
+{
+    const struct server_run *last = marker_last_run(&self->named->marker);
+
+    return aside_name(path, last ? last->id : 0);
+}
+
+/* ---- vouching -------------------------------------------------------------------------------- */
+
+static bool
+is_applied(const struct item *item, const struct message_item *version)
+{
+    const struct message_item *row = &item->row;
+
+    return row->state == ITEM_APPLIED && row->kind == version->kind && row->seq == version->seq &&
+        row->mode == version->mode && !row->excluded && !row->holds;
+}
+
+static bool
+is_as_recorded(const struct item *item, const struct message_item *version,
+    const struct entry *entry)
+{
+    const struct copy *copy = &item->copy;
+
+    if (entry->is_directory || !copy_has(copy, version->hash) || copy->label != item->row.label ||
+        !view_equal(item->row.hash, version->hash) || item->row.mtime_ns != version->mtime_ns)
+        return false;
+    if (copy->etag != 0 || entry->is_dated_late)
+        return copy_matches_object(copy, entry);
+    return entry->size == copy->stored.size && entry->mode == (version->mode & 0777) &&
+        mtime_is_near(entry->mtime_ns, copy_mtime_ns(version->mtime_ns));
+}
+
+/* A row under a retired key is rare, and its file is simply read. */
+static bool
+learn_hash(struct attempt *attempt, const struct item *item)
+{
+    struct keys *keys = attempt->run->conf->keys;
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    content_hash_from(hash, item->row.hash);
+    if (keys &&
+        (mac_of_row(keys, &item->row) != item->row.mac || copy_is_plain(&item->copy) ||
+            !form_decrypt_hash(keys, attempt->path, hash)))
+        return false;
+    memcpy(attempt->row.hash, hash, sizeof hash);
+    return true;
+}
+
+bool
+in_place_vouches(struct attempt *attempt)
+{
+    struct recovery_run *run = attempt->run;
+    const struct message_item *version = attempt->version;
+    struct item item = { .path = NULL };
+    struct entry entry;
+    bool vouches = run_is_in_place(run) &&
+        inventory_get_entry(run->inventory, attempt->path, &entry) &&
+        manifest_get(&run->sources[SOURCE_BACKUPS].manifest, attempt->path, &item) &&
+        is_applied(&item, version);
+
+    if (vouches && version->kind == MKDIR)
+        vouches = entry.is_directory;
+    else if (vouches)
+        vouches = is_as_recorded(&item, version, &entry) && learn_hash(attempt, &item);
+    item_fini(&item);
+    return vouches;
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static void
+renew_row(struct catalog *catalog, struct catalog_row *row)
+{
+    row->position = 0;
+    catalog_row_put(catalog, row);
+}
+
+struct released {
+    struct catalog *catalog;
+    uint64_t last_id;
+};
+
+static void
+show_released(void *context, const struct catalog_redirected *file)
+{
+    struct released *released = context;
+    struct catalog_row row;
+
+    released->last_id = file->content_id;
+    if (file->is_released && catalog_row_get(released->catalog, file->path, &row))
+        renew_row(released->catalog, &row);
+}
+
+void
+in_place_hide_rows(struct recovery_run *self)
+{
+    struct released released = { self->destination->catalog, 0 };
+
+    journal_hide_rows(released.catalog);
+    while (catalog_redirected_files(released.catalog, false, released.last_id, PAGE_FILES,
+               show_released, &released) == PAGE_FILES)
+        ;
+}
+
+/* A directory may have no row yet, if the backup has made it for a file. */
+void
+in_place_show_row(struct recovery_run *self, const struct walk *walk)
+{
+    struct catalog *catalog = self->destination->catalog;
+    struct catalog_row row;
+
+    if (!run_is_in_place(self))
+        return;
+    if (!catalog_row_get(catalog, walk->path, &row))
+        row = (struct catalog_row){ .path = walk->path,
+            .changed_ns = clock_wall_ns(),
+            .kind = MKDIR,
+            .mode = walk->entry.mode };
+    if (row.kind == MKDIR && row.mtime_ns == 0)
+        row.mtime_ns = walk->entry.mtime_ns;
+    renew_row(catalog, &row);
+}

@@ -1,0 +1,76 @@
+/*
+ * unseen - a backup that does not answer may have acknowledged writes that no other backup has.
+ *
+ * A recovery can be repeated when that backup is back, so it only warns. A promotion uses up a
+ * backup, and cannot be repeated, so it refuses.
+ */
+#include "actors/recovery/recovery_internal.h"
+
+#include "actors/policy/rules.h"
+#include "base/names/shell.h"
+
+/* Return what the operator can do to let a recovery read this backup. The caller frees the text. */
+static char *
+print_way_to(const struct conf_backend *backup)
+{
+    if (backup_has_worker(backup))
+        return memory_print(
+            "set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
+            "address of this machine, and run there: sudo systemctl restart knarr-worker@%s",
+            backup->name, backup->name);
+    return memory_print(backup->bucket ? "check the address and the keys of %.200s in ov.conf"
+                                       : "connect its disk at %.200s",
+        backup->place);
+}
+
+void
+unseen_warn(struct recovery_run *self)
+{
+    const struct recovery_source *const end = &self->sources[self->source_count];
+    uint64_t unseen = 0;
+
+    for (const struct recovery_source *source = &self->sources[SOURCE_BACKUPS]; source < end;
+         source++)
+        unseen |= (uint64_t) (!source->has_rows && !source->answers) << source_index(self, source);
+    unseen = rules_sole_acknowledgers(self->conf, unseen);
+    for (size_t b = 0; b < self->conf->backup_count; b++) {
+        const struct conf_backend *backup = &self->conf->backups[b];
+        char *way = print_way_to(backup);
+
+        if (unseen >> b & 1)
+            summary_warn(self,
+                "'%s' may have acknowledged writes that no other backup has. To get them, %s, and "
+                "repeat this command before you start the server. To go on without them: knarr "
+                "backup remove %s --force",
+                backup->name, way, backup->name);
+        free(way);
+    }
+}
+
+enum outcome
+unseen_refuse(const struct recovery_run *self, struct report *report)
+{
+    const struct recovery_source *first = NULL;
+    struct bytes options = { NULL, 0, 0 };
+    char *way;
+
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct recovery_source *source = &self->sources[i];
+
+        if (source->answers || (self->destination->without >> source_index(self, source) & 1))
+            continue;
+        first = first ? first : source;
+        bytes_add_text(&options, " --without ");
+        bytes_add_text(&options, shell_word(source->name).text);
+    }
+    if (!first)
+        return DONE;
+    way = print_way_to(first->backup);
+    report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "the backup '%s' was not seen, and may have writes that no other backup has. To get them, "
+        "%s, and repeat this command. To go on without them, add%s",
+        first->name, way, bytes_text(&options));
+    free(way);
+    bytes_free(&options);
+    return REFUSED;
+}

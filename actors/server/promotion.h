@@ -1,0 +1,57 @@
+#ifndef ACTORS_SERVER_PROMOTION_H
+#define ACTORS_SERVER_PROMOTION_H
+
+/*
+ * promotion - a backup becomes the primary, and no file moves.
+ *
+ * A planned promotion keeps the catalog, and only swaps the roles in two markers. The server does
+ * this between two of its processes. It may not write ov.conf, so the command does that:
+ *
+ *     knarr promote    PROMOTE ···························· ov.conf ·····························
+ *     the server          stop clients ─▶ catch up ─▶ record ─▶ wait ─▶ fence ─▶ catalog ─▶ marker
+ *
+ * The record is a file in the workspace, and is removed last. No server starts while it exists.
+ * The fence turns the old primary into a backup, so an old ov.conf cannot start on it.
+ *
+ * Until ov.conf changes, the server can give up: it removes the record, and starts again as it was.
+ * That is why ov.conf comes so late. If it came first, a backup that cannot catch up would leave
+ * settings that no server can start with, and a killed command could not put the old ones back.
+ * Once the record exists, the backup has every change, so the command can repeat the remaining
+ * steps without a server.
+ *
+ * After a loss, a recovery chooses the rows instead (recovery.c). Its fence is the number
+ * `promoted` in the backup's marker, and the command changes ov.conf after the marker.
+ */
+
+#include "actors/server/places/workspace.h"
+#include "backends/place/marker.h"
+
+struct promotion {
+    char backup[MARKER_NAME_BYTES];
+    char old_name[MARKER_NAME_BYTES]; /* of the old primary as a backup; "": after a loss */
+    char place[PATH_BYTES_MAX + 1];   /* of the backup, as in struct conf_backend */
+};
+
+/* Write the record. `options` complete the command that finishes the work. */
+enum outcome promotion_record(const struct workspace *, const struct promotion *,
+    const char *options, struct report *);
+/* Read the record of the workspace of this configuration. False: there is none. */
+bool promotion_is_recorded(const struct conf *, struct promotion *);
+/* Return true if ov.conf has been changed for this promotion. */
+bool promotion_is_configured(const struct promotion *, const struct conf *);
+enum outcome promotion_remove_record(const struct conf *, struct report *);
+
+/*
+ * Make a backup's directory ready to be a primary: apply the changes in its intake log, and lock it
+ * like a primary. RETRY: a server or a worker still writes there.
+ */
+enum outcome promotion_lock(const struct conf *, const struct conf_backend *, struct workspace *,
+    struct report *);
+
+/*
+ * Finish a recorded, planned promotion with the new configuration, while no server runs.
+ * `is_old_lost`: go on without the old primary.
+ */
+enum outcome promotion_finish(const struct conf *, bool is_old_lost, struct report *);
+
+#endif

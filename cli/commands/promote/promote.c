@@ -1,0 +1,212 @@
+#include "cli/commands/promote/promote.h"
+
+#include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/output/text.h"
+#include "cli/setup/admin.h"
+#include "cli/setup/install.h"
+#include "conf/changes.h"
+#include "conf/promotion.h"
+
+#include <errno.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* ---- the next ov.conf ------------------------------------------------------------------------ */
+
+/* A backup without a directory of its own lies in the workspace, and would seem to move with it. */
+static void
+move_workspace(struct promote *self)
+{
+    struct revision *revision = &self->revision;
+    struct conf *old = conf_hold(revision->conf);
+    char *directory = places_absolute(self->directory);
+
+    revision_set(revision, "storage.workspace", json_string(directory));
+    free(directory);
+    for (size_t b = 0; b < old->backup_count && revision_check(revision); b++)
+        if (strcmp(old->backups[b].place, revision->conf->backups[b].place) != 0) {
+            char *key = memory_print("backup.%s.local.local_dir", old->backups[b].name);
+
+            revision->code = call_failed(
+                "the backup '%s' lies in the old workspace. First run: knarr config set %s %s",
+                old->backups[b].name, shell_word(key).text, shell_word(old->backups[b].place).text);
+            free(key);
+        }
+    conf_free(&old);
+}
+
+static enum outcome
+check_names(const struct promote *self, struct report *report)
+{
+    const bool is_taken = self->old_name && strcmp(self->old_name, self->name) != 0 &&
+        conf_find_backup(self->conf, self->old_name);
+
+    if (is_taken)
+        return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
+            "there is a backup '%s' already. Give the old primary another name with --old-name",
+            self->old_name);
+    return conf_check_promotion(self->conf, self->name, self->old_name != NULL, report);
+}
+
+bool
+promote_draft(struct promote *self)
+{
+    struct revision *revision = &self->revision;
+    struct report report;
+    enum outcome outcome;
+
+    if (revision_open(revision) && self->directory)
+        move_workspace(self);
+    if (!revision_check(revision))
+        return false;
+    self->conf = conf_hold(revision->conf);
+    outcome = check_names(self, &report);
+    if (outcome == DONE)
+        outcome =
+            conf_edit_promotion(&revision->text, self->conf, self->name, self->old_name, &report);
+    revision->code = admin_end(outcome, &report);
+    return revision_check(revision);
+}
+
+void
+promote_drop_draft(struct promote *self)
+{
+    revision_end(&self->revision);
+    conf_free(&self->conf);
+}
+
+/* ---- shared steps ---------------------------------------------------------------------------- */
+
+enum exit_code
+promote_in_child(struct promote *self, enum exit_code (*work)(struct promote *))
+{
+    pid_t child;
+    int status;
+
+    fflush(NULL);
+    child = fork();
+    if (child == 0) {
+        status = (int) work(self);
+        fflush(NULL);
+        _exit(status);
+    }
+    if (child < 0 || waitpid(child, &status, 0) != child)
+        return call_failed("cannot start a process: %s", strerror(errno));
+    return status == 0 ? EXIT_DONE : EXIT_FAILED;
+}
+
+bool
+promote_goes_without(const struct promote *self, const char *name)
+{
+    for (const char **each = self->without; each && *each; each++)
+        if (strcmp(*each, name) == 0)
+            return true;
+    return false;
+}
+
+bool
+promote_has_happened(const struct conf *conf, struct report *report)
+{
+    struct backend_args args;
+    struct marker marker;
+
+    report->text[0] = '\0';
+    backend_args_of(conf, &conf->primary, &args);
+    return place_read_marker(backend_kind_find(conf->primary.kind), &args, &marker, report) ==
+        DONE &&
+        marker.id[0] && !marker.name[0];
+}
+
+void
+promote_start_server(const struct conf *conf)
+{
+    if (install_control_service(conf->file, "start"))
+        puts("The service is running.");
+    else
+        text_advice(stdout, "Start the server");
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static char *old_name, *directory;
+static const char **without;
+static int is_consistent;
+
+static const struct poptOption planned_options[] = {
+    { "old-name", 0, POPT_ARG_STRING, &old_name, 0,
+        "the name of the old primary as a backup (default: " FORMER_PRIMARY ")", "NEW-NAME" },
+    POPT_TABLEEND,
+};
+
+static const struct poptOption loss_options[] = {
+    { "without", 0, POPT_ARG_ARGV, &without, 0,
+        "go on without reading this backup, although it may have newer files; may be repeated",
+        "BACKUP" },
+    { "consistent", 0, POPT_ARG_NONE, &is_consistent, 0,
+        "take exactly the last state that a backup had in full, and set later changes aside",
+        NULL },
+    { "dir", 0, POPT_ARG_STRING, &directory, 0,
+        "a new directory for the server's catalog, if the old one was on the lost disk", "DIR" },
+    POPT_TABLEEND,
+};
+
+const struct poptOption promote_options[] = {
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "do it; otherwise only show what would change",
+        NULL },
+    OPTIONS_UNDER("While the server runs:", planned_options),
+    OPTIONS_UNDER("After a loss:", loss_options),
+    POPT_TABLEEND,
+};
+
+static enum exit_code
+resume(struct promote *self, const struct conf *conf, const struct promotion *record)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
+    struct report report;
+    const bool is_same = options.yes && strcmp(record->backup, self->name) == 0;
+    const enum outcome outcome = is_same ? DONE : workspace_check_recovered(state, &report);
+
+    free(state);
+    if (outcome != DONE)
+        return admin_end(outcome, &report);
+    self->old_name = record->old_name[0] ? record->old_name : NULL;
+    return (self->old_name ? planned_resume : loss_resume)(self, record);
+}
+
+static enum exit_code
+begin(struct promote *self, const struct conf *conf)
+{
+    if (!call_workspace_is_locked(conf))
+        return old_name ? call_failed("--old-name needs a running server: a lost primary does not "
+                                      "become a backup")
+                        : loss_run(self);
+    if (!options_refuse(self->call, loss_options,
+            "is for a lost primary, but the server is running"))
+        return EXIT_USAGE;
+    self->old_name = old_name ? old_name : FORMER_PRIMARY;
+    return planned_run(self);
+}
+
+enum exit_code
+run_promote(struct call *call)
+{
+    struct promote self = { call, call->arguments[0], .directory = directory, .without = without,
+        .is_consistent = is_consistent };
+    struct promotion record;
+    struct conf *conf;
+    enum exit_code code;
+
+    if ((old_name && !*old_name) || (directory && !*directory))
+        return call_usage(call, "%s is empty", directory ? "--dir" : "--old-name");
+    conf = admin_conf(call, AS_SERVER_USER_OR_ROOT);
+    if (!conf)
+        return call->status;
+    code = promotion_is_recorded(conf, &record) ? resume(&self, conf, &record) : begin(&self, conf);
+    conf_free(&conf);
+    return code;
+}

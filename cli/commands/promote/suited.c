@@ -1,0 +1,202 @@
+/* suited - refuses a disk or a bucket that cannot be a primary. */
+
+#include "cli/commands/promote/promote.h"
+
+#include "actors/backup/manifest.h"
+#include "actors/server/places/identity.h"
+#include "backends/openviking/state.h"
+#include "backends/shorthand.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "cli/commands/doctor/doctor_checks.h"
+#include "cli/line/options.h"
+#include "cli/setup/admin.h"
+#include "cli/setup/owner.h"
+#include "conf/changes.h"
+
+struct candidate {
+    const struct promote *promote;
+    const struct conf_backend *backup;
+    const struct backend_kind *kind;
+    struct backend *backend; /* only reads */
+};
+
+static enum outcome
+refuse(const struct candidate *self, const char *problem, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "'%s' cannot be the primary: %.300s. %s",
+        self->backup->name, problem,
+        self->promote->old_name ? "Add another backup, and promote that one"
+                                : "Promote another backup, or copy the files back: knarr recover");
+}
+
+static bool
+note_any(void *has_any, const char *name, const struct entry *entry)
+{
+    (void) name, (void) entry;
+    *(bool *) has_any = true;
+    return false;
+}
+
+static bool
+has_files_in(const struct candidate *self, const char *directory)
+{
+    struct report ignored;
+    bool has_any = false;
+
+    backend_each(self->kind, self->backend, directory, note_any, &has_any, &ignored);
+    return has_any;
+}
+
+static enum outcome
+check_marker(const struct candidate *self, struct report *report)
+{
+    const char *place = self->backup->place;
+    struct marker marker;
+
+    if (marker_read(self->kind, self->backend, place, &marker, report) != DONE)
+        return REFUSED;
+    if (!marker.id[0])
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "%.200s is not a knarr backup. Is its disk mounted?", place);
+    if (!marker.name[0])
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "%.200s is the primary of the server at %.200s already", place, marker.used_by);
+    if (!self->backup->bucket && marker.escaped[0])
+        return refuse(self, "it is a download of a bucket, with escaped names", report);
+    return DONE;
+}
+
+static enum outcome
+check_disk(const struct candidate *self, struct report *report)
+{
+    char *upper_case = memory_print("%s/.KNARR-PLACE", self->backup->place);
+    const bool folds_case = places_exists(upper_case);
+    struct attributes attributes = { .length = 0 };
+    struct entry entry;
+
+    free(upper_case);
+    if (backend_describe(self->kind, self->backend, PLACE_MARKER, &entry, &attributes, report) !=
+        DONE)
+        return REFUSED;
+    if (folds_case)
+        return refuse(self, "its disk does not tell upper from lower case", report);
+    if (entry.has_no_mode)
+        return refuse(self, "its disk keeps no permissions", report);
+    return attributes.are_unsupported
+        ? refuse(self, "its disk keeps no extended attributes", report)
+        : DONE;
+}
+
+/* A backup needs no renames, so the service may never have been asked for one. */
+static enum outcome
+try_rename(const struct candidate *self, struct report *report)
+{
+    const struct conf *next = self->promote->revision.conf;
+    struct backend_args args;
+    struct backend *backend = NULL;
+    struct report why;
+    enum outcome outcome;
+
+    backend_args_of(next, &next->primary, &args);
+    args.is_trial = true;
+    outcome = self->kind->open(&backend, &args, &why);
+    if (outcome == DONE)
+        outcome = probe_backend(self->kind, backend, true, &why);
+    self->kind->close(&backend);
+    return outcome == DONE ? DONE : refuse(self, why.text, report);
+}
+
+static enum outcome
+check_bucket(const struct candidate *self, struct report *report)
+{
+    struct lifecycle rules;
+
+    if (self->kind->lifecycle(self->backend, NULL, &rules, report) == DONE &&
+        (rules.expiry[0] || rules.archiving[0]))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "'%s' cannot be the primary: %s. Remove that rule from the bucket first",
+            self->backup->name, rules.expiry[0] ? rules.expiry : rules.archiving);
+    return options.yes ? try_rename(self, report) : DONE;
+}
+
+/* ---- foreign files --------------------------------------------------------------------------- */
+
+struct stranger_search {
+    const struct backend_kind *kind;
+    struct backend *primary;
+    char found[NAME_BYTES_MAX + 1];
+};
+
+static bool
+find_stranger(void *context, const char *name, const struct entry *entry)
+{
+    struct stranger_search *search = context;
+    char *path = memory_print("/%s", name);
+    struct report report;
+    struct entry own;
+
+    (void) entry;
+    if (!place_is_own_name(name) &&
+        is_absent(backend_lookup(search->kind, search->primary, path, &own, &report), &report))
+        snprintf(search->found, sizeof search->found, "%s", name);
+    free(path);
+    return !search->found[0];
+}
+
+/* A backup may share its directory with other files, and its scans never look at those. */
+static enum outcome
+check_alone(const struct candidate *self, struct report *report)
+{
+    const struct conf *conf = self->promote->conf;
+    struct stranger_search search = { backend_kind_find(conf->primary.kind), .found = "" };
+    enum outcome outcome =
+        place_open_reader(conf, &conf->primary, search.kind, &search.primary, report);
+
+    if (outcome == DONE)
+        outcome = backend_each(self->kind, self->backend, "/", find_stranger, &search, report);
+    search.kind->close(&search.primary);
+    if (outcome != DONE || !search.found[0])
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "%.200s also has files that are not the primary's, such as %s. Move them away first",
+        self->backup->place, shell_word(search.found).text);
+}
+
+/* After a loss, no catalog tells whether redirected content is still needed. */
+static enum outcome
+check_content(const struct candidate *self, struct report *report)
+{
+    bool has_run;
+
+    if (!has_files_in(self, MANIFEST_DIRECTORY) && !self->promote->old_name)
+        return refuse(self, "it has no list of its files", report);
+    if (has_files_in(self, REDIRECTED_DIRECTORY) && !self->promote->old_name)
+        return refuse(self, "it keeps redirected files under other names", report);
+    if (openviking_has_run(&(struct metafile_home){ .kind = self->kind, .backend = self->backend },
+            &has_run, report) != DONE)
+        return REFUSED;
+    if (has_run) /* a start would import all files */
+        return refuse(self, "it has OpenViking's state files in _system", report);
+    return self->promote->old_name ? check_alone(self, report) : DONE;
+}
+
+enum exit_code
+suited_check(struct promote *promote)
+{
+    const struct conf_backend *backup = conf_find_backup(promote->conf, promote->name);
+    struct candidate self = { promote, backup, backend_kind_find(backup->kind), NULL };
+    struct report report;
+    enum outcome outcome = owner_become(promote->conf, false, &report);
+
+    if (outcome == DONE)
+        outcome = place_open_reader(promote->conf, backup, self.kind, &self.backend, &report);
+    if (outcome == DONE)
+        outcome = check_marker(&self, &report);
+    if (outcome == DONE)
+        outcome = check_content(&self, &report);
+    if (outcome == DONE)
+        outcome = (backup->bucket ? check_bucket : check_disk)(&self, &report);
+    self.kind->close(&self.backend);
+    return admin_end(outcome, &report);
+}

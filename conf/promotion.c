@@ -1,0 +1,199 @@
+#include "conf/promotion.h"
+
+#include "base/bucket/lifecycle.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "conf/changes.h"
+#include "conf/text/edit.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define AGFS "storage.agfs"
+#define REFUSE(...) report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
+
+/* ---- refusals -------------------------------------------------------------------------------- */
+
+/* Return the way to go on with a backup that can never be a primary. */
+static const char *
+other_way(bool is_planned)
+{
+    return is_planned ? "Add another backup, and promote that one"
+                      : "Promote another backup, or copy the files back: knarr recover";
+}
+
+static enum outcome
+check_bucket(const struct conf_backend *backup, bool is_planned, struct report *report)
+{
+    const struct bucket *bucket = backup->bucket;
+
+    if (bucket->marker == MARKER_NONE || bucket->loses_metadata)
+        return REFUSE("the bucket of '%s' keeps no %s, which a primary needs. %s", backup->name,
+            bucket->loses_metadata ? "metadata" : "directory markers", other_way(is_planned));
+    if (bucket->storage_class && storage_class_may_archive(bucket->storage_class))
+        return REFUSE("'%s' has the storage class %s, whose files may not be readable at once. %s",
+            backup->name, bucket->storage_class, other_way(is_planned));
+    return DONE;
+}
+
+static enum outcome
+check_backup(const struct conf *conf, const struct conf_backend *backup, bool is_planned,
+    struct report *report)
+{
+    const char *name = backup->name;
+
+    if (backup_has_worker(backup))
+        return REFUSE("a worker keeps '%s', so promote it on that machine: %sstop the worker, and "
+                      "give its directory with --location; see knarr promote --help",
+            name, is_planned ? "let it catch up with 'knarr wait', stop this server, " : "");
+    if (!backup->receives || backup->is_volatile)
+        return REFUSE("'%s' keeps no lasting copy of the files. %s", name, other_way(is_planned));
+    if (backup->is_encrypted != conf->primary.is_encrypted)
+        return REFUSE("the primary is encrypted, and '%s' is not. %s", name, other_way(is_planned));
+    for (size_t rule = 0; rule < conf->redirect_count; rule++)
+        if (conf->redirect_targets[rule].set >> (backup - conf->backups) & 1)
+            return REFUSE("a rule redirects files to '%s', which keeps them under other names. %s",
+                name, other_way(is_planned));
+    return backup->bucket ? check_bucket(backup, is_planned, report) : DONE;
+}
+
+static enum outcome
+refuse_setting(const struct conf_backend *backup, const char *problem, const char *key,
+    struct report *report)
+{
+    char *setting = memory_print("backup.%s.%s", backup->name, key);
+
+    REFUSE("'%s' %s. First run: knarr config unset %s", backup->name, problem,
+        shell_word(setting).text);
+    free(setting);
+    return REFUSED;
+}
+
+static enum outcome
+check_planned(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    if (strcmp(conf->primary.kind, "memory") == 0)
+        return REFUSE("the primary is in memory. Let '%s' catch up with 'knarr wait', stop the "
+                      "server, and repeat this command",
+            backup->name);
+    if (backup->excludes)
+        return refuse_setting(backup, "excludes some files", "excludes", report);
+    if (!backup->has_history)
+        return refuse_setting(backup, "lacks the files from before it was added", "history",
+            report);
+    return DONE;
+}
+
+/* After a loss there is one backup less, and writes must not become weaker without a word. */
+static enum outcome
+check_quorum(const struct conf *conf, struct report *report)
+{
+    const uint64_t left = (uint64_t) __builtin_popcountll(conf_receivers(conf)) - 1;
+
+    if (conf->write_ack_count != UINT64_MAX && conf->write_ack_count > left)
+        return REFUSE("write_ack_count is more than the %" PRIu64 " backups that would remain. "
+                      "First run: knarr config unset " AGFS ".backups.write_ack_count",
+            left);
+    if (conf->sync_type == SYNC_SYNC && __builtin_popcountll(conf_durable_receivers(conf)) == 1)
+        return REFUSE("no backup would remain, so sync mode would acknowledge writes without a "
+                      "copy. First run: knarr config set " AGFS ".backups.sync_type async");
+    return DONE;
+}
+
+enum outcome
+conf_check_promotion(const struct conf *conf, const char *name, bool is_planned,
+    struct report *report)
+{
+    const struct conf_backend *backup = conf_find_backup(conf, name);
+
+    if (conf->cluster.name)
+        return REFUSE(
+            "each node of a cluster has its own primary. To change the leader: knarr "
+            "cluster switch. If all nodes are lost, remove the section cluster from %.200s",
+            conf->file);
+    if (!backup)
+        return REFUSE(
+            "there is no backup '%.128s', and the primary is at %.200s. See knarr backup list",
+            name, conf->primary.place);
+    if (check_backup(conf, backup, is_planned, report) != DONE)
+        return REFUSED;
+    if (backup->away_days > 0)
+        return refuse_setting(backup, "is a disk that travels, and a primary must stay",
+            "away_days", report);
+    return is_planned ? check_planned(conf, backup, report) : check_quorum(conf, report);
+}
+
+/* ---- the text -------------------------------------------------------------------------------- */
+
+static enum outcome
+set_value(char **text, const char *key, char *take_value, struct report *report)
+{
+    char *present = edit_get(*text, key);
+    const enum outcome outcome =
+        take_value || present ? edit_text(text, key, take_value, report) : DONE;
+
+    free(present);
+    free(take_value);
+    return outcome;
+}
+
+static char *
+print_literal(const char *text)
+{
+    return edit_literal(json_string(text), 0);
+}
+
+/* Return the item of the present primary as a backup. */
+static char *
+print_item(const char *text, const struct conf *conf, const char *name, uint64_t keep_days)
+{
+    const char *kind = conf->primary.kind;
+    char *quoted = print_literal(name), *directory = print_literal(conf->primary.place);
+    char *parameters = conf->primary.bucket ? edit_get(text, AGFS ".s3")
+                                            : memory_print("{\"local_dir\": %s}", directory);
+    char *item =
+        memory_print("{\"name\": %s, \"backend\": \"%s\", \"keep_days\": %" PRIu64 ", \"%s\": %s}",
+            quoted ? quoted : "null", kind, keep_days, kind, parameters);
+
+    free(quoted);
+    free(directory);
+    free(parameters);
+    return item;
+}
+
+static enum outcome
+set_primary(char **text, const struct conf *conf, const struct conf_backend *backup,
+    const char *item_key, struct report *report)
+{
+    char *key = memory_print("%s.%s", item_key, backup->bucket ? backup->parameters_key : "");
+    char *usual = places_default_primary(conf->workspace);
+    const bool names_directory = !backup->bucket && strcmp(backup->place, usual) != 0;
+    enum outcome outcome =
+        set_value(text, AGFS ".s3", backup->bucket ? edit_get(*text, key) : NULL, report);
+
+    if (outcome == DONE)
+        outcome = set_value(text, AGFS ".knarr." PRIMARY_DIR,
+            names_directory ? print_literal(backup->place) : NULL, report);
+    if (outcome == DONE && strcmp(backup->kind, conf->primary.kind) != 0)
+        outcome = set_value(text, AGFS ".backend", print_literal(backup->kind), report);
+    free(usual);
+    free(key);
+    return outcome;
+}
+
+enum outcome
+conf_edit_promotion(char **text, const struct conf *conf, const char *name, const char *old_name,
+    struct report *report)
+{
+    const struct conf_backend *backup = conf_find_backup(conf, name);
+    char *item = old_name ? print_item(*text, conf, old_name, backup->keep_days) : NULL;
+    char *key = memory_print(AGFS ".backups.items[%td]", backup - conf->backups);
+    enum outcome outcome = set_primary(text, conf, backup, key, report);
+
+    if (outcome == DONE)
+        outcome = edit_text(text, key, item, report);
+    free(item);
+    free(key);
+    return outcome;
+}

@@ -1,0 +1,25 @@
+#ifndef CONF_PROMOTION_H
+#define CONF_PROMOTION_H
+
+/* promotion - the settings before and after a backup becomes the primary. */
+
+#include "conf/conf.h"
+
+#define FORMER_PRIMARY "former-primary" /* the usual name of the old primary as a backup */
+
+/*
+ * Check what the settings alone can tell. `is_planned`: the server runs, and keeps its catalog.
+ * REFUSED: the report names a way that works.
+ */
+enum outcome conf_check_promotion(const struct conf *, const char *backup, bool is_planned,
+    struct report *);
+
+/*
+ * Change *text, from which the configuration was read, so that the backup is the primary. The old
+ * primary takes the backup's position under `old_name`; with NULL, it is left out. Variables in the
+ * settings of a bucket stay variables.
+ */
+enum outcome conf_edit_promotion(char **text, const struct conf *, const char *backup,
+    const char *old_name, struct report *);
+
+#endif
