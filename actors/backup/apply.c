@@ -591,7 +591,8 @@ apply_is_simple(struct job *job)
     struct report ignored;
 
     begin(job);
-    if (row->holds || job->old.row.holds || may_change_past)
+    if (row->holds || job->old.row.holds || may_change_past ||
+        row_meets_former_primary(&job->facts))
         return false;
     if (!is_ordinary || needs_transfer || moved_is_possible(job) || row_is_comparison(&job->facts))
         return false;

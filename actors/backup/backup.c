@@ -377,8 +377,7 @@ on_feed(void *arg, struct envelope *envelope)
     if (self->phase != OPENING || m->session != self->session || m->series == 0)
         return;
     record_begin(self, m);
-    self->point.saved = *head; /* the recovery point of the last session stays */
-    self->point.saved.series = m->series;
+    point_begin(self, m);
     expiry_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;

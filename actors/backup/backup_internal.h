@@ -215,6 +215,7 @@ struct claim {
     struct lifecycle_watch lifecycle;
     struct stored_kit kit;
     bool lacks_run;   /* the place was too full for the marker with this run of the server */
+    bool is_compared; /* of a former primary: the durable manifest describes all its files */
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 
@@ -459,15 +460,17 @@ enum outcome moved_protect(struct job *, struct report *); /* before the old cop
 bool moved_is_possible(const struct job *);                /* the old copy may have a new name */
 
 /* recovery_point.c */
+void point_begin(struct backup *,
+    const struct message_feed *); /* before the head gets the series */
 void point_note_offered(struct backup *, const struct message_offered *);
 void point_note_change(struct backup *, const struct message_item *); /* when a row is dated */
-/* Call when a row is announced. */
 /*
  * True if the row is part of the recovery point, and the present series has not brought it yet. If
  * the catalog has no such path, a client has removed it after that point, while the backup was
  * away.
  */
 bool point_has_unconfirmed(const struct backup *, const struct message_item *);
+/* Call when a row is announced. */
 void point_note_row(struct backup *, const struct item *old, const struct item *new);
 bool point_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void point_note_skipped(struct backup *, const struct item *old, const struct item *new);

@@ -186,6 +186,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     memcpy(wanted.id, found.marker.id, sizeof wanted.id);
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
     wanted.seq = found.marker.seq;
+    wanted.demoted_seq = found.marker.demoted_seq;
     wanted.used_s = clock_wall_ns() / 1000000000;
     marker_set_escaped(&wanted, args.bucket ? bucket_escaped(args.bucket) : "");
     log_name(&found.marker, wanted.name);
@@ -249,6 +250,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
 
     claim->fiber = fiber;
     claim->highest = 0;
+    claim->is_compared = false;
     claim->refusal.text[0] = '\0';
     claim->checked_ms = clock_ms();
     claim->fence.until_ms = clock_boot_ms() + FENCE_MS; /* no handle uses it after a failure */
@@ -348,11 +350,13 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
-/* Return true if the marker needs a higher seq. */
+/* Return true if the marker needs a higher seq, or may lose its line `demoted`. */
 static bool
 has_news(const struct claim *self)
 {
-    return self->highest > self->marker.seq && !self->lacks_run;
+    const bool ends_demotion = self->is_compared && self->marker.demoted_seq > 0;
+
+    return (self->highest > self->marker.seq || ends_demotion) && !self->lacks_run;
 }
 
 uint64_t
@@ -402,6 +406,8 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
 
     if (self->highest > marker.seq)
         marker.seq = self->highest;
+    if (self->is_compared)
+        marker.demoted_seq = 0;
     put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
     outcome = blocking_change(place, &put, text, report);

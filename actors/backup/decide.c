@@ -57,6 +57,26 @@ row_has_applied_predecessor(const struct row_facts *f)
 }
 
 bool
+row_meets_former_primary(const struct row_facts *f)
+{
+    return f->demoted_seq > 0 && !row_has_applied_predecessor(f);
+}
+
+/*
+ * A recovery may have gone back behind the file. Its changes then have a new epoch, or the path has
+ * seen a later change than the row.
+ */
+bool
+row_follows_demotion(const struct row_facts *f)
+{
+    const uint64_t seq = f->row->seq;
+    const bool has_same_epoch = seq >> 32 == f->demoted_seq >> 32;
+
+    return row_meets_former_primary(f) && seq >= f->demoted_seq && has_same_epoch &&
+        seq >= f->old->row.seq;
+}
+
+bool
 row_is_done(const struct row_facts *f)
 {
     const bool is_same_row = f->old->row.position == f->row->position &&
@@ -192,7 +212,8 @@ is_recorded_copy(const struct row_facts *f, const struct occupant *here)
 static bool
 is_own_older_copy(const struct row_facts *f, const struct occupant *here)
 {
-    const bool order_is_certain = row_has_applied_predecessor(f) || !is_newer_than_row(f, here);
+    const bool order_is_certain =
+        row_has_applied_predecessor(f) || row_follows_demotion(f) || !is_newer_than_row(f, here);
 
     return is_recorded_copy(f, here) && f->old->copy.seq < f->row->seq && order_is_certain;
 }

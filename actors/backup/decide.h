@@ -22,6 +22,10 @@
  * if the catalog has no file for it, or an older one, the copy is retired without an alarm. It stays
  * as a version, or is set aside if the term is zero. Any other file without a row is held.
  *
+ * A former primary has its own files, but no manifest of them, or an outdated one. So a record counts
+ * there only if the file still has the recorded bytes. If a client's change overtakes the comparison,
+ * the file at its path is simply the version before.
+ *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
  * content under a new name (moved.c), and the history may need it (prior.c).
  */
@@ -35,6 +39,7 @@ struct row_facts {
     const struct message_offer *offer;
     const struct item *old;             /* the manifest's item of the path */
     const struct message_segment *head; /* of the manifest */
+    uint64_t demoted_seq;               /* as in the marker */
     bool is_volatile;                   /* the place is in memory, and so is only a cache */
 };
 
@@ -54,6 +59,10 @@ bool occupant_looks_like(const struct occupant *, const struct copy *); /* also 
 bool row_is_comparison(const struct row_facts *);
 /* True if the path's previous row is applied, and belongs to the present series. */
 bool row_has_applied_predecessor(const struct row_facts *);
+/* True if the place has been the primary, and the manifest has not caught up with this path. */
+bool row_meets_former_primary(const struct row_facts *);
+/* The same, and the row is a change that the place has not seen as the primary. */
+bool row_follows_demotion(const struct row_facts *);
 /* True if the backup has applied this very row before, and no work remains. */
 bool row_is_done(const struct row_facts *);
 

@@ -19,8 +19,8 @@ job_has_items_below(const struct job *job, enum item_query query)
 }
 
 /*
- * Return true if an unfinished attempt may have changed the path. The tombstone of a renamed file
- * often just waits for the new name.
+ * Return true if an unfinished attempt may have changed the path, or a client while the place was
+ * the primary. The tombstone of a renamed file often just waits for the new name.
  */
 static bool
 may_be_changed(const struct job *job)
@@ -31,7 +31,8 @@ may_be_changed(const struct job *job)
     const bool is_same_removal =
         old->kind == REMOVE && job->item.row.kind == REMOVE && job->old.copy.exists;
 
-    return old->state != ITEM_APPLIED && !(has_waited && is_same_removal);
+    return (old->state != ITEM_APPLIED && !(has_waited && is_same_removal)) ||
+        row_meets_former_primary(&job->facts);
 }
 
 bool
@@ -136,6 +137,14 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
     return DONE;
 }
 
+static bool
+stays_as_it_is(const struct job *job, const struct occupant *here)
+{
+    const bool is_evicted = job->item.row.excluded && !job->item.row.holds;
+
+    return here->is_right && copy_has(&here->copy, job->item.row.hash) && !is_evicted;
+}
+
 /*
  * Return true if the manifest does not describe the file, but a prior may need its content. A crash
  * or a failed attempt may have left another version, and no item of it. A comparison sets unknown
@@ -148,10 +157,9 @@ static bool
 is_unrecorded(const struct job *job, const struct occupant *here)
 {
     const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
-    const bool is_evicted = job->item.row.excluded && !job->item.row.holds;
-    const bool stays = here->is_right && copy_has(&here->copy, job->item.row.hash) && !is_evicted;
 
-    if (here->kind != A_FILE || stays || occupant_looks_like(here, &job->old.copy))
+    if (here->kind != A_FILE || stays_as_it_is(job, here) ||
+        occupant_looks_like(here, &job->old.copy))
         return false;
     if (row_is_comparison(&job->facts))
         return was_unfinished && record_resembles_old_row(job, &here->entry);
@@ -166,6 +174,30 @@ recognize_file(struct job *job, struct occupant *here, struct report *report)
 
     if (copy_has_same_bytes(&here->copy, &job->old.copy)) /* with encryption, its hash differs */
         here->copy = job->old.copy;
+    return outcome;
+}
+
+/*
+ * Correct the record of a former primary's file. Otherwise the file could become the prior of a
+ * version that it has long replaced. Size and time prove nothing here, because a new key keeps both.
+ */
+static enum outcome
+correct_record(struct job *job, struct occupant *here, struct report *report)
+{
+    struct copy *record = &job->old.copy;
+    const bool is_recorded = copy_matches_object(record, &here->entry) ||
+        (here->copy.exists && copy_has_same_bytes(&here->copy, record));
+    const bool ends_version = row_follows_demotion(&job->facts) && !stays_as_it_is(job, here);
+    enum outcome outcome;
+
+    if (is_recorded)
+        return DONE;
+    if (!ends_version || !occupant_looks_like(here, record))
+        job->item.copy = *record = (struct copy){ .exists = false };
+    if (!ends_version)
+        return DONE;
+    outcome = moved_identify(job, &here->entry, report);
+    here->copy = *record;
     return outcome;
 }
 
@@ -216,7 +248,9 @@ inspect_path(struct job *job, struct inspection *here, struct report *report)
     case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
     case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
-    if (outcome == DONE && is_unrecorded(job, &here->occupant))
+    if (outcome == DONE && here->occupant.kind == A_FILE && row_meets_former_primary(&job->facts))
+        outcome = correct_record(job, &here->occupant, report);
+    else if (outcome == DONE && is_unrecorded(job, &here->occupant))
         outcome = recognize_file(job, &here->occupant, report);
     else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
         outcome = renew_stored_hash(job, report);

@@ -110,6 +110,7 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
         .offer = &job->offer,
         .old = &job->old,
         .head = &self->manifest.head,
+        .demoted_seq = self->claim->marker.demoted_seq,
         .is_volatile = backup_is_volatile(self) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;

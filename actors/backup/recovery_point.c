@@ -14,8 +14,8 @@
  * Under constant overwrites, every moment could lose a version. The journal then pins a moment
  * (actors/journal/feed/pins.c), and the backup skips no version of that moment.
  *
- * A place gives its recovery point up in three cases: the place is full, a bucket refuses a COPY,
- * or the rows show another past, as after a recovery. The next recovery point needs no earlier
+ * A place gives its recovery point up if it is full, if a bucket refuses a COPY, if it has been the
+ * primary, or if the rows show another past, as after a recovery. The next recovery point needs no earlier
  * point.
  */
 #include "actors/backup/backup_internal.h"
@@ -228,6 +228,24 @@ point_after_jobs(struct backup *self, struct message_segment *head)
 }
 
 /* ---- the durable recovery point ------------------------------------------------------------ */
+
+/*
+ * The recovery point of the last session stays, unless the place has been the primary since. Clients
+ * have then changed its files, and nobody has kept the old ones.
+ */
+void
+point_begin(struct backup *self, const struct message_feed *m)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (m->series != head->series &&
+        marker_was_primary_after(&self->claim->marker, head->recovery_seq)) {
+        head->recovery_ns = 0;
+        head->recovery_series = m->series; /* so the old rows no longer count */
+    }
+    self->point.saved = *head;
+    self->point.saved.series = m->series;
+}
 
 bool
 point_has_news(const struct backup *self)

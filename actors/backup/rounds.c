@@ -303,12 +303,20 @@ needs_segment(const struct backup *self)
     return is_due && has_news(self);
 }
 
+/* Return true if the next segment completes the comparison of a former primary. */
+static bool
+completes_comparison(struct backup *self)
+{
+    return self->claim->marker.demoted_seq > 0 && self->rounds.cursor.complete.position > 0 &&
+        !manifest_has_below(&self->manifest, ITEMS_FAILED, "/");
+}
+
 static enum outcome
 run_round(struct backup *self, struct fiber *fiber, struct report *report)
 {
     struct rounds *rounds = &self->rounds;
     struct message_segment *head = &self->manifest.head;
-    const bool writes = needs_segment(self);
+    const bool writes = needs_segment(self), is_compared = completes_comparison(self);
     enum outcome outcome = DONE;
     struct bytes results;
 
@@ -335,6 +343,7 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         self->outages = 0;
     if (writes && !rounds->is_full) {
         rounds->saved = head->cursor;
+        self->claim->is_compared |= is_compared;
         point_note_saved(self);
     }
     self->down.text[0] = '\0';

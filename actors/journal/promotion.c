@@ -310,6 +310,17 @@ clear_findings(struct catalog *catalog, uint32_t place)
         catalog_finding_delete(catalog, place, finding.path);
 }
 
+static struct catalog_backup
+row_of_place(struct catalog *catalog, const char *place_id)
+{
+    struct catalog_backup row;
+
+    if (!catalog_backup_by_place(catalog, place_id, &row))
+        feeds_add_earlier_disk(catalog, place_id);
+    catalog_backup_by_place(catalog, place_id, &row);
+    return row;
+}
+
 /*
  * The backup keeps its row, retired. So the catalog keeps the tombstones that its history needs if
  * it becomes a backup again.
@@ -317,13 +328,12 @@ clear_findings(struct catalog *catalog, uint32_t place)
 enum outcome
 journal_note_promoted(struct catalog *catalog, const char *place_id, struct report *report)
 {
-    struct catalog_backup row;
+    struct catalog_backup row = row_of_place(catalog, place_id);
 
     clear_findings(catalog, 0);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
     journal_outdate_maps(catalog);
-    if (!catalog_backup_by_place(catalog, place_id, &row))
-        return DONE;
+    feeds_note_promoted(catalog, row.id);
     clear_findings(catalog, row.id);
     catalog_failed_keep(catalog, row.id, 0);
     strcpy(row.name, PROMOTED_NAME);
@@ -365,9 +375,8 @@ journal_note_demoted(struct catalog *catalog, const struct conf *conf,
     while (catalog_backup_find(catalog, backup->name, &row))
         if (journal_retire_disk(catalog, &row, report) != DONE)
             return REFUSED;
-    if (!catalog_backup_by_place(catalog, place_id, &row))
-        feeds_add_earlier_disk(catalog, place_id);
-    catalog_backup_by_place(catalog, place_id, &row);
+    row = row_of_place(catalog, place_id);
+    feeds_note_demoted(catalog, row.id);
     snprintf(row.name, sizeof row.name, "%s", backup->name);
     return catalog_backup_note(catalog, &row, report);
 }

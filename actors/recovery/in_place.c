@@ -19,6 +19,17 @@
 
 enum { PAGE_FILES = 1024 };
 
+/* Return true if a former primary has files that no source lists. They would all be set aside. */
+static bool
+lacks_rows(const struct recovery_run *self)
+{
+    const struct recovery_source *base = self->base;
+
+    if (!base)
+        return self->named->marker.demoted_seq > 0;
+    return base->backup && marker_was_primary_after(&self->named->marker, base->recovery_seq);
+}
+
 enum outcome
 in_place_check(struct recovery_run *self, struct report *report)
 {
@@ -27,6 +38,11 @@ in_place_check(struct recovery_run *self, struct report *report)
 
     if (!named->has_rows)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s", note);
+    if (lacks_rows(self))
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "'%s' has just been the primary, and its list of files is not complete yet. Copy the "
+            "files back as they are: knarr recover --unlisted",
+            named->name);
     if (named->has_gap || named->has_forgery || source_has_forked(named))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "the list of files in '%s' is missing, damaged or not signed with your key. Promote "

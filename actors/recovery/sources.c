@@ -476,11 +476,15 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
     struct manifest *manifest = &source->manifest;
     const struct message_segment *head = &manifest->head;
     enum outcome outcome;
+    bool is_outdated;
 
     manifest_close(manifest);
     manifest->omits_past = !run_time(self);
     outcome = segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
-    source->has_gap = head->series == 0 || head->recovery_seq > SEQ_MAX;
+    /* A manifest from before a time as the primary can only tell about the past. */
+    is_outdated = !run_time(self) && head->recovery_ns > 0 &&
+        marker_was_primary_after(&source->marker, head->recovery_seq);
+    source->has_gap = head->series == 0 || head->recovery_seq > SEQ_MAX || is_outdated;
     if (outcome == DONE) {
         source->is_filling = !source->has_gap && head->cursor < head->since;
         source->verified_seq = 0;
@@ -490,8 +494,9 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
             : 0;
         source->highest = source->recovery_seq = source->recovery_ns ? head->recovery_seq : 0;
         source->folder_ns = head->folder_ns;
-        add_items(self, source, fiber, manifest);
     }
+    if (outcome == DONE && !is_outdated)
+        add_items(self, source, fiber, manifest);
     if (outcome != DONE)
         manifest_close(manifest);
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
@@ -512,7 +517,9 @@ warn_of_gaps(struct recovery_run *self, struct recovery_source *source, struct f
     struct report ignored, unread = { CAUSE_NONE, "" };
 
     if (source->has_gap && !run_takes_unlisted(self))
-        summary_warn(self, "the manifest of '%s' is missing or damaged", source->name);
+        summary_warn(self, "the manifest of '%s' is %s", source->name,
+            source->marker.demoted_seq > 0 ? "not written yet, because it has just been the primary"
+                                           : "missing or damaged");
     if (self->is_beside_server || source->backup->is_read_only ||
         blocking_lookup(source_place(source, fiber), &(struct lookup){ .path = "/" INTAKE_NAME },
             &ignored) != DONE ||

@@ -159,6 +159,7 @@ fence(struct swap *self, struct report *report)
     snprintf(wanted.name, sizeof wanted.name, "%s", self->old->name);
     wanted.has_escaped = false;
     wanted.seq = self->known.last_seq;
+    wanted.demoted_seq = self->known.last_seq + 1;
     return place_mark_timed(self->conf, self->old, &wanted, &place, report);
 }
 

@@ -69,6 +69,8 @@ take_line(struct marker *marker, const char *line)
         marker->seq = strtoull(line + 4, NULL, 10);
     else if (strncmp(line, "promoted ", 9) == 0)
         marker->promoted_s = strtoull(line + 9, NULL, 10) % PROMOTED_LIMIT_S;
+    else if (strncmp(line, "demoted ", 8) == 0)
+        marker->demoted_seq = strtoull(line + 8, NULL, 10);
     else if (strncmp(line, "encrypted ", 10) == 0)
         take_encrypted(marker, line + 10);
     else if (strncmp(line, "used ", 5) == 0)
@@ -127,6 +129,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "promoted %" PRIu64 "\n", marker->promoted_s);
+    if (marker->demoted_seq > 0 && marker->name[0])
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
+            "demoted %" PRIu64 "\n", marker->demoted_seq);
     if (marker->plain_mac != 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "encrypted %" PRIu64 " %016" PRIx64 "\n", marker->plain_until_ns, marker->plain_mac);
@@ -239,6 +244,12 @@ marker_includes(const struct marker *marker, const struct marker *other)
     if (known->until > 0)
         return other->seq < known->until;
     return known == marker_last_run(marker) || other->seq <= known[1].since;
+}
+
+bool
+marker_was_primary_after(const struct marker *marker, uint64_t seq)
+{
+    return seq + 1 < marker->demoted_seq;
 }
 
 void

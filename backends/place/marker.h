@@ -12,6 +12,7 @@
  *     seq 4711                                      the highest change that the place has
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     promoted 1766430000                     the last fence after a loss; only grows
+ *     demoted 4690                            in a former primary, until its comparison has ended
  *     encrypted 1766420000000000000 9f3c5a7e1b2d4c61  in a backup: see mac_of_plain_time()
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a recovery
@@ -26,6 +27,9 @@
  * recovery starts from a complete state of the primary, here the one after change 4708. If an older
  * file is not part of that state, a client has removed it, and a backup that still has the file
  * needs to raise no alarm. The markers carry this number from one recovery to the next.
+ *
+ * `demoted` is the first change that a former primary has not made as the primary. It warns that no
+ * manifest describes the files yet, although the place may have one from an earlier time as a backup.
  *
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
@@ -56,6 +60,9 @@ struct server_run {
     uint64_t explained_until;
 };
 
+/* As `demoted_seq`: the place was the primary of a lost server, and may have any changes. */
+#define DEMOTED_UNKNOWN ((uint64_t) INT64_MAX)
+
 struct marker {
     uint64_t format;                /* as parsed; marker_print() always writes MARKER_FORMAT */
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
@@ -65,6 +72,7 @@ struct marker {
     char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
     uint64_t promoted_s;                /* a server with a lower number is replaced */
+    uint64_t demoted_seq;               /* or 0 */
     uint64_t plain_until_ns, plain_mac; /* the end of `knarr key encrypt`; or 0 */
     uint64_t used_s;                    /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES];    /* HOST:PATH of the workspace */
@@ -97,6 +105,8 @@ const struct server_run *marker_find_run(const struct marker *, uint64_t id);
 const struct server_run *marker_last_run(const struct marker *); /* or NULL */
 /* True if the history in the first marker has every change that the other place may have. */
 bool marker_includes(const struct marker *, const struct marker *other);
+/* True if the place has gone on as the primary after this change, and has not been compared since. */
+bool marker_was_primary_after(const struct marker *, uint64_t seq);
 
 enum { NOTHING_EXPLAINED = 1 }; /* the lowest `explained_until` */
 

@@ -71,6 +71,9 @@ record_begin(struct backup *self, const struct message_feed *m)
         head->point_end_ns = MIN(m->recovery_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {
         expiry_finish_series(self);
+        /* Nothing else would show the files that came and went while the place was the primary. */
+        if (self->claim->marker.demoted_seq > 0 && !m->has_tombstones)
+            head->complete_ns = clock_wall_ns();
         /* Rows of a still earlier series may remain, and their limit with them. */
         head->explained_until = head->series_arrival > 0
             ? MIN(head->explained_until, m->explained_until)
@@ -95,6 +98,8 @@ record_offer(struct job *job)
     row->series = row->until = row->chain = row->arrival = row->since_ns = 0;
     row->end_arrival = row->end_ns = row->end_use_ns = 0;
     job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
+    /* A former primary may have had no time to release a redirected file. */
+    job->offer.evicts |= job->offer.released && row->excluded && job->facts.demoted_seq > 0;
     row->previous_seq = job->offer.previous_seq;
     row->arrival = record_arrival(job->backup);
     /* A change that the point already had was not under way: a recovery has brought its row back. */

@@ -54,6 +54,9 @@ void feed_note_excludes(struct journal *, unsigned backup); /* of a backup that 
 
 /* places.c */
 #define PROMOTED_NAME "primary" /* of the retired row of a backup that has become the primary */
+/* Keep the tombstones for a promoted place, as for a disk that has left. */
+void feeds_note_promoted(struct catalog *, uint32_t id);
+void feeds_note_demoted(struct catalog *, uint32_t id); /* notes whether we still have them all */
 enum outcome feed_register(struct journal *, unsigned backup, struct report *); /* sets the id */
 enum outcome feed_load(struct journal *, unsigned backup, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);

@@ -39,6 +39,8 @@ enum {
     DISK_AWAY_S = 90 * 86400, /* the catalog keeps tombstones this long for a disk that has left */
     SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
+    RECOVERY_NS = offsetof(struct place_record, recovery_ns) / sizeof(uint64_t),
+    SEEN_S = offsetof(struct place_record, seen_s) / sizeof(uint64_t),
     LISTED = offsetof(struct place_record, listed) / sizeof(uint64_t),
     KIT_KEY = offsetof(struct place_record, kit_key) / sizeof(uint64_t),
     RECORD_NUMBERS = sizeof(struct place_record) / sizeof(uint64_t),
@@ -356,6 +358,36 @@ static bool
 is_long_gone(const struct place_record *record)
 {
     return clock_wall_ns() / 1000000000 >= record->seen_s + DISK_AWAY_S;
+}
+
+/* ---- a place that is the primary ------------------------------------------------------------ */
+
+static const char *
+tombstones_name(uint32_t id, char name[NAME_BYTES])
+{
+    snprintf(name, NAME_BYTES, "tombstones/%" PRIu32, id);
+    return name;
+}
+
+/* After a loss, the catalog may be new, and so know nothing of the place. See needs_tombstones(). */
+void
+feeds_note_promoted(struct catalog *catalog, uint32_t id)
+{
+    char name[NAME_BYTES];
+
+    catalog_note_number(catalog, number_name(id, SEEN_S, name), clock_wall_ns() / 1000000000);
+    if (catalog_number(catalog, number_name(id, RECOVERY_NS, name)) == 0)
+        catalog_note_number(catalog, name, 1);
+}
+
+void
+feeds_note_demoted(struct catalog *catalog, uint32_t id)
+{
+    const struct place_record record = load_record(catalog, id);
+    char name[NAME_BYTES];
+
+    catalog_note_number(catalog, tombstones_name(id, name), !is_long_gone(&record));
+    catalog_note_number(catalog, number_name(id, RECOVERY_NS, name), 0);
 }
 
 /* ---- the keys of absent disks -------------------------------------------------------------- */
@@ -684,6 +716,7 @@ static void
 send_feed(struct journal *self, unsigned b)
 {
     const struct feed *feed = &self->feeds->at[b];
+    char name[NAME_BYTES];
 
     feed_post(self, b,
         (struct message){ .tag = FEED,
@@ -693,7 +726,9 @@ send_feed(struct journal *self, unsigned b)
                 .cursor = feed->record.saved,
                 .explained_until = feed->session.explained_until,
                 .recovery_seq = feed->record.recovery_seq,
-                .recovery_ns = feed_point_until_ns(self, b) } },
+                .recovery_ns = feed_point_until_ns(self, b),
+                .has_tombstones =
+                    catalog_number(self->catalog, tombstones_name(self->ids[b], name)) } },
         NULL);
 }
 

@@ -481,6 +481,8 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     wanted.has_escaped = false; /* a promoted primary has a spelling of its own */
+    if (place.marker.demoted_seq > 0 || (place.marker.id[0] && !place.marker.name[0]))
+        wanted.demoted_seq = DEMOTED_UNKNOWN;
     if (self->is_own_place)
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
     else
