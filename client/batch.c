@@ -4,11 +4,13 @@
  *     WRITE WRITE WRITE ...  ──▶
  *                            ◀── ANSWER ANSWER ANSWER ...   in any order
  *
- * The requests have consecutive numbers, so the number of an answer is the index of its file. The
- * server makes all writes that have arrived durable with a single sync.
+ * The requests of a round have consecutive numbers, so the number of an answer leads to its file.
+ * The server makes all writes that have arrived durable with a single sync. If the server restarts,
+ * another round sends the files that it has not taken.
  */
 
 #include "client/change.h"
+#include "client/pages.h"
 
 struct batch {
     struct knarr *session;
@@ -16,20 +18,24 @@ struct batch {
     size_t count;
     struct message request;             /* of a read: the fields that are equal for all files */
     struct knarr_write_options options; /* of a write */
-    struct span span;
+    struct span span;                   /* of this round */
+    size_t sent[KNARR_BATCH_FILES];     /* the index of the file for each request of this round */
+    size_t open_count, answered_count;
     bool is_answered[KNARR_BATCH_FILES];
     struct report report;
 };
 
 static enum outcome
-send_request(struct batch *self, const struct knarr_file *file)
+send_request(struct batch *self, size_t i)
 {
+    const struct knarr_file *file = &self->files[i];
     struct message message = self->request;
     struct body body;
 
     self->span.last = session_id(self->session);
-    if (file == self->files)
+    if (self->open_count == 0)
         self->span.first = self->span.last;
+    self->sent[self->open_count++] = i;
     if (message.tag == READ) {
         message.read.id = self->span.last;
         message.read.uri = view_of(file->uri);
@@ -84,20 +90,24 @@ on_message(struct batch *self, struct envelope *envelope)
         return DONE; /* the files need no more credit */
     if (!is_content && message->tag != ANSWER)
         return session_protocol_error(self->session, "a request was not answered", &self->report);
-    i = (size_t) ((is_content ? message->content.id : message->answer.id) - self->span.first);
+    i = self->sent[(is_content ? message->content.id : message->answer.id) - self->span.first];
     if (self->is_answered[i])
         return session_protocol_error(self->session, "a request was answered twice", &self->report);
     outcome = (is_content ? on_content : on_answer)(self, &self->files[i], envelope);
-    self->is_answered[i] = outcome == DONE;
-    return outcome;
+    if (outcome != DONE)
+        return outcome;
+    self->is_answered[i] = true;
+    self->answered_count++;
+    self->open_count--;
+    return DONE;
 }
 
 static enum outcome
-await_answer(struct batch *self, size_t i)
+receive_answers(struct batch *self)
 {
     enum outcome outcome = DONE;
 
-    while (outcome == DONE && !self->is_answered[i]) {
+    while (outcome == DONE && self->open_count > 0) {
         struct envelope *envelope = NULL;
 
         outcome = session_receive_message(self->session, self->span, &envelope, &self->report);
@@ -106,6 +116,33 @@ await_answer(struct batch *self, size_t i)
         envelope_close(&envelope);
     }
     return outcome;
+}
+
+/* Return true if the server has stopped, and none of the open requests had an effect. */
+static bool
+may_repeat(const struct batch *self)
+{
+    uint64_t id = self->span.first;
+
+    while (self->is_answered[self->sent[id - self->span.first]])
+        id++;
+    return session_may_repeat(self->session, id);
+}
+
+/* DONE: another round may send the files that are still unanswered. */
+static enum outcome
+run_round(struct batch *self)
+{
+    enum outcome outcome = session_open(self->session, &self->report);
+
+    self->open_count = 0;
+    for (size_t i = 0; i < self->count && outcome == DONE; i++)
+        if (!self->is_answered[i])
+            outcome = send_request(self, i);
+    if (outcome != DONE)
+        return outcome;
+    outcome = receive_answers(self);
+    return outcome == RETRY && may_repeat(self) ? DONE : outcome;
 }
 
 static enum outcome
@@ -128,15 +165,16 @@ run(struct batch *self)
 
     for (size_t i = 0; i < self->count; i++)
         result_init(&self->files[i].result);
-    if (outcome == DONE && self->count > 0)
-        outcome = session_open(self->session, &self->report);
-    for (size_t i = 0; i < self->count && outcome == DONE; i++)
-        outcome = send_request(self, &self->files[i]);
-    for (size_t i = 0; i < self->count && outcome == DONE; i++)
-        outcome = await_answer(self, i);
+    while (outcome == DONE && self->answered_count < self->count)
+        outcome = run_round(self);
     for (size_t i = 0; i < self->count; i++)
         if (i >= KNARR_BATCH_FILES || !self->is_answered[i])
             result_report(&self->files[i].result, outcome, &self->report);
+    /* After one wait has failed, each further one would only use up its timeout, too. */
+    for (size_t i = 0; i < self->count && outcome == DONE; i++)
+        if (self->files[i].result.is_busy &&
+            pages_resume_wait(self->session, &self->files[i].result) != KNARR_DONE)
+            break;
 }
 
 void

@@ -23,6 +23,7 @@ enum {
     AGAIN_MS = 20,     /* between two attempts */
     NODE_MS = 200,     /* for one node, in the first round of a search */
     SEARCH_MS = 8000,  /* longer than a failover */
+    CLOSED_MAX = 3,    /* attempts after the first, if the server closes the connection */
     CURVE_KEY_LENGTH = 40,
     IPC_BUFFER_BYTES = 1 << 20, /* a whole piece passes with one call on each side */
     /*
@@ -75,7 +76,8 @@ may_connect(const struct knarr *self, struct report *report)
 
 /*
  * Create the socket and its monitor, and connect. Limit the size of frames before libzmq allocates
- * memory. Queue nothing without a connection.
+ * memory. We do not set ZMQ_IMMEDIATE, because libzmq would then drop the unread messages of a lost
+ * connection, and a busy client would miss its last answers and LEAVING.
  */
 static enum outcome
 open_socket(struct knarr *self, struct report *report)
@@ -92,7 +94,6 @@ open_socket(struct knarr *self, struct report *report)
         return report_errno(report, errno, "%s: no socket", self->endpoint);
     peer_require_handshake(self->socket);
     zmq_setsockopt(self->socket, ZMQ_MAXMSGSIZE, &frame_bytes, sizeof frame_bytes);
-    set_number(self->socket, ZMQ_IMMEDIATE, 1);
     set_number(self->socket, ZMQ_IPV6, strchr(self->endpoint, '[') != NULL);
     set_number(self->socket, ZMQ_LINGER, LINGER_MS);
     set_number(self->socket, ZMQ_RCVHWM, SESSION_FRAMES);
@@ -104,7 +105,8 @@ open_socket(struct knarr *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "the keys for %s are not valid CURVE keys", self->endpoint);
     zmq_socket_monitor(self->socket, monitor,
-        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
+        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
+            ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
     if (zmq_connect(self->monitor, monitor) || zmq_connect(self->socket, self->endpoint))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "%s is not an endpoint (ipc:///PATH or tcp://HOST:PORT): %s", self->endpoint,
@@ -112,22 +114,19 @@ open_socket(struct knarr *self, struct report *report)
     return DONE;
 }
 
-/*
- * Wait for the connection. With ZMQ_IMMEDIATE, a socket becomes writable after the ZeroMQ
- * handshake. After the connection, a slow server has the full timeout for the handshake.
- */
+/* Wait for the connection. After that, a slow server has the full timeout for the handshake. */
 static enum outcome
 await_peer(struct knarr *self, struct report *report)
 {
     uint64_t began_ms = clock_ms(), timeout_ms = session_min(CONNECT_MS, self->timeout_ms);
     enum outcome outcome = DONE;
 
-    while (outcome == DONE && !session_can_send(self) && clock_ms() < began_ms + timeout_ms) {
-        outcome = session_sleep(self, ZMQ_POLLOUT, began_ms + timeout_ms, report);
+    while (outcome == DONE && !self->has_handshake && clock_ms() < began_ms + timeout_ms) {
+        outcome = session_sleep(self, 0, began_ms + timeout_ms, report);
         if (self->is_connected)
             timeout_ms = self->timeout_ms;
     }
-    if (outcome == DONE && !session_can_send(self))
+    if (outcome == DONE && !self->has_handshake)
         return session_lost(self, "does not answer", report);
     return outcome;
 }
@@ -187,6 +186,7 @@ connect_once(struct knarr *self, struct report *report)
     enum outcome outcome = may_connect(self, report);
 
     self->last_id = 1; /* the greeting */
+    self->last_taken = 0;
     self->was_closed = false;
     if (outcome == DONE)
         outcome = open_socket(self, report);
@@ -254,7 +254,8 @@ find_leader(struct knarr *self, struct report *report)
 /*
  * Connect, unless the session is open. After a clean stop, the old server may still accept
  * connections for a moment, and the next server may start slowly. So repeat the attempt until the
- * timeout. A new client gets no announcement of the stop, and so repeats one closed attempt.
+ * timeout. A new client gets no announcement. But if the server restarts, both the old and the
+ * next process may close its connection, so it tries again after that.
  */
 enum outcome
 session_open(struct knarr *self, struct report *report)
@@ -271,7 +272,7 @@ session_open(struct knarr *self, struct report *report)
     if (self->socket)
         return DONE;
     outcome = self->nodes ? find_leader(self, report) : connect_once(self, report);
-    if (!self->nodes && outcome == RETRY && self->was_closed)
+    for (int i = 0; i < CLOSED_MAX && !self->nodes && outcome == RETRY && self->was_closed; i++)
         outcome = connect_once(self, report);
     while (!self->nodes && self->is_leaving && outcome == RETRY && clock_ms() < until_ms) {
         poll(NULL, 0, AGAIN_MS);

@@ -233,10 +233,11 @@ get_range(struct get self, uint64_t offset, uint64_t length, struct knarr_result
     self.next = offset;
     self.end = length > UINT64_MAX - offset ? UINT64_MAX : offset + length;
     result_init(result);
-    do { /* a file has the same version at the next leader */
+    do { /* a file has the same version at the next server */
         offset = self.next;
         outcome = run(&self);
-    } while (outcome == RETRY && session->nodes && !session->socket && self.next > offset);
+    } while (outcome == RETRY && !session->socket &&
+        (session->is_leaving || (session->nodes && self.next > offset)));
     if (outcome == DONE && !self.ending.is_answered)
         result->size = self.size;
     return result_end(&self.ending, outcome);

@@ -20,7 +20,8 @@
  *            arguments, and all their texts, are valid only until the callback returns.
  * Failures.  After a lost connection, the next call connects again. A change that was in progress
  *            may or may not have happened: read the file, or repeat the change. After a clean stop
- *            of the server, a call that has not arrived waits for the next server.
+ *            of the server, a call that has not arrived waits for the next server. If the server
+ *            restarts itself, all calls go on, except a knarr_put that has read part of its stream.
  * Names.     A `uri` is "viking://resources/a.txt". A `path` is the name of the same file in the
  *            storage, with the account: "/default/resources/a.txt".
  * Times.     Points in time count from 1970. An earlier `mtime_ns` is the two's complement: a

@@ -114,5 +114,27 @@ pages_read(struct pages *pages, struct knarr_result *result)
 enum knarr_outcome
 pages_ask(struct knarr *session, const struct message *request, struct knarr_result *result)
 {
-    return pages_read(&(struct pages){ .session = session, .request = *request }, result);
+    pages_read(&(struct pages){ .session = session, .request = *request }, result);
+    return pages_resume_wait(session, result);
+}
+
+enum knarr_outcome
+pages_resume_wait(struct knarr *session, struct knarr_result *result)
+{
+    const struct message request = { .tag = WAIT_SYNC,
+        .wait_sync = { .seq = result->seq, .timeout_ms = result->count } };
+    struct knarr_result waited;
+
+    if (!result->is_busy || result->seq == 0)
+        return result->outcome;
+    if (pages_read(&(struct pages){ .session = session, .request = request }, &waited) ==
+        KNARR_DONE) {
+        result_report(result, DONE, NULL);
+        result->reason[0] = '\0';
+        result->acked = result->required;
+    }
+    knarr_result_clear(&waited);
+    result->is_busy = false;
+    result->count = 0;
+    return result->outcome;
 }

@@ -16,6 +16,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "client/change.h"
+#include "client/pages.h"
 #include "transport/handover.h"
 
 #include <inttypes.h>
@@ -231,16 +232,30 @@ step(struct put *self)
 }
 
 /*
- * Finish the upload, or cancel the upload after a failure. `outcome` is that of the steps so far.
+ * Finish the upload, or cancel it after a failure, and complete the result. `outcome` is that of the
+ * steps so far.
  */
-static enum outcome
+static enum knarr_outcome
 run(struct put *self, enum outcome outcome)
 {
     while (outcome == DONE && !self->ending.is_answered)
         outcome = step(self);
     if (outcome != DONE)
         cancel(self);
-    return outcome;
+    if (outcome == RETRY && session_may_repeat(self->session, self->id))
+        report_set(&self->ending.report, RETRY, CAUSE_NETWORK,
+            "the server was stopped or restarted during the upload, so %.300s is unchanged; send "
+            "it again",
+            self->uri);
+    result_end(&self->ending, outcome);
+    return pages_resume_wait(self->session, self->ending.result);
+}
+
+bool
+put_may_start_again(const struct knarr *session, const struct knarr_result *result)
+{
+    return result->outcome == KNARR_RETRY && result->seq == 0 &&
+        session_may_repeat(session, session->last_id);
 }
 
 enum knarr_outcome
@@ -265,7 +280,7 @@ put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
         self.holes = disk_count_holes(fd);
         self.handover = disk_may_clone(fd) ? handover_send(session->endpoint, fd) : 0;
     }
-    return result_end(&self.ending, run(&self, outcome));
+    return run(&self, outcome);
 }
 
 enum knarr_outcome
@@ -293,9 +308,11 @@ enum knarr_outcome
 knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t length,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct view rest = { bytes, length };
-
-    return knarr_put(session, uri, length, more_of_view, &rest, given, result);
+    do
+        knarr_put(session, uri, length, more_of_view, &(struct view){ bytes, length }, given,
+            result);
+    while (put_may_start_again(session, result));
+    return result->outcome;
 }
 
 /* ---- from files on the server ------------------------------------------------------------- */
@@ -305,7 +322,10 @@ put_assemble(struct knarr *session, const char *uri, const char *from, const str
     size_t count, const struct knarr_write_options *given, struct knarr_result *result)
 {
     const struct knarr_write_options options = write_options_of(given);
-    struct put self = { .session = session, .ending = { .result = result }, .is_complete = true };
+    struct put self = { .session = session,
+        .ending = { .result = result },
+        .uri = uri,
+        .is_complete = true };
     struct bytes list = { NULL, 0, 0 };
     struct message message;
     enum outcome outcome;
@@ -325,7 +345,7 @@ put_assemble(struct knarr *session, const char *uri, const char *from, const str
             view_of(options.attributes ? options.attributes : "") } };
     self.has_begun = true;
     outcome = session_send_message(session, &message, &body, &self.ending.report);
-    return result_end(&self.ending, run(&self, outcome));
+    return run(&self, outcome);
 }
 
 bool
@@ -404,9 +424,7 @@ put_end(struct put **put, struct knarr_result *result)
         &self->received, &self->ending.report);
     if (outcome == DONE)
         outcome = on_message(self, &self->received);
-    while (outcome == DONE && !self->ending.is_answered)
-        outcome = receive_next(self);
-    result_end(&self->ending, outcome);
+    run(self, outcome);
     free(self);
     *put = NULL;
     return result->outcome;
@@ -454,7 +472,7 @@ put_close(struct put **put, struct view last, struct knarr_result *result)
         last = (struct view){ &self->held_byte, 1 };
     self->source =
         (struct put_source){ .more = more_of_view, .context = &last, .left = UINT64_MAX };
-    result_end(&self->ending, run(self, self->outcome));
+    run(self, self->outcome);
     *result = self->result;
     free(self);
     *put = NULL;

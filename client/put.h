@@ -29,6 +29,12 @@ enum knarr_outcome put_file(struct knarr *, const char *uri, int fd, uint64_t si
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *, struct knarr_result *);
 
+/*
+ * Call right after knarr_put or put_file. True: the server has stopped before the upload had any
+ * effect. If you can read the source again, repeat the call, which then waits for the next server.
+ */
+bool put_may_start_again(const struct knarr *, const struct knarr_result *);
+
 /* A source of put_assemble. The fields are as in the message PART. */
 struct put_part {
     uint64_t number, version;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 enum { PING_AFTER_MS = 2000 }; /* longest silence before a PING */
 
@@ -25,6 +26,10 @@ session_id(struct knarr *self)
 void
 session_close(struct knarr *self)
 {
+    const int no_linger = 0;
+
+    if (self->socket && self->is_lost) /* else unsent messages would wait for a new connection */
+        zmq_setsockopt(self->socket, ZMQ_LINGER, &no_linger, sizeof no_linger);
     if (self->socket)
         zmq_socket_monitor(self->socket, NULL, 0);
     if (self->monitor)
@@ -35,6 +40,7 @@ session_close(struct knarr *self)
     self->monitor = NULL;
     self->open_requests = 0;
     self->is_connected = false;
+    self->has_handshake = false;
     self->is_lost = false;
     self->is_key_refused = false;
 }
@@ -90,12 +96,6 @@ ready_for(struct knarr *self)
     return zmq_getsockopt(self->socket, ZMQ_EVENTS, &events, &size) == 0 ? events : 0;
 }
 
-bool
-session_can_send(struct knarr *self)
-{
-    return ready_for(self) & ZMQ_POLLOUT;
-}
-
 /*
  * Drain the monitor. Each event has two frames: a frame with the number of the event, and an
  * address.
@@ -109,7 +109,8 @@ session_read_events(struct knarr *self)
         uint16_t number;
 
         memcpy(&number, event, sizeof number);
-        self->is_connected = number == ZMQ_EVENT_CONNECTED;
+        self->is_connected = self->is_connected || number == ZMQ_EVENT_CONNECTED;
+        self->has_handshake = self->has_handshake || number == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
         self->is_key_refused = self->is_key_refused || number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
         self->is_lost = self->is_lost || number == ZMQ_EVENT_DISCONNECTED;
         zmq_recv(self->monitor, address, sizeof address, ZMQ_DONTWAIT);
@@ -148,7 +149,7 @@ ping(struct knarr *self, struct silence *silence)
     };
 
     silence->pinged_ms = clock_ms();
-    if (session_can_send(self) && message_send(self->socket, view_of(""), &message, NULL))
+    if ((ready_for(self) & ZMQ_POLLOUT) && message_send(self->socket, view_of(""), &message, NULL))
         self->last_ping++;
 }
 
@@ -300,19 +301,55 @@ is_in(struct span span, uint64_t id)
     return id >= span.first && id <= span.last;
 }
 
+/* Return true if the message is the last one of a request other than a PING. */
+static bool
+ends_request(const struct message *message)
+{
+    const uint64_t id = request_of(message);
+
+    return id > 0 && !(id & ping_bit) && message->tag != GO && message->tag != WELCOME;
+}
+
+/* Return true if the server has evicted this idle client, to stay within `clients_max`. */
+static bool
+is_forgotten(const struct message *message)
+{
+    return message->tag == ANSWER && message->answer.outcome == REFUSED &&
+        view_is(message->answer.reason, not_greeted);
+}
+
+static void
+on_leaving(struct knarr *self, const struct message *message)
+{
+    self->is_leaving = true;
+    self->last_taken = MAX(self->last_taken, message->leaving.last_id);
+}
+
+/* The caller never sees the answers that we drop here, so it must not repeat their requests. */
 void
 session_find_leaving(struct knarr *self)
 {
     struct envelope *envelope;
 
     while (message_receive(self->socket, false, &envelope) > 0) {
-        self->is_leaving = self->is_leaving || envelope_message(envelope)->tag == LEAVING;
+        const struct message *message = envelope_message(envelope);
+
+        if (message->tag == LEAVING)
+            on_leaving(self, message);
+        else if (ends_request(message) && !is_forgotten(message))
+            self->last_taken = MAX(self->last_taken, request_of(message));
         envelope_close(&envelope);
     }
 }
 
+bool
+session_may_repeat(const struct knarr *self, uint64_t id)
+{
+    return !self->socket && self->is_leaving && id > self->last_taken;
+}
+
 /*
- * Repeat a request that the server did not receive, if no other request is open. Otherwise, report
+ * Repeat a request that had no effect, if no other request is open. Otherwise, report
  * the lost connection.
  */
 static enum outcome
@@ -343,14 +380,6 @@ on_answered(struct knarr *self)
         body_clear(&self->last_body);
 }
 
-/* Return true if the server has evicted this idle client, to stay within `clients_max`. */
-static bool
-is_forgotten(const struct message *message)
-{
-    return message->tag == ANSWER && message->answer.outcome == REFUSED &&
-        view_is(message->answer.reason, not_greeted);
-}
-
 /* Return true if the node is not the leader. The request had no effect. */
 static bool
 is_misdirected(const struct message *message)
@@ -362,7 +391,7 @@ bool
 session_is_answer(const struct message *message, uint64_t id)
 {
     return message->tag == ANSWER && message->answer.id == id && !is_forgotten(message) &&
-        !is_misdirected(message);
+        !is_misdirected(message) && !message->answer.is_busy;
 }
 
 /*
@@ -387,13 +416,13 @@ filter_message(struct knarr *self, struct span span, struct silence *silence,
         envelope_close(envelope);
         return outcome;
     }
-    if (id > 0 && !(id & ping_bit) && message->tag != GO && message->tag != WELCOME)
+    if (ends_request(message))
         on_answered(self);
     if (is_in(span, id))
         return DONE;
     self->has_news |= message->tag == NEWS;
     if (message->tag == LEAVING) {
-        self->is_leaving = true;
+        on_leaving(self, message);
         outcome = repeat_request(self, span, message->leaving.last_id, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }

@@ -12,9 +12,9 @@
  * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any
  * time. Only expected answers count as signs of life.
  *
- * Before a clean stop, the server reports the last received request. If the open request is newer,
- * the client sends the request to the next server, and waits as long as for an answer. The caller
- * notices only the delay.
+ * Before a clean stop, the server says which unanswered requests had no effect. If that is true of
+ * the only open request, the session sends it to the next server, and waits as long as for an
+ * answer. A caller with several open requests, or with an upload, asks session_may_repeat.
  *
  * Messages from the server are untrusted: a malformed or unexpected message ends the session in
  * session_protocol_error.
@@ -39,7 +39,7 @@ struct knarr {
     struct context *context;
     void *socket;  /* a DEALER, or NULL while closed */
     void *monitor; /* reports new and lost connections */
-    bool is_connected, is_lost, is_key_refused;
+    bool is_connected, has_handshake, is_lost, is_key_refused;
     uint64_t last_id;
     uint64_t last_ping;
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
@@ -49,8 +49,9 @@ struct knarr {
     struct message
         last_sent; /* the last message with its body; contains views of the caller's texts */
     struct body last_body;
-    bool is_leaving; /* the server has announced its stop */
-    bool was_closed; /* by the server, at the last loss of a connection */
+    bool is_leaving;     /* the server has announced its stop */
+    uint64_t last_taken; /* then requests up to this id may have had an effect */
+    bool was_closed;     /* by the server, at the last loss of a connection */
 };
 
 /* A consecutive range of requests with expected answers. */
@@ -61,6 +62,12 @@ struct span {
 /* Connect and greet, unless the session is open. */
 enum outcome session_open(struct knarr *, struct report *);
 void session_close(struct knarr *);
+
+/*
+ * True if a clean stop has closed the session, and this unanswered request had no effect. The next
+ * session_open then waits for the next server.
+ */
+bool session_may_repeat(const struct knarr *, uint64_t id);
 
 /* Return a new number for the next request. */
 uint64_t session_id(struct knarr *);

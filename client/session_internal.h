@@ -11,11 +11,8 @@ enum { SESSION_FRAMES = 32 }; /* limit of the receive queue, and of messages in 
 
 uint64_t session_min(uint64_t a_ms, uint64_t b_ms);
 
-/* Read the events of the monitor into is_connected, is_lost and is_key_refused. */
+/* Read the events of the monitor into is_connected, has_handshake, is_lost and is_key_refused. */
 void session_read_events(struct knarr *);
-
-/* True if a peer is connected and the queue is not full. */
-bool session_can_send(struct knarr *);
 
 /* After a lost connection: look for a LEAVING among the last messages. */
 void session_find_leaving(struct knarr *);

@@ -211,6 +211,14 @@ conf_durable_receivers(const struct conf *conf)
     return set & conf_receivers(conf);
 }
 
+uint64_t
+conf_wait_timeout_ms(const struct conf *conf, uint64_t timeout_ms, bool waits)
+{
+    if (timeout_ms == S3_DEFAULT_TIMEOUT)
+        return conf->write_ack_timeout_ms > 0 ? conf->write_ack_timeout_ms : S3_WAIT_MS;
+    return timeout_ms == 0 && !waits ? conf->write_ack_timeout_ms : timeout_ms;
+}
+
 bool
 conf_quorum_needs_memory(const struct conf *conf)
 {

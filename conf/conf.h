@@ -243,6 +243,8 @@ unsigned conf_index_of(const struct conf *, uint64_t serial);
 /* List the backups that serve reads, by priority and then by index. Return their number. */
 size_t conf_read_order(const struct conf *, unsigned backups[BACKUPS_MAX]);
 uint64_t conf_generation(const struct conf_backend *); /* as in struct backend_args */
+/* Return how long a change with these fields of WRITE waits for backups; 0: no limit. */
+uint64_t conf_wait_timeout_ms(const struct conf *, uint64_t timeout_ms, bool waits);
 uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
 /* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);

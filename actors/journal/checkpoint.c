@@ -71,6 +71,7 @@ note_clean_stop(struct journal *self)
 
     assert(!self->ops); /* the catalog commits without a flush */
     feeds_save(self);
+    folders_note_stop(self);
     if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
         catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
         journal_break(self, &report);

@@ -171,6 +171,8 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     reload_open(self, a->describe, a->context);
     checkpoint_open(self);
     folders_follow_conf(self);
+    if (a->is_restart)
+        folders_resume(self);
     host_wake_at(host, 0); /* for the steps of the replay */
     if (replay_open(self, a, report) == DONE)
         return DONE;

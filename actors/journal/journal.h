@@ -98,9 +98,10 @@ struct journal_args {
             args; /* for lookups of redirected files that the catalog does not know */
     } backups[BACKUPS_MAX];
     unsigned backup_count;
-    uint64_t since; /* new change numbers start above this number */
-    bool is_forced; /* as in ROLE */
-    bool imports;   /* the primary may have files from before the start */
+    uint64_t since;  /* new change numbers start above this number */
+    bool is_forced;  /* as in ROLE */
+    bool is_restart; /* the server has restarted itself, so no file has changed since its stop */
+    bool imports;    /* the primary may have files from before the start */
     journal_describe *describe;
     void *context;
 };

@@ -54,14 +54,6 @@ needs_recall(const struct conf *conf, const struct message_commit *m)
     return is_needed;
 }
 
-static uint64_t
-timeout_of(const struct conf *conf, const struct message_commit *m)
-{
-    if (m->timeout_ms == S3_DEFAULT_TIMEOUT)
-        return conf->write_ack_timeout_ms > 0 ? conf->write_ack_timeout_ms : S3_WAIT_MS;
-    return m->timeout_ms == 0 && !m->waits ? conf->write_ack_timeout_ms : m->timeout_ms;
-}
-
 static void
 on_commit(void *arg, struct envelope *envelope)
 {
@@ -79,7 +71,7 @@ on_commit(void *arg, struct envelope *envelope)
     }
     m->targets = targets_of(self->conf, m);
     m->acks = acks_of(self->conf, m);
-    m->timeout_ms = timeout_of(self->conf, m);
+    m->timeout_ms = conf_wait_timeout_ms(self->conf, m->timeout_ms, m->waits);
     host_post(self->host, "encryption", &message, envelope_body(envelope));
 }
 

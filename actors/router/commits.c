@@ -9,7 +9,9 @@
 #include "base/hex.h"
 #include "transport/commit.h"
 
+#include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* Return the size of the file after a PUT, or before any other change. */
 static uint64_t
@@ -101,31 +103,78 @@ change_commit_small(struct request *r, enum change_kind kind)
     change_commit(r, kind);
 }
 
+/* Add what the router knows about the change, and send the answer. */
 static void
-answer_committed(struct request *r, const struct message_committed *m, struct body *copies)
+send_answer(struct request *r, struct message_answer answer, struct body *copies)
 {
     char hash[2 * sizeof r->hash + 1] = "";
-    struct report report = { .cause = m->cause };
 
     if (r->has_hash)
         hex_write(hash, r->hash, sizeof r->hash);
+    answer.id = r->id;
+    answer.size = r->result_size;
+    answer.hash = view_of(hash);
+    request_end(r, &(struct message){ .tag = ANSWER, .answer = answer }, copies);
+}
+
+static void
+answer_committed(struct request *r, const struct message_committed *m, struct body *copies)
+{
+    struct report report = { .cause = m->cause };
+
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->is_committed && m->outcome != DONE && m->seq == 0)
         client_error_of_failure(r, &report, false);
-    request_end(r,
-        &(struct message){
-            .tag = ANSWER,
-            .answer = { .id = r->id,
-                .outcome = m->outcome,
-                .cause = m->cause,
-                .reason = view_of(report.text),
-                .seq = m->seq,
-                .size = r->result_size,
-                .hash = view_of(hash),
-                .required = m->required,
-                .acked = m->acked },
-        },
+    send_answer(r,
+        (struct message_answer){ .outcome = m->outcome,
+            .cause = m->cause,
+            .reason = view_of(report.text),
+            .seq = m->seq,
+            .required = m->required,
+            .acked = m->acked },
         copies);
+}
+
+/*
+ * Return the time that is left for the wait; 0: no limit. The next server waits for every backup,
+ * so a change that needs only some of them always gets a limit: the others may be down.
+ */
+static uint64_t
+rest_of_wait_ms(const struct request *r)
+{
+    enum { OTHERS_MS = 30000 };
+    const struct conf *conf = r->router->conf;
+    const uint64_t timeout_ms = conf_wait_timeout_ms(conf, r->timeout_ms, r->waits);
+    const uint64_t spent_ms = (clock_ns() - r->began_ns) / 1000000;
+    const uint64_t backups = (uint64_t) __builtin_popcountll(conf_receivers(conf));
+
+    if (timeout_ms == 0)
+        return r->required < backups ? OTHERS_MS : 0;
+    return timeout_ms - MIN(spent_ms, timeout_ms - 1);
+}
+
+void
+change_hand_over_wait(struct request *r)
+{
+    struct report report;
+
+    if (r->required == 0) { /* the journal has only delayed the answer */
+        send_answer(r, (struct message_answer){ .outcome = DONE, .seq = r->seq }, NULL);
+        return;
+    }
+    report_set(&report, RETRY, CAUSE_QUORUM,
+        "the server restarted before the backups had the change; the primary has it as seq "
+        "%" PRIu64,
+        r->seq);
+    send_answer(r,
+        (struct message_answer){ .outcome = RETRY,
+            .cause = report.cause,
+            .reason = view_of(report.text),
+            .seq = r->seq,
+            .required = r->required,
+            .count = rest_of_wait_ms(r),
+            .is_busy = true },
+        NULL);
 }
 
 void
@@ -141,6 +190,8 @@ on_committed(void *arg, struct envelope *envelope)
         r->has_lock = false;
         path_lock_release(r->router->locks, &r->lock);
     }
+    r->seq = m->seq;
+    r->required = m->required;
     if (m->is_final)
         answer_committed(r, m, envelope_body(envelope));
     else if (!r->session)

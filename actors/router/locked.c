@@ -521,7 +521,7 @@ decide(struct request *r)
 void
 change_granted(struct request *r)
 {
-    if (!r->router->is_closing)
+    if (r->router->left_ms == 0)
         request_run(r, decide);
 }
 

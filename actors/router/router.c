@@ -280,28 +280,12 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
     return DONE;
 }
 
-/*
- * Return true while a client waits for an answer. Requests that wait for backups do not count: the
- * wait may be long.
- */
-static bool
-router_is_busy(void *arg)
-{
-    const struct router *self = arg;
-
-    for (const struct request *r = self->requests; r; r = r->hh.next)
-        if (r->session && !r->waits && r->tag != WAIT_SYNC)
-            return true;
-    return false;
-}
-
 static void
 router_close(void *arg)
 {
     struct router *self = arg;
 
-    self->is_closing = true;
-    sessions_send_leaving(self);
+    self->left_ms = clock_ms();
     while (self->requests)
         request_free(self->requests);
     send_in_order(self,
@@ -421,7 +405,7 @@ const struct actor_kind router_actor = {
     .size = sizeof(struct router),
     .open = router_open,
     .close = router_close,
-    .is_busy = router_is_busy,
+    .is_busy = leaving_continues,
     .after_batch = router_after_batch,
     .woken = router_woken,
     HANDLERS(handlers),

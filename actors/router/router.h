@@ -41,6 +41,7 @@ struct router_args {
     struct backend_args primary;
     size_t connections_max; /* includes connections without a GREET */
     uint64_t run;           /* different at every start; part of the names of stages */
+    bool is_restarting;     /* set it before the stop if the next server follows at once */
 };
 
 /*

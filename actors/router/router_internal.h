@@ -20,6 +20,7 @@
  *     recalls.c        redirected files: content that leaves the primary, or comes back
  *     admin.c          requests of operators
  *     counters.c       numbers for monitoring
+ *     leaving.c        ends the open requests when the server stops
  */
 
 #include "actors/catalog/files.h"
@@ -151,6 +152,7 @@ struct request {
     bool is_base_verified;   /* by verify_first() */
 
     /* for the answer */
+    uint64_t seq, required; /* as in COMMITTED, while the change waits for backups */
     uint64_t result_size;
     uint8_t hash[CONTENT_HASH_BYTES];
     bool has_hash;
@@ -183,7 +185,7 @@ struct router {
     uint64_t check_ms;
     bool is_news_awaited[NEWS_TOPICS]; /* by any session */
     bool stores_attributes;            /* the primary is known to store attributes */
-    bool is_closing;                   /* no new work begins */
+    uint64_t stopped_ms, left_ms;      /* when the stop began, and when LEAVING was sent; or 0 */
 };
 
 /* sessions.c */
@@ -192,7 +194,6 @@ void session_end(struct router *, struct session *);
 bool session_end_if_gone(struct router *, struct session *); /* true: the client has disconnected */
 /* End the sessions that have open requests and a disconnected client. */
 void sessions_probe(struct router *);
-void sessions_send_leaving(struct router *);
 /* A subscribed session gets one NEWS, at the next sessions_send_news() for the topic. */
 void session_subscribe(struct router *, struct session *, enum news_topic);
 void sessions_send_news(struct router *, enum news_topic);
@@ -207,6 +208,10 @@ bool session_is_blocked(const struct session *);
 void answers_flush(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
 void answers_woken(struct router *);
+
+/* leaving.c */
+/* Take the next step of a stop. False: the router may close. */
+bool leaving_continues(void *router);
 
 /* counters.c */
 void counters_note(const struct request *, const struct message *answer);
@@ -264,6 +269,8 @@ void change_commit(struct request *, enum change_kind);
 /* Commit a change whose body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
 void on_committed(void *, struct envelope *);
+/* Answer a change that waits for backups. Its client goes on waiting at the next server. */
+void change_hand_over_wait(struct request *);
 
 /* locked.c */
 bool is_small(const struct request *, uint64_t size);

@@ -84,22 +84,6 @@ sessions_probe(struct router *self)
     }
 }
 
-/* Send LEAVING after all answers. The server ignores later requests. */
-void
-sessions_send_leaving(struct router *self)
-{
-    const struct session *session;
-
-    DL_FOREACH(self->by_age, session)
-    {
-        const struct message message = { .tag = LEAVING, .leaving = { session->last_id } };
-
-        if (!session_is_blocked(session))
-            host_reply(self->host, (struct view){ session->peer, session->peer_length }, &message,
-                NULL);
-    }
-}
-
 void
 session_subscribe(struct router *self, struct session *session, enum news_topic topic)
 {
@@ -207,6 +191,8 @@ on_greet(void *arg, struct envelope *envelope)
     struct view user = m->user.length > 0 ? m->user : view_of(self->conf->default_user);
     struct report report;
 
+    if (self->left_ms > 0)
+        return; /* the client tries again when the connection ends */
     if (m->protocol != PROTOCOL) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "the client speaks protocol %" PRIu64 ", but this server speaks protocol %d: use a "

@@ -24,6 +24,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -39,7 +40,6 @@ enum {
     CLIENT_HANDSHAKE_MS = 5000,
     OUTLETS_MAX = 128,
     LAST_TURNS = 256, /* after the request to stop */
-    LAST_MS = 1000,   /* to finish work in progress */
     WARN_MS = 1000,
     POLL_MAX_MS = 3600000,
 };
@@ -68,7 +68,7 @@ struct host {
     struct pool *pool;
     uint64_t wake_ms;
     uint64_t unlogged, quiet_until_ms; /* wrong messages not logged yet; time of the next line */
-    _Atomic uint64_t stop_ms; /* set by the owner: the end of work in progress; or NO_DEADLINE */
+    atomic_bool is_stopping;           /* set by the owner */
 };
 
 struct actor {
@@ -143,7 +143,7 @@ host_pool(struct host *host)
 bool
 host_is_stopping(const struct host *host)
 {
-    return host->stop_ms != NO_DEADLINE;
+    return host->is_stopping;
 }
 
 enum outcome
@@ -295,7 +295,7 @@ run_turn(struct host *host)
     if (host->clients.may_have_more)
         handled += drain(host, &host->clients);
     handled += pool_turn(host->pool);
-    if (host->wake_ms <= clock_ms() && !host_is_stopping(host)) {
+    if (host->wake_ms <= clock_ms() && (!host->is_stopping || host->kind->is_busy)) {
         host->wake_ms = NO_DEADLINE;
         if (host->kind->woken)
             host->kind->woken(host->self);
@@ -332,21 +332,17 @@ finish(struct host *host)
     close_sockets(host);
 }
 
-/*
- * Return true if a stopping actor may close now. Client requests in progress get a short time to
- * complete.
- */
+/* Return true if a stopping actor may close now. */
 static bool
 may_finish(const struct host *host)
 {
-    return !host->kind->is_busy || !host->kind->is_busy(host->self) || host->stop_ms <= clock_ms();
+    return !host->kind->is_busy || !host->kind->is_busy(host->self);
 }
 
 static int
 poll_timeout_ms(const struct host *host)
 {
-    const uint64_t own_ms = host_is_stopping(host) ? host->stop_ms : host->wake_ms;
-    const uint64_t pool_ms = pool_due_ms(host->pool), due_ms = pool_ms < own_ms ? pool_ms : own_ms;
+    const uint64_t due_ms = MIN(pool_due_ms(host->pool), host->wake_ms);
     const uint64_t now_ms = clock_ms();
 
     if (host->mailbox.may_have_more || host->clients.may_have_more || due_ms <= now_ms)
@@ -462,7 +458,6 @@ actor_start(const struct actor_kind *kind, const char *name, const void *args,
     snprintf(host->name, sizeof host->name, "%s", name);
     host->self = memory_new(kind->size);
     host->wake_ms = NO_DEADLINE;
-    host->stop_ms = NO_DEADLINE;
     if (begin(actor, args, &why) != DONE) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s: %s", name, why.text);
         close_sockets(host);
@@ -498,7 +493,7 @@ actor_stop_by(struct actor **actor, uint64_t ms)
     if (!host)
         return true;
     if (!host_is_stopping(host)) {
-        host->stop_ms = clock_ms() + LAST_MS;
+        host->is_stopping = true;
         wakeup_set(host->stop);
     }
     if (!await_end(*actor, ms))

@@ -41,7 +41,7 @@ struct actor_kind {
     void (*close)(void *self);
     void (*after_batch)(void *self); /* optional: called after each batch */
     void (*woken)(void *self);       /* optional: called at the time of host_wake_at() */
-    bool (*is_busy)(void *self);     /* optional: true delays close by up to a second */
+    bool (*is_busy)(void *self);     /* optional: after a stop, true delays close */
     const struct handler *handlers;
     size_t handler_count;
 };
@@ -94,8 +94,8 @@ struct actor *actor_start(const struct actor_kind *, const char *name, const voi
 
 /*
  * Stop the actor, wait for its end, and clear the caller's pointer. The actor still handles the
- * messages in its mailbox, but woken() is no longer called. Client messages are handled as long as
- * is_busy() is true.
+ * messages in its mailbox, but woken() is no longer called. An actor with is_busy() runs as usual
+ * until that returns false, so it must set itself a deadline.
  */
 void actor_stop(struct actor **);
 /*

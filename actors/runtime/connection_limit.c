@@ -260,7 +260,7 @@ connection_limit_guard(const char *endpoint)
 
 /*
  * Wait briefly until all clients have left. If the last answer and the disconnect reach a client
- * together, libzmq may drop the answer (ZMQ_IMMEDIATE).
+ * together, its libzmq may drop the answer: with ZMQ_IMMEDIATE, or if its queue is full.
  */
 static void
 await_disconnects(struct connection_limit *self)

@@ -88,6 +88,32 @@ listen_as(struct gateway_process *self, const struct conf *conf, struct report *
     return DONE;
 }
 
+json_t *
+gateways_hand_over(struct gateway_process all[GATEWAYS])
+{
+    json_t *list = json_array();
+
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
+        json_array_append_new(list,
+            json_pack("[i, s, i]", self->listener, self->host ? self->host : "", (int) self->port));
+        self->listener = -1;
+    }
+    return list;
+}
+
+void
+gateways_take_over(struct gateway_process all[GATEWAYS], json_t *list)
+{
+    for (size_t i = 0; i < GATEWAYS; i++) {
+        const char *host = "";
+        int port = 0;
+
+        json_unpack(json_array_get(list, i), "[i, s, i]", &all[i].listener, &host, &port);
+        all[i].host = memory_print("%s", host);
+        all[i].port = (uint64_t) port;
+    }
+}
+
 /* ---- the keys ------------------------------------------------------------------------------ */
 
 static void
@@ -471,8 +497,8 @@ gateways_begin_stop(struct gateway_process all[GATEWAYS])
 {
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
         close_listener(self);
-        if (self->pid > 0)
-            kill(self->pid, SIGTERM);
+        for (size_t i = 0; i < self->running_count; i++)
+            kill(self->running[i], SIGTERM);
     }
 }
 
@@ -482,11 +508,12 @@ gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
     const struct timespec pause = { 0, POLL_MS * 1000000 };
 
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
-        while (self->pid > 0 && waitpid(self->pid, NULL, WNOHANG) == 0) {
-            if (clock_ms() >= by_ms)
-                kill(self->pid, SIGKILL);
-            nanosleep(&pause, NULL);
-        }
+        for (size_t i = 0; i < self->running_count; i++)
+            while (waitpid(self->running[i], NULL, WNOHANG) == 0) {
+                if (clock_ms() >= by_ms)
+                    kill(self->running[i], SIGKILL);
+                nanosleep(&pause, NULL);
+            }
         free(self->running);
         json_decref(self->keys);
         if (self->users_watch >= 0)

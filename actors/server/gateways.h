@@ -69,6 +69,11 @@ void gateways_find_expiring(const struct gateway_process[GATEWAYS], const struct
 /* Call for each child process that has ended, or was suspended or continued. */
 void gateways_reap(struct gateway_process[GATEWAYS], pid_t child, int status);
 
+/* Keep the listeners open beyond the stop, and describe them for gateways_take_over(). */
+json_t *gateways_hand_over(struct gateway_process[GATEWAYS]);
+/* gateways_supervise() closes a listener that the configuration does not use. */
+void gateways_take_over(struct gateway_process[GATEWAYS], json_t *);
+
 /*
  * gateways_begin_stop() asks the gateways to end. gateways_stop() waits for the end, and kills the
  * gateways after `by_ms`.

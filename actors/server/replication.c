@@ -151,6 +151,7 @@ start_journal(struct server *s, struct report *report)
     args->imports = s->primary_kind->traits & IS_PERSISTENT;
     args->since = s->since;
     args->is_forced = s->node.role.forced;
+    args->is_restart = s->handoff != NULL;
     args->describe = describe_next;
     args->context = s;
     describe_backups(s, s->conf, args->backups);

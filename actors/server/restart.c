@@ -143,6 +143,7 @@ restart_execute(const struct server *s)
         kill(s->options.helper, SIGKILL);
     signal(SIGPIPE, SIG_IGN); /* the reader of the first "ready" may have gone */
     fflush(NULL);
+    handoff_pass(s);
     execl(program, program, "--config", s->conf->file, *s->node.name ? "--node" : NULL,
         s->node.name, NULL);
     LOG(ERROR, "no_restart", "program=%s reason=%s", log_quote(program),

@@ -31,7 +31,9 @@
  */
 enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
 enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */
-enum { RETRY_MS = 5000 };    /* until the next attempt to reach the primary */
+/* A restart is more patient: clients should see no error, and after a late stop no server runs. */
+enum { RESTART_STOP_MS = 30000, RESTART_REQUESTS_MS = 3000 };
+enum { RETRY_MS = 5000 }; /* until the next attempt to reach the primary */
 
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
 enum { DESCRIPTORS = 64, DESCRIPTORS_PER_PLACE = 32, CONNECTIONS_LEAST = 16 };
@@ -103,6 +105,7 @@ start_policy(struct server *s, struct report *report)
 static enum outcome
 start_router(struct server *s, struct report *report)
 {
+    handoff_end(s);
     s->router_args = (struct router_args){
         .conf = s->conf,
         .endpoint = s->conf->endpoint,
@@ -363,12 +366,16 @@ server_await_finish(struct server *s)
 static void
 stop_clients(struct server *s)
 {
-    uint64_t by_ms = clock_ms() + STOP_MS;
+    const bool hands_over = s->is_restarting && !s->is_ending;
+    uint64_t by_ms = clock_ms() + (hands_over ? RESTART_STOP_MS : STOP_MS);
     bool has_served = s->router != NULL;
 
+    handoff_end(s); /* if the start has ended early */
+    if (hands_over)
+        handoff_collect(s);
     watchers_stop(s);
     gateways_begin_stop(s->gateways);
-    gateways_stop(s->gateways, clock_ms() + REQUESTS_MS);
+    gateways_stop(s->gateways, clock_ms() + (hands_over ? RESTART_REQUESTS_MS : REQUESTS_MS));
     actors_stop_by(by_ms);
     actor_stop_by(&s->recovery, 0);
     actor_stop(&s->router);
@@ -440,6 +447,7 @@ server_free(struct server *s)
     close(s->signals);
     backend_args_fini(&s->primary);
     reload_fini(s);
+    handoff_end(s);
     bytes_free(&s->service_state);
     free(s->late);
     free(s);
@@ -506,6 +514,7 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
     signals = open_signals();
     s = server_new(*conf, options);
     s->signals = signals;
+    handoff_take(s);
     outcome = node_take_role(s, options.node, report);
     if (outcome == DONE)
         outcome = start(s, report);

@@ -8,6 +8,7 @@
  *     replication.c   the journal, the verifier, and an actor for each backup
  *     reload.c        the change to the next configuration
  *     restart.c       the change to the next process
+ *     handoff.c       what that process inherits
  *     recovery.c      recoveries and drills
  *     promotion.c     a backup becomes the primary
  *     node.c          the role in a cluster
@@ -66,6 +67,9 @@ struct server {
 
     struct envelope *promotable; /* promotion.c: the request that has stopped the server; or NULL */
 
+    /* handoff.c */
+    json_t *handoff; /* from the last process, or for the next one; else NULL */
+
     /* replication.c */
     struct actor **late; /* did not stop in time, and may hang for ever */
     size_t late_count;
@@ -107,6 +111,15 @@ int watchers_supervise(struct server *, int wait_ms);
 void watchers_reap(struct server *, pid_t ended, int status);
 const char *watchers_notifier_failure(const struct server *); /* or "" */
 void watchers_stop(struct server *);
+/* Leave the folders' watchers running, and describe them for watchers_take_over(). */
+json_t *watchers_hand_over(struct server *);
+void watchers_take_over(struct server *, json_t *);
+
+/* handoff.c */
+void handoff_collect(struct server *);    /* before the stop */
+void handoff_pass(const struct server *); /* right before the exec */
+void handoff_take(struct server *);       /* before any thread or child starts */
+void handoff_end(struct server *);        /* before the router starts */
 
 /* node.c */
 enum outcome node_take_role(struct server *, const char *name,

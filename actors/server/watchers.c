@@ -2,7 +2,7 @@
  * watchers - runs `knarr folder watch` for each folder that is not external, and the notifier
  * (`knarrd --notify-for PID`), which watches the verdict.
  *
- * A reload leaves the watchers of unchanged folders alone. The supervisor never waits for a
+ * A reload or a restart leaves the watchers of unchanged folders alone. The supervisor never waits for a
  * watcher, because a folder's disk may hang. The kernel kills a watcher that outlives the server.
  *
  * A folder's watcher reports to the journal as a client. The notifier has no connection of its own,
@@ -23,8 +23,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 #include <utlist.h>
+#include <xxhash.h>
 
 enum { RETRY_MS = 5000 }; /* between two starts of a watcher */
+enum { DIGEST_BYTES = 17 };
 
 struct watcher_child {
     struct watcher_child *next;
@@ -86,9 +88,8 @@ watchers_stop(struct server *s)
     }
 }
 
-/* Find or add the watcher with these settings, and mark it. */
 static struct watcher_child *
-mark_wanted(struct server *s, const char *settings)
+find_or_add(struct server *s, const char *settings)
 {
     struct watcher_child *child = s->watchers;
 
@@ -99,8 +100,59 @@ mark_wanted(struct server *s, const char *settings)
         child->settings = memory_print("%s", settings);
         LL_PREPEND(s->watchers, child);
     }
+    return child;
+}
+
+static struct watcher_child *
+mark_wanted(struct server *s, const char *settings)
+{
+    struct watcher_child *child = find_or_add(s, settings);
+
     child->is_wanted = true;
     return child;
+}
+
+/* Name a watcher by its settings, which may be too long for the environment. */
+static const char *
+digest_of(const char *settings, char digest[DIGEST_BYTES])
+{
+    snprintf(digest, DIGEST_BYTES, "%" PRIx64, (uint64_t) XXH3_64bits(settings, strlen(settings)));
+    return digest;
+}
+
+json_t *
+watchers_hand_over(struct server *s)
+{
+    json_t *pids = json_object();
+    char digest[DIGEST_BYTES];
+
+    for (struct watcher_child *child = s->watchers; child; child = child->next)
+        if (child->pid > 0 && !child->is_notifier) {
+            json_object_set_new(pids, digest_of(child->settings, digest), json_integer(child->pid));
+            child->pid = 0;
+        }
+    return pids;
+}
+
+void
+watchers_take_over(struct server *s, json_t *pids)
+{
+    char digest[DIGEST_BYTES];
+    const char *name;
+    json_t *pid;
+
+    for (size_t i = 0; i < s->conf->folder_count; i++) {
+        const char *settings = s->conf->folders[i].text;
+
+        pid = json_object_get(pids, digest_of(settings, digest));
+        if (pid)
+            find_or_add(s, settings)->pid = (pid_t) json_integer_value(pid);
+        json_object_del(pids, digest);
+    }
+    json_object_foreach(pids, name, pid)
+    {
+        kill((pid_t) json_integer_value(pid), SIGTERM);
+    }
 }
 
 static bool

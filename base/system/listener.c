@@ -1,11 +1,15 @@
 #include "base/system/listener.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 enum { BACKLOG = 4096 };
@@ -49,6 +53,43 @@ listener_open(const char *host, unsigned port, struct report *report)
         report_errno(report, errno, "cannot listen at %s port %u", host, port);
     freeaddrinfo(found);
     return fd;
+}
+
+static bool
+listens_at(int fd, const char *endpoint)
+{
+    const char *place = strstr(endpoint, "://"), *wanted_port = strrchr(endpoint, ':');
+    union {
+        struct sockaddr any;
+        struct sockaddr_un local;
+    } bound = { .local = { 0 } };
+    int listens = 0;
+    socklen_t length = sizeof bound, flag_length = sizeof listens;
+    char port[16];
+
+    getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &flag_length);
+    if (!place || !listens || getsockname(fd, &bound.any, &length) != 0)
+        return false;
+    if (bound.any.sa_family == AF_UNIX)
+        return strncmp(bound.local.sun_path, place + strlen("://"), sizeof bound.local.sun_path) ==
+            0;
+    return getnameinfo(&bound.any, length, NULL, 0, port, sizeof port, NI_NUMERICSERV) == 0 &&
+        strcmp(port, wanted_port + 1) == 0;
+}
+
+int
+listener_share(const char *endpoint)
+{
+    DIR *descriptors = opendir("/proc/self/fd");
+    int shared = -1;
+
+    if (!descriptors)
+        return -1;
+    for (const struct dirent *entry; shared < 0 && (entry = readdir(descriptors));)
+        if (listens_at(atoi(entry->d_name), endpoint))
+            shared = fcntl(atoi(entry->d_name), F_DUPFD_CLOEXEC, 0);
+    closedir(descriptors);
+    return shared;
 }
 
 int

@@ -15,6 +15,12 @@ enum { LISTENER_URL_BYTES = 128 };
 /* Listen at a port; 0 means any free port. Returns the socket, or -1 with a report. */
 int listener_open(const char *host, unsigned port, struct report *);
 
+/*
+ * Return a second descriptor for the socket on which libzmq listens at this endpoint, so that the
+ * socket stays open without libzmq. -1: this process has no such socket.
+ */
+int listener_share(const char *endpoint);
+
 /* Connect; returns the socket, or -1. */
 int listener_dial(const char *host, unsigned port);
 

@@ -3,6 +3,7 @@
 #include "base/content_hash.h"
 #include "base/names/uri.h"
 #include "client/pages.h"
+#include "client/put.h"
 
 #include <sys/stat.h>
 
@@ -172,11 +173,13 @@ write_earlier(struct file *self, struct knarr_result *result)
         .mode = earlier->mode,
         .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
 
-    self->offset = 0;
-    result_init(&self->read);
-    knarr_result_clear(result);
-    knarr_put(self->rollback->writer, earlier->uri, KNARR_SIZE_UNKNOWN, read_more, self, &options,
-        result);
+    do {
+        self->offset = 0;
+        result_init(&self->read);
+        knarr_result_clear(result);
+        knarr_put(self->rollback->writer, earlier->uri, KNARR_SIZE_UNKNOWN, read_more, self,
+            &options, result);
+    } while (put_may_start_again(self->rollback->writer, result));
     if (self->read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self->read;

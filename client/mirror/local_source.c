@@ -21,7 +21,7 @@
 
 enum {
     BLOCK_BYTES = 1 << 16,
-    LEADERS_MAX = 4, /* for one upload */
+    SERVERS_MAX = 4, /* for one upload */
     TICK_MS = 20,    /* two writes within a tick of the kernel's clock may get the same time */
     COARSE_TICK_MS = 2000, /* of a file system with whole seconds */
     WRITEBACK_MS = 60000,  /* after this time, a write through mmap() sets the time again */
@@ -222,19 +222,19 @@ start_again(struct local_source *self)
 }
 
 /*
- * Return true if an interrupted upload may start again at a cluster's next leader.  The old leader
- * may have stored the file, so only a plain replacement can be repeated.
+ * Return true if an interrupted upload may start again at the next server.  A cluster's lost leader
+ * may have stored the file, so then only a plain replacement can be repeated.
  */
 static bool
-goes_to_next_leader(const struct local_source *self, const struct knarr *knarr,
+goes_to_next_server(const struct local_source *self, const struct knarr *knarr,
     const struct knarr_write_options *write_options, const struct knarr_result *result)
 {
     const bool has_lost_leader =
         strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0 && knarr->nodes;
-    const bool can_rewind = self->sum && self->offset > self->start;
+    const bool can_rewind = self->sum && self->offset > self->start && !self->hash;
     const bool is_idempotent = write_options->how == KNARR_REPLACE && write_options->version == 0;
 
-    return has_lost_leader && can_rewind && is_idempotent;
+    return can_rewind && (put_may_start_again(knarr, result) || (has_lost_leader && is_idempotent));
 }
 
 enum knarr_outcome
@@ -246,7 +246,7 @@ source_put(struct local_source *self, struct knarr *knarr, const char *uri,
     const int whole_fd = self->offset == 0 ? self->fd : -1;
 
     put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
-    for (int i = 1; i < LEADERS_MAX && goes_to_next_leader(self, knarr, write_options, result);
+    for (int i = 1; i < SERVERS_MAX && goes_to_next_server(self, knarr, write_options, result);
          i++) {
         knarr_result_clear(result);
         start_again(self);

@@ -1,5 +1,7 @@
 #include "client/mirror/relay.h"
 
+#include "client/put.h"
+
 #include <string.h>
 
 struct stream {
@@ -45,9 +47,12 @@ enum knarr_outcome
 relay_put(struct relay *relay, struct knarr *writer, const char *uri,
     const struct knarr_write_options *write_options, struct knarr_result *result)
 {
-    struct stream self = { .relay = relay };
+    struct stream self;
 
-    knarr_put(writer, uri, KNARR_SIZE_UNKNOWN, read_more, &self, write_options, result);
+    do {
+        self = (struct stream){ .relay = relay };
+        knarr_put(writer, uri, KNARR_SIZE_UNKNOWN, read_more, &self, write_options, result);
+    } while (put_may_start_again(writer, result));
     if (self.read.outcome != KNARR_DONE) {
         knarr_result_clear(result);
         *result = self.read;

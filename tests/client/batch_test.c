@@ -11,7 +11,7 @@
 enum { FILES = 3 };
 
 struct server {
-    enum { FAITHFUL, STOPS, ANSWERS_TWICE, SENDS_TOO_MUCH } behaviour;
+    enum { FAITHFUL, STOPS, RESTARTS, ANSWERS_TWICE, SENDS_TOO_MUCH } behaviour;
     uint64_t ids[FILES];
     size_t count;
 };
@@ -43,12 +43,18 @@ static void
 handle(struct fake *self, const struct message *message, struct view body)
 {
     check(message->tag == READ || view_is(body, "1234"));
+    if (server.count == FILES) { /* the next server */
+        fake_answer(self, message->write.id, DONE, CAUSE_NONE, "");
+        return;
+    }
     server.ids[server.count++] = message->tag == READ ? message->read.id : message->write.id;
     if (server.count < FILES)
         return;
     answer(message->tag, 2);
-    if (server.behaviour == STOPS) {
-        fake_send(self, &(struct message){ .tag = LEAVING }, view_of(""));
+    if (server.behaviour == STOPS || server.behaviour == RESTARTS) {
+        const uint64_t last_id = server.behaviour == STOPS ? server.ids[0] : 0;
+
+        fake_send(self, &(struct message){ .tag = LEAVING, .leaving = { last_id } }, view_of(""));
         return;
     }
     answer(message->tag, server.behaviour == ANSWERS_TWICE ? 2 : 1);
@@ -115,6 +121,17 @@ after_a_stop_unanswered_files_say_retry(void)
 }
 
 static void
+after_a_restart_only_unanswered_files_are_sent_again(void)
+{
+    begin((struct server){ .behaviour = RESTARTS });
+    knarr_write_batch(knarr, files, FILES, NULL);
+    for (size_t i = 0; i < FILES; i++)
+        check(files[i].result.outcome == KNARR_DONE);
+    check(fake.received == FILES + 2);
+    end();
+}
+
+static void
 a_second_answer_is_a_protocol_error(void)
 {
     begin((struct server){ .behaviour = ANSWERS_TWICE });
@@ -148,6 +165,8 @@ static const struct test tests[] = {
     { "writes overlap, and each write has its result", writes_overlap_and_each_has_its_result },
     { "a read reports the size of the whole file", a_read_reports_the_size_of_the_whole_file },
     { "after a stop, unanswered files say retry", after_a_stop_unanswered_files_say_retry },
+    { "after a restart, only unanswered files are sent again",
+        after_a_restart_only_unanswered_files_are_sent_again },
     { "a second answer is a protocol error", a_second_answer_is_a_protocol_error },
     { "too many bytes never reach the buffer", too_many_bytes_never_reach_the_buffer },
     { "a batch beyond the limits is not sent", a_batch_beyond_the_limits_is_not_sent },

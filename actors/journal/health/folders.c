@@ -43,6 +43,9 @@
 #define CONFIRMED "folder:excludes:"
 #define KNOWN "folder:known:" /* 1: the catalog may have state of this folder */
 
+/* This node's own text: the watcher, `flushes` and `accepts` at the last stop, if all was well. */
+#define AT_STOP "folder-at-stop:"
+
 enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
 enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no manifest */
 enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
@@ -61,6 +64,7 @@ struct watched_folder {
     uint64_t expected_ms;   /* the watcher should have reported by then */
     uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
+    bool has_reported; /* to this process */
 
     /* From the last report. */
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
@@ -266,6 +270,18 @@ set_known(struct journal *self, const struct watched_folder *folder, bool is_kno
     free(name);
 }
 
+static void
+note_at_stop(struct journal *self, const struct watched_folder *folder, bool is_healthy)
+{
+    char *name = memory_print(AT_STOP "%s", folder->path);
+    char *text = memory_print("%" PRIu64 " %" PRIu64 " %" PRIu64, folder->watcher, folder->flushes,
+        folder->accepts);
+
+    catalog_note_bytes(self->catalog, name, view_of(is_healthy ? text : ""));
+    free(text);
+    free(name);
+}
+
 /* Forget a folder that the configuration has lost. If it is added again, its top counts as new. */
 static void
 forget_if_removed(struct journal *self, const char *known_path)
@@ -279,6 +295,7 @@ forget_if_removed(struct journal *self, const char *known_path)
     catalog_note_number(self->catalog, folder->confirmed_key, 0);
     catalog_note_number(self->catalog, folder->lost_key, 0);
     census_forget(self, folder->census);
+    note_at_stop(self, folder, false);
     set_known(self, folder, false);
     free_list(self, folder);
 }
@@ -349,6 +366,28 @@ folders_lag_ns(const struct journal *self)
         if (clock_ms() >= folder->lags_ms || watcher_state_of(folder) == WATCHER_SILENT)
             oldest_ns = MIN(oldest_ns, MAX(folder->current_ns, (uint64_t) FOLDER_NEVER_CURRENT));
     return oldest_ns == UINT64_MAX ? 0 : oldest_ns;
+}
+
+void
+folders_note_stop(struct journal *self)
+{
+    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
+        note_at_stop(self, folder, watcher_state_of(folder) == WATCHER_ALIVE && !*folder->trouble);
+}
+
+void
+folders_resume(struct journal *self)
+{
+    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
+        char *name = memory_print(AT_STOP "%s", folder->path);
+        char *text = catalog_text(self->catalog, name);
+
+        if (sscanf(text, "%" SCNu64 " %" SCNu64 " %" SCNu64, &folder->watcher, &folder->flushes,
+                &folder->accepts) == 3)
+            folder->alive_until_ms = folder->expected_ms;
+        free(text);
+        free(name);
+    }
 }
 
 static uint64_t
@@ -529,7 +568,8 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
         VIEW(is_new ? view_of("") : m->held_paths));
-    follow_census(self, folder, m, is_new);
+    follow_census(self, folder, m, is_new || !folder->has_reported);
+    folder->has_reported = true;
     if (is_new)
         return;
     folder->flushed = MIN(m->flushed, folder->flushes);

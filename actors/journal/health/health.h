@@ -22,6 +22,9 @@
 void journal_health_open(struct journal *, const int *primary_directory);
 void journal_health_close(struct journal *);
 void folders_follow_conf(struct journal *); /* at a start, and with each new configuration */
+/* A healthy watcher goes on without a new comparison if the server only restarts itself. */
+void folders_note_stop(struct journal *);
+void folders_resume(struct journal *);
 /* Return since when a watched folder lags, for OFFERED: a time, FOLDER_NEVER_CURRENT, or 0. */
 uint64_t folders_lag_ns(const struct journal *);
 void metrics_note_replayed(struct journal *);

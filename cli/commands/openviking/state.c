@@ -575,6 +575,7 @@ state_start_saving(const struct conf *conf)
     if (child != 0)
         return child < 0 || child == server ? 0 : child;
     signal(SIGHUP, SIG_IGN);
+    closefrom(STDERR_FILENO + 1); /* a server that has restarted itself has listeners already */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != server)
         _exit(1);
     keep_saving(conf);

@@ -12,12 +12,12 @@ import subprocess
 
 import zmq.auth
 
-from .connection import UNKNOWN, NotReceived, connect, unpack
-from .files import READ_BYTES, READS_IN_FLIGHT, Reader, TextWriter, Writer, receipt_of
+from .connection import UNKNOWN, NotReceived, connect, refusal, unpack
+from .files import READ_BYTES, READS_IN_FLIGHT, Reader, Receipt, TextWriter, Writer
 
 SCHEME, S3_SCHEME = "viking://", "s3://"
 HOW = {"w": 0, "a": 1, "x": 2}
-ATTEMPTS = 3
+ATTEMPTS = 6  # a single restart of the server may use up three
 PAGE_ENTRIES = 1000
 UNWRITABLE = re.compile("[#?]|%(?=[0-9A-F]{2})(?!23|25|3A|3F|5C|7B)", re.IGNORECASE)  # see base/names/uri.h
 
@@ -126,7 +126,18 @@ class Client:
         return self._read(lambda connection: connection.call("PAGE", *request))
 
     def _change(self, *request):
-        return receipt_of(self._run(lambda connection: connection.call("ANSWER", *request))[0])
+        return self._receipt(self._run(lambda connection: connection.call("ANSWER", *request))[0])
+
+    def _receipt(self, answer):
+        """Return the Receipt of a change.  If a restart has cut its wait for backups short, first wait at the next server."""
+        receipt = Receipt(*answer[4:9])
+        if answer[1] == 0:
+            return receipt
+        try:
+            self._read(lambda connection: connection.call("ANSWER", "WAIT_SYNC", receipt.seq, "", "", answer[9]))
+        except OSError as error:
+            raise refusal(*answer[2:4], True, receipt.seq) from error
+        return receipt._replace(acked=receipt.required)
 
     def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **options):
         """Open a file.  Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
@@ -141,11 +152,18 @@ class Client:
         return TextWriter(file, encoding, newline=newline) if is_text else file
 
     def put(self, source, name, **options):
-        """Store a local file: a path, or a binary file object."""
+        """Store a local file: a path, or a binary file object.  If the server restarts, a seekable file starts again."""
         with contextlib.nullcontext(source) if hasattr(source, "read") else open(source, "rb") as file:
-            with self.open(name, "wb", **options) as target:
-                shutil.copyfileobj(file, target, READ_BYTES)
-        return target.receipt
+            start = file.tell() if getattr(file, "seekable", bool)() else None
+            for attempt in range(1, ATTEMPTS + 1):
+                try:
+                    with self.open(name, "wb", **options) as target:
+                        shutil.copyfileobj(file, target, READ_BYTES)
+                    return target.receipt
+                except NotReceived:
+                    if start is None or attempt == ATTEMPTS:
+                        raise
+                    file.seek(start)
 
     def get(self, name, target, *, min_seq=0):
         """Fetch a file to a binary file object, or to a path.  The path changes only when the copy is whole and durable."""

@@ -138,6 +138,8 @@ class Connection:
                     continue
                 if cause == "not_leader" and self.has_peers:
                     raise NotReceived(errno.ECONNRESET, reason)
+                if seq and any(fields[10:11]):  # is_busy: the caller goes on waiting at the next server
+                    return tag, fields, b""
                 if reason != NOT_GREETED:
                     raise refusal(cause, reason, outcome == 1, seq)
                 if number:  # the answer to a PING says nothing about the request

@@ -13,10 +13,6 @@ Receipt = collections.namedtuple("Receipt", "seq size hash required acked")
 Receipt.__doc__ = "A change: its number, the file's bytes and SHA-256, and the backups that were needed and had the change."
 
 
-def receipt_of(answer):
-    return Receipt(*answer[4:9])
-
-
 class Reader(io.RawIOBase):
     """Reads the version of the file at the time of open().  After a change of the file, reads fail with "conflict"."""
 
@@ -127,7 +123,7 @@ class Writer(io.BufferedIOBase):
         if self.closed:
             return
         try:
-            self.receipt = receipt_of(self._finish())
+            self.receipt = self.client._receipt(self._finish())
         finally:
             self.discard()
 

@@ -75,11 +75,38 @@ leaving_shows_that_a_late_request_had_no_effect(void)
     server_end();
 }
 
+static void
+after_a_restart_only_a_change_at_the_journal_may_not_be_repeated(void)
+{
+    const struct message *message;
+    void *client;
+
+    server_begin("");
+    server_stop_journal();
+    client = client_greeted();
+    client_send_with(client,
+        (struct message){ .tag = WRITE,
+            .write = { .id = 7, .uri = view_of("viking://resources/log"), .how = 1, .size = 1 } },
+        "x", 1);
+    client_send(client,
+        (struct message){ .tag = DELETE, /* waits for the lock */
+            .delete = { .id = 8, .uri = view_of("viking://resources/log") } });
+    check(client_asks(client, (struct message){ .tag = PING, .ping = { a_ping } })->id == a_ping);
+    server_begin_restart();
+    do
+        message = client_receive(client);
+    while (message->tag == GO);
+    check(message->tag == LEAVING && message->leaving.last_id == 7);
+    server_end();
+}
+
 static const struct test tests[] = {
     { "an upload in progress completes during the stop",
         an_upload_in_progress_completes_during_the_stop },
     { "LEAVING shows that a late request had no effect",
         leaving_shows_that_a_late_request_had_no_effect },
+    { "after a restart, only a change at the journal may not be repeated",
+        after_a_restart_only_a_change_at_the_journal_may_not_be_repeated },
 };
 
 TEST_MAIN(tests)

@@ -128,6 +128,19 @@ server_begin_stop(void)
 }
 
 void
+server_begin_restart(void)
+{
+    router_args.is_restarting = true;
+    server_begin_stop();
+}
+
+void
+server_stop_journal(void)
+{
+    actor_stop(&journal);
+}
+
+void
 server_end(void)
 {
     envelope_close(&received);

@@ -21,6 +21,8 @@ extern char server_place[64]; /* the directory; the primary is viking/ inside */
 
 void server_begin(const char *settings); /* keys of storage.agfs.knarr, or "" */
 void server_begin_stop(void);            /* ask the router to stop */
+void server_begin_restart(void);         /* the same, for a restart */
+void server_stop_journal(void);          /* so that no change is applied any more */
 void server_end(void);                   /* also closes the clients */
 
 /* Connect a DEALER, which server_end() closes. */

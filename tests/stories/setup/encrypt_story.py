@@ -1,6 +1,9 @@
 #!/usr/bin/python3
 """One command turns encryption on, and one command changes the key."""
 
+import glob
+import io
+import itertools
 import json
 import os
 import re
@@ -8,8 +11,11 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import paths  # noqa: F401
+import hammer
 import knarr
 import s3_api_support
 from encryption_story import SECRET, finds_nothing
@@ -17,7 +23,7 @@ from redirect_once_story import in_bucket
 from redirect_story import ROOT, await_released, extensions, rule
 from remote_story import FAR, Worker
 from s3_story import store
-from support import Site, backup, content_of, has, main, needs_root, replace, same, until
+from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, main, needs_root, replace, same, until
 from vault_server import VaultServer
 from versions_story import moment, swap_disks
 
@@ -200,6 +206,90 @@ def drill_with_absent_disks(site):
     has(drill(0), "your copy of the root key is right")
 
 
+def await_pause(server):
+    until(lambda: content_of("/proc/%d/stat" % server.pid).split()[2] == b"T", "the server's start is frozen")
+
+
+def start_with_pauses(site):
+    """Start a server that freezes early in each start, until it gets a SIGCONT."""
+    site.server_environment = {"KNARR_FAULT": "path=.knarr/journal when=1 do=freeze"}
+    await_pause(site.spawn())
+    site.servers[-1].send_signal(signal.SIGCONT)
+
+
+class StalledFile(io.BytesIO):
+    """Stalls after its first 3 MiB, until `goes_on` is set."""
+
+    def __init__(self, content):
+        super().__init__(content)
+        self.goes_on = threading.Event()
+
+    def read(self, size):
+        assert self.tell() < 3 << 20 or self.goes_on.wait(TIMEOUT_SECONDS)
+        return super().read(size)
+
+
+def long_pause(site):
+    """Each client is in the middle of its work at the stop, or begins during the pause."""
+    def stages():
+        return len(glob.glob(site.path("data/viking/.knarr-stage/.knarr~*")))
+
+    def append_in_python():
+        with python.open("python log", "ab", wait=True) as file:
+            file.write(b"once")
+        return file.receipt.acked
+
+    hammer.configure(site, items=[dict(flaky("b1", site.path("b1"), site.steer("control", "")), keep_days=30)])
+    for folder, name in itertools.product(hammer.FOLDERS, "abcd"):
+        replace(site.path(folder, name), name)
+    s3 = hammer.serve(site, lambda: start_with_pauses(site))
+    server, watchers, large = site.servers[-1], hammer.own_watchers(site), hammer.large(1)
+    python, stalled, threads = knarr.Client(site.endpoint()), StalledFile(large), ThreadPoolExecutor()
+    python.put(io.BytesIO(large), "large", wait=True)
+    s3.do("PUT", "/photos")
+    site.steer("control", "change down")
+    reader, piped = site.start_client("read", "large"), site.start_client("write", "piped", "-")
+    waiting = [site.start_client("write", "log", "--append", "--content", "once", "--wait")]
+    in_python = [threads.submit(append_in_python), threads.submit(lambda: python.put(stalled, "python large").size)]
+    first_byte = reader.stdout.read(1)
+    piped.stdin.write(large[:3 << 20])
+    until(lambda: all(site.run("stat", name).returncode == 0 for name in ("log", "python log")), "the appends wait")
+    waiting.append(site.start_client("wait", ROOT + "log"))
+    until(lambda: stages() == 2, "two uploads have begun")
+    with open(site.path("file"), "wb") as file:
+        file.write(2 * large)
+    putter = site.start_client("put", site.path("file"), "file")
+    until(lambda: stages() > 2 or putter.poll() is not None, "the third upload has begun")
+    putter.send_signal(signal.SIGSTOP)
+
+    command = site.start_client("key", "encrypt")
+    await_pause(server)
+    site.steer("control", "")
+    putter.send_signal(signal.SIGCONT)
+    stalled.goes_on.set()
+    waiting += [putter, site.start_client("write", "new", "--content", "new")]
+    s3_request = threads.submit(s3_api_support.Client(s3.url).do, "PUT", "/photos/new", b"new")
+    for folder, name in itertools.product(hammer.FOLDERS, "abc"):
+        os.remove(site.path(folder, name))
+    has(site.refused("ls", "--endpoint", "ipc://" + site.path("nobody")), "does not answer")  # the pause outlasts a connection's timeout
+    server.send_signal(signal.SIGCONT)
+    until(lambda: server.send_signal(signal.SIGCONT) or command.poll() is not None, "the command ends")
+    has(command.stdout.read().decode(), DONE)
+
+    same(hammer.folder_problems(site), [])
+    for client in waiting:
+        same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
+    same([call.result() for call in in_python], [1, len(large)])
+    same(s3_request.result().status, 200)
+    assert first_byte + reader.stdout.read() == large and reader.wait() == 0
+    has(piped.communicate()[1].decode(), "during the upload", "is unchanged")
+    same([site.knarr("read", name) for name in ("log", "python log")], ["once", "once"])
+    assert site.run("read", "file").stdout == 2 * large and site.run("read", "python large").stdout == large
+    site.in_sync()
+    same([hammer.fetched(site, folder) for folder in hammer.FOLDERS], 2 * [{b"d": b"d"}])
+    same(hammer.own_watchers(site), watchers)
+
+
 # ---- slow --------------------------------------------------------------------------------------
 
 
@@ -222,21 +312,13 @@ def every_place(site, bucket, _):
     site.knarr("drill", "--all")
 
 
-def clients_go_on(site, write):
-    site.configure()
-    fill(site)
-    command, names = site.start_client("key", "encrypt"), []
-    while command.poll() is None:
-        names.append("new%d" % (len(names) % 20))
-        write(site, names[-1], SECRET)
-    has(command.stdout.read().decode(), DONE)
-    is_encrypted(site, "b1")
-    same({site.knarr("read", name) for name in set(names)}, {SECRET})
-
-
-def write_in_python(site, name, content):
-    with knarr.Client(site.endpoint()) as client, client.open(name, "wb") as file:
-        file.write(content.encode())
+def clients_go_on(site):
+    hammer.configure(site)
+    with hammer.Hammer(site):
+        site.run("key", "encrypt")  # may give up on a backup that lags behind these clients
+        site.run("key", "rotate")
+        assert site.logged().count("journal_read") > 1, "the server has not restarted"
+    has(site.knarr("key", "encrypt"), DONE)
 
 
 def interrupted(site):
@@ -346,14 +428,14 @@ stories = [
     ("the server refuses a restart that could fail", no_failing_restart),
     ("one command gives all files a new key", rotation),
     ("a drill names the absent disks that the new key would not open", drill_with_absent_disks),
+    ("clients and watched folders go on after a long pause of the server", long_pause),
 ]
 slow_stories = [
     ("a bucket, a worker, a redirect and a watched folder are encrypted", in_bucket(every_place)),
     ("--force closes no backup that a prune has to reach", prune_after_force),
     ("the printed prune works right after the encryption", prune_at_once),
     ("the printed commands remove all plain data that the encryption leaves", leftovers),
-    ("commands write during the encryption", lambda site: clients_go_on(site, Site.write)),
-    ("Python writes during the encryption", lambda site: clients_go_on(site, write_in_python)),
+    ("busy clients of every kind see no error, and no change is applied twice", clients_go_on),
     ("after an interruption or a crash, the same command goes on", interrupted),
     ("the command also finishes a setting that was edited by hand", edited_by_hand),
     ("the command waits for both of two disks that take turns", two_disks),
