@@ -11,17 +11,19 @@
 
 enum {
     ASK_AGAIN_MS = 200, /* a standby without space */
-    NEAR_FILES = 2,     /* a standby that lacks so many files of the stage's size is near */
+    ASSEMBLY_WAIT_MS = 10000,
 };
 
 struct copy {
     enum { NOT_ASKED, ASKED, LACKS_SPACE, FAILED, COPIED } state;
     uint64_t session, due_ms;
+    uint64_t paid_bytes;  /* to the throttle of a standby that catches up */
     bool is_last_attempt; /* no content was leaving the disks when the standby was asked */
 };
 
 struct stage_copies {
     struct stage stage;
+    uint64_t began_ms;
     struct copy at[NODES_MAX]; /* by the order of the standbys */
     struct report failure;     /* the last */
 };
@@ -32,6 +34,7 @@ stage_copies_new(const struct stage *stage)
     struct stage_copies *self = memory_new(sizeof *self);
 
     self->stage = *stage;
+    self->began_ms = clock_ms();
     return self;
 }
 
@@ -82,17 +85,16 @@ send_request(struct journal *journal, const struct stage *stage, unsigned b)
 }
 
 /*
- * Return true if the change waits for this standby. That includes a standby that has nearly caught
- * up. Otherwise a series of large files would keep that standby incomplete.
+ * Return true if the stage waits for a standby that catches up. An assembly waits only briefly,
+ * because its client expects a quick answer, however large the file is.
  */
 static bool
-is_awaited(struct journal *journal, const struct stage_copies *self, const struct copy *copy,
+is_throttled(struct journal *journal, const struct stage_copies *self, struct copy *copy,
     unsigned b)
 {
-    if (!leader_sees_catch_up(journal, b))
-        return leader_awaits(journal, b);
-    return copy->state != NOT_ASKED ||
-        feed_backlog(journal, b)->bytes / NEAR_FILES <= self->stage.size - self->stage.head;
+    if (self->stage.from && clock_ms() >= self->began_ms + ASSEMBLY_WAIT_MS)
+        return false;
+    return !leader_prepay(journal, b, self->stage.size - self->stage.head, &copy->paid_bytes);
 }
 
 static void
@@ -133,12 +135,13 @@ stage_copies_work(struct journal *journal, struct stage_copies *self, struct rep
     for (unsigned b = leader_first_standby(journal); b < journal->backup_count; b++) {
         struct copy *copy = copy_of(journal, self, b);
 
-        if (!is_awaited(journal, self, copy, b))
+        is_pending |= is_throttled(journal, self, copy, b);
+        if (!leader_awaits(journal, b))
             continue;
         ask(journal, self, copy, b);
         is_pending |= copy->state == ASKED || copy->state == LACKS_SPACE;
-        has_failure |= copy->state == FAILED && leader_awaits(journal, b);
-        has_copy |= copy->state == COPIED && leader_awaits(journal, b);
+        has_failure |= copy->state == FAILED;
+        has_copy |= copy->state == COPIED;
     }
     if (leader_is_alone(journal->leader))
         return leader_refuse_alone(report);

@@ -19,6 +19,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/core/terms.h"
 #include "actors/journal/core/upward.h"
+#include "actors/journal/feed/throttle.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -68,6 +69,7 @@ struct standby {
     uint64_t own, own_end;  /* the own rows between these positions are not asked about yet */
     uint64_t stable, base;  /* as in node.h */
     struct message_progress read, reported; /* by the last OFFERED; in the last PROGRESS */
+    uint64_t fetched_bytes;                 /* as in PROGRESS */
     struct bytes results;
 };
 
@@ -86,6 +88,7 @@ send_progress(struct journal *journal)
     struct body results;
 
     body_take(&results, &self->results);
+    self->reported.fetched = self->fetched_bytes;
     standby_post(journal, (struct message){ .tag = PROGRESS, .progress = self->reported },
         &results);
 }
@@ -364,6 +367,7 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
         (struct message_result){ RESULT_ROW, mirror->item.row.path, mirror->item.row.position,
             .outcome = mirror->failure.text[0] ? RETRY : DONE, .cause = mirror->failure.cause,
             .reason = view_of(mirror->failure.text), .failures = attempts });
+    self->fetched_bytes += mirror->failure.text[0] ? 0 : THROTTLE_ROW_BYTES;
     self->asked -= mirror->offer.resent;
     mirror_free(self, mirror);
 }
@@ -403,7 +407,7 @@ close_session(struct standby *self)
     while (self->retries)
         retry_free(self, self->retries);
     bytes_free(&self->results);
-    self->asked = self->stable = 0;
+    self->asked = self->stable = self->fetched_bytes = 0;
 }
 
 static void
@@ -576,6 +580,8 @@ on_leader_message(void *arg, struct envelope *envelope)
 
     if (m->tag == ASSIGN)
         take_assign(journal, &m->assign);
+    if (m->tag == PIECE || m->tag == OFFER)
+        self->fetched_bytes += body_view(body).length;
     if (m->tag == PIECE)
         downloads_take_piece(self->downloads, envelope);
     if (self->phase == CLOSED || m->feed.session != self->session)

@@ -3,6 +3,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/core/terms.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/throttle.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -17,9 +18,6 @@ enum {
     LAST_SILENT_MS = 60000,   /* the same for the last standby, which may be in a large move */
     MEMBER_TIMEOUT_MS = 4000, /* changes wait this long for a member, and are then refused */
     RELEASE_MS = 2000,        /* between two members that leave to catch up */
-    NEAR_MS = 500,            /* for a standby with this lag, changes pause */
-    PAUSE_MS = 1000,
-    PAUSE_AGAIN_MS = 5000,
 };
 
 struct peer {
@@ -28,8 +26,7 @@ struct peer {
     bool has_other_changes, is_told; /* which this leader lacks; the standby has got that answer */
     uint64_t promotion;              /* as in FOLLOW */
     uint64_t received_ms;
-    uint64_t goal, goal_ms; /* a recent end of the catalog */
-    uint64_t paused_ms;     /* the end of the last pause for this standby */
+    struct throttle throttle; /* while it catches up */
 };
 
 /* A message for a backup, until its position is stable. */
@@ -46,7 +43,7 @@ struct leader {
     uint64_t members[NODES_MAX], wanted[NODES_MAX];
     bool has_members, has_stable;
     bool is_first; /* as in MEMBERS */
-    bool is_writable, is_paused;
+    bool is_writable, is_throttled;
     uint64_t stable, announced_stable;
     uint64_t acknowledged_seq, announced_seq;
     uint64_t writable_ms, received_ms, released_ms; /* the last times */
@@ -148,14 +145,6 @@ leader_is_behind(const struct journal *self, unsigned b)
         peer->promotion >= catalog_number(self->catalog, PROMOTION);
 }
 
-bool
-leader_sees_catch_up(const struct journal *self, unsigned b)
-{
-    const struct peer *peer = peer_of(self, b);
-
-    return peer->state == CATCHING_UP && clock_ms() < peer->received_ms + SILENT_MS;
-}
-
 void
 leader_take_follow(struct journal *self, unsigned b, const struct message_follow *m)
 {
@@ -188,6 +177,7 @@ leader_admit(struct journal *self, unsigned b, struct message_feed *feed)
     if (peer->state != ASKING || may_be_member(self, b) || leader_is_behind(self, b))
         return false;
     peer->state = CATCHING_UP;
+    throttle_init(&peer->throttle, clock_ms());
     *feed = (struct message_feed){ .session = peer->session,
         .series = peer->token,
         .since = catalog_head(self->catalog),
@@ -202,24 +192,6 @@ leader_has_admitted(const struct journal *self, unsigned b)
     return peer_of(self, b)->state >= CATCHING_UP;
 }
 
-/*
- * Pause the changes for a standby that has nearly caught up. Under load, a standby would never see
- * the last row.
- */
-static void
-consider_pause(struct journal *self, struct peer *peer, uint64_t cursor)
-{
-    const uint64_t now_ms = clock_ms();
-
-    if (now_ms >= peer->goal_ms + NEAR_MS) {
-        peer->goal = catalog_head(self->catalog);
-        peer->goal_ms = now_ms;
-    } else if (cursor >= peer->goal &&
-        (peer->paused_ms == 0 || now_ms >= peer->paused_ms + PAUSE_AGAIN_MS)) {
-        peer->paused_ms = now_ms + PAUSE_MS;
-    }
-}
-
 void
 leader_take_progress(struct journal *self, unsigned b, const struct message_progress *m)
 {
@@ -231,7 +203,7 @@ leader_take_progress(struct journal *self, unsigned b, const struct message_prog
     if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog) && !self->ops)
         peer->state = IN_STEP;
     else
-        consider_pause(self, peer, m->cursor);
+        throttle_note_fetched(&peer->throttle, m->fetched, clock_ms());
 }
 
 uint64_t
@@ -354,7 +326,24 @@ leader_refuse_alone(struct report *report)
 bool
 leader_defers(const struct journal *self)
 {
-    return self->leader && (!self->leader->is_writable || self->leader->is_paused);
+    return self->leader && (!self->leader->is_writable || self->leader->is_throttled);
+}
+
+void
+leader_charge(struct journal *self, uint64_t rows, uint64_t bytes)
+{
+    for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
+        if (peer_of(self, b)->state == CATCHING_UP)
+            throttle_charge(&peer_of(self, b)->throttle, rows, bytes);
+}
+
+bool
+leader_prepay(struct journal *self, unsigned b, uint64_t bytes, uint64_t *paid_bytes)
+{
+    struct peer *peer = peer_of(self, b);
+
+    return peer->state != CATCHING_UP ||
+        throttle_prepay(&peer->throttle, bytes, paid_bytes, clock_ms());
 }
 
 /*
@@ -399,10 +388,10 @@ leader_review_writable(struct journal *self)
     struct leader *leader = self->leader;
 
     leader->is_writable = is_writable(self);
-    leader->is_paused = false;
+    leader->is_throttled = false;
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++)
-        leader->is_paused |=
-            peer_of(self, b)->state == CATCHING_UP && clock_ms() < peer_of(self, b)->paused_ms;
+        if (peer_of(self, b)->state == CATCHING_UP)
+            leader->is_throttled |= throttle_review(&peer_of(self, b)->throttle, clock_ms());
     if (leader->is_writable)
         leader->writable_ms = clock_ms();
 }

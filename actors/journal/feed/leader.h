@@ -10,7 +10,8 @@
  *
  * A standby that catches up takes rows in any order, and may have half of a move. So the standby
  * leaves the members first. A standby in step gets each change whole, and the change waits for the
- * standby. Only then does the standby enter the members.
+ * standby. Only then does the standby enter the members. To get it there, the leader slows its
+ * clients down (throttle.h).
  *
  * The router keeps the lock of a path during that wait, so the content stays. Large content goes to
  * the standbys before the change (changes/stage_copies.h).
@@ -39,14 +40,15 @@ struct leader *leader_new(void);
 void leader_free(struct leader **);
 unsigned leader_first_standby(const struct journal *);
 void leader_take_follow(struct journal *, unsigned backup, const struct message_follow *);
-bool leader_sees_catch_up(const struct journal *, unsigned backup); /* of a standby that answers */
-bool leader_has_admitted(const struct journal *, unsigned backup);  /* the standby gets rows */
+bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
 void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX], bool is_first);
 const uint64_t *leader_wanted_members(const struct leader *); /* for etcd */
 bool leader_is_cut_off(const struct leader *);                /* no standby in step answers */
 bool leader_is_first(const struct leader *);                  /* and acknowledges alone */
 bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
 enum outcome leader_refuse_alone(struct report *);
+void leader_charge(struct journal *, uint64_t rows, uint64_t bytes); /* as in throttle.h */
+bool leader_prepay(struct journal *, unsigned backup, uint64_t bytes, uint64_t *paid_bytes);
 void leader_note_acknowledged(struct journal *, uint64_t seq);
 void leader_save_stable(struct journal *); /* before a checkpoint commits */
 enum outcome leader_confirm(struct journal *, uint64_t position, bool with_all_earlier,

@@ -576,6 +576,7 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position, uint64
     if (self->leader) {
         wait->unconfirmed = wait->position;
         feeds_offer_change(self, op, position);
+        leader_charge(self, catalog_head(self->catalog) - position, body_view(&op->body).length);
     }
     if (self->backup_count > 0)
         catalog_rows_after(self->catalog, position, offer_new_row, &beginning);

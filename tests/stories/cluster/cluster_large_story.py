@@ -7,6 +7,7 @@ import os
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import paths  # noqa: F401
 from cluster_faults_story import cut
@@ -177,6 +178,40 @@ def hung_standby(rig):
     same((upload.is_acknowledged, os.path.getsize(rig.file(quick, "d/large"))), (True, LARGE))
 
 
+def steady_load(size):
+    """Both standbys have the same link, and the clients fill it."""
+    @in_cluster()
+    def story(rig):
+        def write(number):
+            client = rig.client(leader, 300)
+            while not is_over.is_set():
+                client.put(io.BytesIO(os.urandom(size)), "%d/%d" % (number, len(written)))
+                written.append(size)
+
+        leader = rig.await_complete()
+        late = rig.others(leader)[0]
+        rig.stop(late, how=signal.SIGTERM)
+        for number in range(16):
+            rig.write("missed/%d" % number, os.urandom(LARGE // 16))
+        for name in rig.others(leader):
+            rig.net.link(leader, name, rate_mbit=8)
+        written, is_over = [], threading.Event()
+        with ThreadPoolExecutor() as pool:
+            clients = [pool.submit(write, number) for number in range(4)]
+            try:
+                rig.start_node(late)
+                until(lambda: os.path.exists(rig.file(late, "missed")), "the node begins to catch up")
+                before = sum(written)
+                until(lambda: rig.is_complete(late) or sum(written) > before + 2 * LARGE, "the node is complete")
+                meanwhile = sum(written) - before
+            finally:
+                is_over.set()
+        for client in clients:
+            client.result()
+        assert LARGE // 8 < meanwhile < 2 * LARGE, "the clients have written %d bytes meanwhile" % meanwhile
+    return story
+
+
 if __name__ == "__main__":
     main([
         ("no client sees a file on its way, and no other change waits", unseen),
@@ -188,4 +223,6 @@ if __name__ == "__main__":
         ("a standby without space refuses the file, and stays", no_space),
         ("staged content gives way to a new upload", staged_leftover),
         ("an upload outlasts a standby that hangs", hung_standby),
+        ("a standby catches up under a steady load of large files, and the clients go on", steady_load(256 << 10)),
+        ("a standby catches up under a steady load of small files, too", steady_load(60 << 10)),
     ])
