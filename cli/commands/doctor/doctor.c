@@ -89,6 +89,33 @@ check_secrets_of_openviking(const char *file, struct checks *checks)
 }
 
 /*
+ * A read rule on a worker looks like a way to serve a region, but clients talk only to the server.
+ * A worker at a socket file is on this machine, and has no link.
+ */
+static void
+check_read_rule(const struct conf *conf, const struct conf_backend *backup, struct checks *checks)
+{
+    char *label, *setting, *remedy;
+
+    if (!backup_has_worker(backup) || !backup->serves_reads ||
+        strncmp(conf->worker_endpoint, "tcp://", 6) != 0)
+        return;
+    label = memory_print("Backup %s reads", backup->name);
+    setting = memory_print("backup.%s.operations", backup->name);
+    remedy =
+        memory_print("for faster reads, put the rule on a disk or a memory cache at the server. "
+                     "To remove this one%s: knarr config unset %s",
+            backup->receives ? "" : ", and let the backup receive writes instead",
+            shell_word(setting).text);
+    checks_warn(checks, label, remedy,
+        "the read rule sends each read over the link to the worker, even for a client in its "
+        "region, because only the server answers clients");
+    free(remedy);
+    free(setting);
+    free(label);
+}
+
+/*
  * Stat the workspace.  Runs in a child process, because the workspace may hang.  All later checks
  * need the workspace.
  */
@@ -213,6 +240,8 @@ doctor_run(const char *config, bool is_json)
         service_set_reader(FOR_CALLER, conf->file, conf->workspace);
         check_secrets(conf, "Config mode", &checks);
     }
+    for (size_t i = 0; conf && i < conf->backup_count; i++)
+        check_read_rule(conf, &conf->backups[i], &checks);
     if (conf && conf->openviking_config)
         check_secrets_of_openviking(conf->openviking_config, &checks);
     if (conf && conf->cluster.name)

@@ -4,6 +4,7 @@
 import json
 import os
 import random
+import shlex
 import shutil
 import signal
 import struct
@@ -517,6 +518,27 @@ def checked_by_doctor(site):
     has(doctor.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
 
 
+def read_rule(site):
+    """A worker on this machine has no link, and the printed command ends the warning."""
+    def warnings():
+        checks = json.loads(site.run("doctor", "--json", name="knarrd").stdout)["checks"]
+        return [check for check in checks if check["label"] == "Backup far reads"]
+
+    reading = {**FAR, "operations": [{"operation": "read", "priority": 10}, {"operation": "write", "priority": 10}]}
+    site.configure([reading])
+    site.start()
+    same(warnings(), [])
+    site.stop()
+    site.configure([reading], knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0]})
+    site.start()
+    warning, = warnings()
+    same(warning["status"], "WARN")
+    has(warning["detail"], "each read over the link")
+    has(warning["fix"], "at the server")
+    site.knarr(*shlex.split(warning["fix"].split(": knarr ")[1]))
+    same(warnings(), [])
+
+
 def gets_auth_failure(site, endpoint, key):
     """Return true if the server answers this key with an authentication error, and does not just disconnect."""
     with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
@@ -880,6 +902,7 @@ if __name__ == "__main__":
         ("a message from before a freeze does not renew a worker's session", frozen_after_a_message),
         ("a worker may be the only holder of a redirected file", redirected),
         ("doctor checks a place through its worker", checked_by_doctor),
+        ("doctor warns that a read rule on a worker sends each read over the link", read_rule),
         ("a worker's key gives access only to its own backup", known_by_its_key),
         ("a backup may have several keys, which are allowed and revoked one by one", several_keys),
         ("a key that two backups share works only for the first backup", one_key),
