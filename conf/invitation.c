@@ -18,6 +18,7 @@
 #define PREFIX "knarr1:"
 #define DIGITS "0123456789"
 #define PLAIN DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+#define ADDRESS PLAIN ":[],"
 
 bool
 invitation_allows_name(const char *backup)
@@ -69,9 +70,11 @@ parse_key(const char *digits, uint8_t key[CURVE_KEY_BYTES])
         key[i] = (uint8_t) strtoul((char[]){ digits[2 * i], digits[2 * i + 1], '\0' }, NULL, 16);
 }
 
-static bool
-have_ports(const char *addresses)
+bool
+invitation_allows_addresses(const char *addresses)
 {
+    if (addresses[strspn(addresses, ADDRESS)])
+        return false;
     for (const char *at = addresses;; at += strcspn(at, ",") + 1) {
         const char *end = at + strcspn(at, ","), *colon = memrchr(at, ':', (size_t) (end - at));
         const unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
@@ -93,13 +96,13 @@ invitation_parse(struct invitation *self, const char *line)
         return false;
     line += strlen(PREFIX);
     if (!parse_part(&line, PLAIN, '@', self->backup, sizeof self->backup) ||
-        !parse_part(&line, PLAIN ":[],", '/', self->addresses, sizeof self->addresses) ||
+        !parse_part(&line, ADDRESS, '/', self->addresses, sizeof self->addresses) ||
         !parse_part(&line, DIGITS "abcdef", '\0', keys, sizeof keys))
         return false;
     parse_key(keys, self->server_key);
     parse_key(keys + 2 * CURVE_KEY_BYTES, self->secret_key);
     return strlen(keys) == sizeof keys - 1 && invitation_allows_name(self->backup) &&
-        have_ports(self->addresses);
+        invitation_allows_addresses(self->addresses);
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */

@@ -32,6 +32,8 @@ struct invitation {
 
 /* Return true for a name that is safe in a file name, in the name of a service and in a shell. */
 bool invitation_allows_name(const char *backup);
+/* Return true for "HOST:PORT,...", with nothing that could name another kind of endpoint. */
+bool invitation_allows_addresses(const char *addresses);
 /* Return the endpoint list of a worker, "tcp://HOST:PORT,...", on the heap. */
 char *invitation_endpoints(const struct invitation *);
 /* Return the line, on the heap. */

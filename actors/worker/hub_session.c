@@ -127,18 +127,37 @@ log_joined(const struct session *session, const struct parcel *parcel, struct vi
     free(name);
 }
 
+/* Tell where the next leader will listen. The port of worker_endpoint is equal on all nodes. */
+static void
+list_nodes(const struct hub *self, struct bytes *list)
+{
+    if (!self->leader || !self->endpoint || !self->curve_dir)
+        return;
+    for (unsigned node = 0; node < self->leader->cluster.node_count; node++) {
+        bytes_add_text(list, node > 0 ? "," : "");
+        bytes_add_text(list, self->leader->cluster.nodes[node].host);
+        bytes_add_text(list, strrchr(self->endpoint, ':'));
+    }
+}
+
 void
 session_send_admit(struct hub *self, const struct body *peer, const struct session *session,
     const char *reason)
 {
+    struct bytes nodes = { NULL, 0, 0 };
+
+    if (session)
+        list_nodes(self, &nodes);
     link_send_control(zsock_resolve(self->workers), peer,
         &(struct message){
             .tag = ADMIT,
             .admit = { .protocol = LINK_PROTOCOL,
                 .session = session ? session->link.session : 0,
                 .outcome = *reason ? REFUSED : DONE,
-                .reason = view_of(reason) },
+                .reason = view_of(reason),
+                .nodes = bytes_view(&nodes) },
         });
+    bytes_free(&nodes);
 }
 
 static uint64_t

@@ -2,6 +2,7 @@
 #include "actors/worker/worker.h"
 
 #include "actors/backup/backup.h"
+#include "actors/worker/servers.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
@@ -32,9 +33,9 @@ struct worker {
     zsock_t *server;               /* or NULL */
     zsock_t *mailbox;              /* from the actor */
     struct outlet actor, follower; /* the follower is the actor, or the journal of a standby */
-    char *endpoints;               /* with commas, the next first; "": no server */
-    unsigned attempts;             /* since the last session */
-    struct link link;              /* without a session until the server answers the HELLO */
+    struct servers servers;
+    unsigned attempts;    /* since the last session */
+    struct link link;     /* without a session until the server answers the HELLO */
     uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t beat_ms, connect_ms;
     uint64_t warn_ms; /* earliest time to log the next refusal */
@@ -52,30 +53,16 @@ forget_session(struct worker *self)
     link_end(&self->link);
 }
 
-static size_t
-first_length(const struct worker *self)
-{
-    const char *comma = strchr(self->endpoints, ',');
-
-    return comma && strstr(comma, "://") ? (size_t) (comma - self->endpoints)
-                                         : strlen(self->endpoints);
-}
-
 /* Close the connection, and turn to the next endpoint: only the leader of a cluster listens. */
 static void
 disconnect(struct worker *self)
 {
-    const size_t length = first_length(self);
-    char *old = self->endpoints;
-
     self->attempts = self->link.session ? 0 : self->attempts + 1;
     forget_session(self);
     zsock_destroy(&self->server);
-    self->connect_ms = clock_ms() + (old[length] ? NODE_RECONNECT_MS : RECONNECT_MS);
-    if (!old[length])
-        return;
-    self->endpoints = memory_print("%s,%.*s", old + length + 1, (int) length, old);
-    free(old);
+    servers_advance(&self->servers);
+    self->connect_ms =
+        clock_ms() + (servers_count(&self->servers) > 1 ? NODE_RECONNECT_MS : RECONNECT_MS);
 }
 
 /*
@@ -85,9 +72,10 @@ disconnect(struct worker *self)
 static uint64_t
 timeout_ms(const struct worker *self)
 {
-    const bool searches = !self->link.session && self->endpoints[first_length(self)];
+    const size_t count = servers_count(&self->servers);
+    const size_t round = self->attempts / MAX(count, (size_t) NODES_MAX);
 
-    return searches && self->attempts / NODES_MAX % 4 < 3 ? RECONNECT_MS : SILENT_MS;
+    return !self->link.session && count > 1 && round % 4 < 3 ? RECONNECT_MS : SILENT_MS;
 }
 
 /*
@@ -137,6 +125,8 @@ set_keys(struct worker *self)
 static void
 connect_to_server(struct worker *self)
 {
+    char *endpoint = servers_resolve(&self->servers);
+
     self->server = zsock_new(ZMQ_DEALER);
     assert(self->server);
     peer_require_handshake(zsock_resolve(self->server));
@@ -153,10 +143,11 @@ connect_to_server(struct worker *self)
         zsock_set_reconnect_ivl(self->server, NODE_RECONNECT_MS);
     }
     self->received_ms = clock_boot_ms();
-    if (zsock_connect(self->server, "%.*s", (int) first_length(self), self->endpoints) == 0)
+    if (endpoint && zsock_connect(self->server, "%s", endpoint) == 0)
         send_hello(self);
     else
         disconnect(self);
+    free(endpoint);
 }
 
 /* ---- messages from the server --------------------------------------------------------------- */
@@ -165,7 +156,8 @@ static void
 on_admit(struct worker *self, const struct message_admit *m)
 {
     if (m->session == 0 && clock_ms() >= self->warn_ms) {
-        LOG(WARN, "not_admitted", "server=%s reason=%.*s", self->endpoints, VIEW(m->reason));
+        LOG(WARN, "not_admitted", "server=%s reason=%.*s", servers_current(&self->servers),
+            VIEW(m->reason));
         self->warn_ms = clock_ms() + WARN_MS;
     }
     if (m->session == 0) {
@@ -174,8 +166,9 @@ on_admit(struct worker *self, const struct message_admit *m)
     }
     self->warn_ms = 0;
     link_begin(&self->link, m->session, self->args->rate);
-    LOG(INFO, "admitted", "server=%.*s backup=%s", (int) first_length(self), self->endpoints,
+    LOG(INFO, "admitted", "server=%s backup=%s", servers_current(&self->servers),
         self->args->backup);
+    servers_learn(&self->servers, m->nodes);
 }
 
 /*
@@ -267,11 +260,11 @@ receive_server(struct worker *self)
 static void
 change_server(struct worker *self, struct view endpoint)
 {
-    if (view_is(endpoint, self->endpoints))
+    if (view_is(endpoint, self->servers.configured))
         return;
     disconnect(self);
-    free(self->endpoints);
-    self->endpoints = view_dup(endpoint);
+    servers_fini(&self->servers);
+    servers_init(&self->servers, endpoint, NULL);
     if (endpoint.length > 0)
         connect_to_server(self);
 }
@@ -301,7 +294,7 @@ keep_alive(struct worker *self)
             LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         disconnect(self);
     }
-    if (!self->server && now >= self->connect_ms && self->endpoints[0])
+    if (!self->server && now >= self->connect_ms && servers_count(&self->servers) > 0)
         connect_to_server(self);
     if (!self->server || now < self->beat_ms + BEAT_MS)
         return;
@@ -310,6 +303,7 @@ keep_alive(struct worker *self)
         link_beat(&self->link, zsock_resolve(self->server), NULL);
     else
         send_hello(self); /* the last HELLO may have gone to a server that was stopping */
+    servers_save(&self->servers);
 }
 
 /* Return the time until keep_alive() has work. */
@@ -386,7 +380,8 @@ worker_run(const struct worker_args *args, struct report *report)
     self.mailbox = mailbox_open(relay);
     outlet_open(&self.actor, name);
     outlet_open(&self.follower, args->node_key ? "journal" : name);
-    self.endpoints = view_dup(view_of(args->server));
+    servers_init(&self.servers, view_of(args->server),
+        args->server_key ? args->backend.place : NULL);
     run(&self);
     actor_stop(&actor);
     pass_answers(&self);
@@ -395,7 +390,7 @@ worker_run(const struct worker_args *args, struct report *report)
     zsock_destroy(&self.server);
     outlet_close(&self.actor);
     outlet_close(&self.follower);
-    free(self.endpoints);
+    servers_fini(&self.servers);
     mailbox_close(&self.mailbox);
     return DONE;
 }

@@ -8,7 +8,8 @@
  * closes its place. The actor locks its directory. So a successor waits for a worker that was given
  * up, even if that worker is frozen in the middle of a change.
  *
- * The place is a directory. The index of its manifest is in /.knarr-index there.
+ * The place is a directory. The index of its manifest is in /.knarr-index there. The place also
+ * has the addresses of a cluster's nodes (servers.h).
  */
 
 #include "backends/backend.h"

@@ -421,19 +421,6 @@ restart(struct first_node *self)
     return outcome;
 }
 
-/* A worker knows the nodes of its invitation. */
-static void
-advise_workers(const struct conf *conf)
-{
-    for (const struct conf_backend *b = conf->backups; b < conf->backups + conf->backup_count; b++)
-        if (backup_has_worker(b))
-            text_line(stderr,
-                "The worker of '%s' knows only this machine, and would miss a failover. In its "
-                "settings, add the other nodes to \"server\", with commas. Then restart the "
-                "worker.",
-                b->name);
-}
-
 enum outcome
 first_node_init(const struct first_node_options *options, struct report *report)
 {
@@ -451,7 +438,6 @@ first_node_init(const struct first_node_options *options, struct report *report)
         nodes_advise_start(self.conf);
     if (outcome == DONE) {
         nodes_advise_group(self.conf);
-        advise_workers(self.conf);
         outcome = invite_print(self.conf, self.own, NODES_MAX, report);
     }
     for (unsigned which = 0; which < TLS_FILES; which++) {

@@ -111,6 +111,38 @@ def running_server(rig):
 
 
 @in_cluster(starts=False)
+def older_worker(rig):
+    """The worker has joined a single server. It restarts while that machine is dead, and cannot write its configuration."""
+    def start_worker():
+        rig.spawn("out", [rig.path("bin/knarr-worker"), "--config", rig.path("out/worker.conf")], **as_nobody)
+
+    def reaches_worker(path):
+        rig.write(path, b"x")
+        until(lambda: os.path.exists(rig.path("out/far/default/resources", path)), "the worker has " + path)
+
+    as_nobody = {"user": 65534, "group": 65534, "extra_groups": []}
+    ann = Operator(rig)
+    shutil.copy(os.path.join(rig.programs, "knarr-worker"), rig.path("bin"))
+    ann.knarr("a", "init", "--dir", "data")
+    ann.start("a")
+    until(lambda: "is ready" in rig.log("a"), "the single server")
+    line = ann.knarr("a", "backup", "add", "far", "--worker", "--host", rig.host("a")).strip()
+    same(rig.run("join", line, "--config", rig.path("out/worker.conf"), "--dir", rig.path("out/far"), name="knarr-worker").returncode, 0)
+    for path in "far", "far.key", "far.key_secret", "far.server":
+        os.chown(rig.path("out", path), 65534, 65534)
+    start_worker()
+    ann.knarr("a", "write", "first", "--content", "1", "--wait")
+
+    same(ann.join_all(ann.init()), "a")
+    reaches_worker("second")
+    rig.stop("a")
+    reaches_worker("third")
+    rig.stop("out", "knarr-worker")
+    start_worker()
+    reaches_worker("fourth")
+
+
+@in_cluster(starts=False)
 def replaced_machine(rig):
     ann, printed = new_cluster(rig)
     ann.join_all(printed)
@@ -258,6 +290,7 @@ def line_as_key(rig):
 if __name__ == "__main__":
     main([
         ("a running server becomes the first leader, and the other nodes get its settings and keys", running_server),
+        ("a worker follows a cluster that is younger than the worker, also after a restart", older_worker),
         ("new machines form a cluster, and a further machine replaces the first", replaced_machine),
         ("init names the way for a server that was a node before", former_node),
         ("a refused init changes nothing", refused_init),
