@@ -684,19 +684,24 @@ manifest_renew_head(struct manifest *self, struct blocking place, uint64_t seq,
     return outcome == DONE || report->cause == CAUSE_NO_SPACE ? DONE : outcome;
 }
 
-uint64_t
-manifest_read_keep_days(struct blocking place)
+enum outcome
+manifest_each_segment(struct blocking place, segment_visitor *each, void *context,
+    struct report *report)
 {
     struct segment segment = { .is_valid = false };
     struct bytes numbers = { NULL, 0, 0 };
-    struct report ignored;
+    enum outcome outcome = list_segments(place, false, &numbers, report);
 
-    list_segments(place, false, &numbers, &ignored);
-    for (size_t i = numbers.length / sizeof(uint64_t); i > 0 && !segment.is_valid; i--)
-        read_segment(place, ((uint64_t *) (void *) numbers.at)[i - 1], &segment, &ignored);
+    for (size_t i = numbers.length / sizeof(uint64_t); i > 0; i--) {
+        if (read_segment(place, ((uint64_t *) (void *) numbers.at)[i - 1], &segment, report) !=
+            DONE)
+            outcome = RETRY;
+        if (segment.is_valid && !each(context, &segment.head, segment.items))
+            break;
+    }
     bytes_free(&numbers);
     bytes_free(&segment.file);
-    return segment.is_valid ? segment.head.keep_days : 0;
+    return outcome;
 }
 
 /*

@@ -88,8 +88,10 @@ enum outcome manifest_open(struct manifest *, struct blocking, const char *direc
  *     3. After a power cut, the manifest has a gap, and no recovery point.
  */
 enum outcome manifest_renew_head(struct manifest *, struct blocking, uint64_t seq, struct report *);
-/* Return the keep_days in the last segments, without an index; 0 also after a failure. */
-uint64_t manifest_read_keep_days(struct blocking);
+/* Visit the valid segments, the newest first, while `each` returns true. Goes on after a failure. */
+typedef bool segment_visitor(void *context, const struct message_segment *, struct view items);
+enum outcome manifest_each_segment(struct blocking, segment_visitor *each, void *context,
+    struct report *);
 void manifest_close(struct manifest *); /* the index returns to its last save */
 
 bool manifest_get(struct manifest *, const char *path, struct item *);     /* as item_next() */
@@ -170,6 +172,17 @@ bool manifest_wants_save(const struct manifest *);
 enum outcome manifest_save(struct manifest *, struct report *);
 /* Remove the files that a saved index has made obsolete. A failure only wastes space. */
 void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
+
+/* manifest_summary.c: these need no index and change nothing, so the backup may be running. */
+struct manifest_summary {
+    uint64_t seq, changed_ns;           /* of the newest change that the place has; 0: none */
+    uint64_t recovery_seq, recovery_ns; /* as in SEGMENT */
+};
+
+/* `directory` is the place's own, for its intake log. */
+enum outcome manifest_summarize(struct blocking, const char *directory, struct manifest_summary *,
+    struct report *);
+uint64_t manifest_read_keep_days(struct blocking); /* of the last segment; 0 also after a failure */
 
 /* manifest_index.c, only for manifest.c */
 size_t index_replay(struct manifest *, struct view items);

@@ -348,6 +348,12 @@ start(const struct joining *self, struct report *report)
     return DONE;
 }
 
+const char *
+join_config_directory(void)
+{
+    return geteuid() == 0 ? "/etc/knarr" : "~/.config/knarr";
+}
+
 enum outcome
 join(const struct invitation *invitation, const char *config, const char *directory,
     struct report *report)
@@ -359,8 +365,7 @@ join(const struct invitation *invitation, const char *config, const char *direct
 
     zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
     umask(022);             /* the service must pass through new parent directories */
-    self.config = choose_path(config, is_root ? "/etc/knarr" : "~/.config/knarr",
-        invitation->backup, ".conf");
+    self.config = choose_path(config, join_config_directory(), invitation->backup, ".conf");
     self.place = choose_path(directory, is_root ? "/var/lib/knarr" : "~/.local/share/knarr",
         invitation->backup, "");
     self.text = self.config && self.place ? compose(&self) : NULL;

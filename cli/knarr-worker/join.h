@@ -11,6 +11,8 @@
 #include "base/bytes.h"
 #include "conf/invitation.h"
 
+const char *join_config_directory(void); /* the default for this user; may begin with ~ */
+
 /*
  * Enrol at the server, write the keys and the configuration, and start the service if possible.
  * `config` is the file to write, `directory` the place of the backup; NULL: the default.

@@ -3,6 +3,7 @@
  *
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
  *     knarr-worker join LINE           set up this machine, with a line of `knarr backup invite`
+ *     knarr-worker status              show the newest change that the backup has
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -17,11 +18,13 @@
 #include "base/names/uri.h"
 #include "base/system/notify.h"
 #include "cli/knarr-worker/join.h"
+#include "cli/knarr-worker/status.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <popt.h>
 #include <signal.h>
@@ -245,9 +248,45 @@ run_join(const char *line, const char *config, const char *directory)
     return EXIT_FAILED;
 }
 
+/* Without a name, load the only configuration that a join of this user has left. */
+static struct conf *
+load_usual(void)
+{
+    char *pattern = memory_print("%s/*.conf", join_config_directory());
+    struct conf *conf = NULL;
+    glob_t found = { .gl_pathc = 0 };
+
+    if (glob(pattern, GLOB_TILDE, NULL, &found) == 0 && found.gl_pathc == 1)
+        conf = load(found.gl_pathv[0]);
+    else
+        fprintf(stderr,
+            "knarr-worker: %zu files match %s. Name the worker's configuration with --config%s\n",
+            found.gl_pathc, pattern,
+            geteuid() == 0 ? "" : ", or use sudo for the package's service");
+    globfree(&found);
+    free(pattern);
+    return conf;
+}
+
+static int
+run_status(const char *config, bool is_json)
+{
+    struct conf *conf = config ? load(config) : load_usual();
+    struct report report;
+    enum outcome outcome;
+
+    if (!conf)
+        return EXIT_USAGE;
+    outcome = worker_print_status(conf->backups, is_json, &report);
+    if (outcome != DONE)
+        fprintf(stderr, "knarr-worker: %s\n", report.text);
+    conf_free(&conf);
+    return outcome == DONE ? EXIT_DONE : EXIT_FAILED;
+}
+
 static struct {
     char *config, *directory, *before;
-    int yes, wants_version;
+    int yes, json, wants_version;
 } given;
 
 static const struct poptOption table[] = {
@@ -259,6 +298,7 @@ static const struct poptOption table[] = {
         "instead of serving, add up the versions that were replaced before this time", "TIME" },
     { "yes", 0, POPT_ARG_NONE, &given.yes, 0, "with --versions-before: delete these versions",
         NULL },
+    { "json", 0, POPT_ARG_NONE, &given.json, 0, "with 'status': print JSON", NULL },
     { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
     POPT_AUTOHELP POPT_TABLEEND,
 };
@@ -266,19 +306,24 @@ static const struct poptOption table[] = {
 #define USAGE                                                                   \
     "--config FILE\n"                                                           \
     "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes]\n" \
+    "       knarr-worker status [--config FILE] [--json]\n"                     \
     "       knarr-worker join LINE [--dir DIR] [--config FILE]"
 
 static int
 run(const char **words)
 {
     const bool joins = words && streq(words[0], "join") && words[1] && !words[2];
+    const bool asks_status = words && streq(words[0], "status") && !words[1];
     const bool has_stray_word = words && (!given.before || words[1]);
     struct conf *conf;
     int status;
 
-    if (joins && !given.before && !given.yes)
+    if (joins && !given.before && !given.yes && !given.json)
         return run_join(words[1], given.config, given.directory);
-    if (has_stray_word || !given.config || given.directory || (given.yes && !given.before)) {
+    if (asks_status && !given.before && !given.yes && !given.directory)
+        return run_status(given.config, given.json);
+    if (has_stray_word || !given.config || given.directory || given.json ||
+        (given.yes && !given.before)) {
         fputs("usage: knarr-worker " USAGE "\n", stderr);
         return EXIT_USAGE;
     }

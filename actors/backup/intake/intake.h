@@ -61,6 +61,11 @@ enum outcome intake_redo(const struct backend_kind *, struct backend *, const st
  * If the log cannot be read, the report may say why.
  */
 bool intake_is_flushed(const char *place, struct report *);
+/*
+ * Append the changes that a redo would repeat, in the format of MANIFEST_REDONE. Only reads, as far
+ * as it can: the last commit of a running backup may be unfinished.
+ */
+void intake_read(const char *place, struct bytes *redone);
 
 /* NULL if this kind of place has no directory for a log. */
 struct intake *intake_new(const struct backend_kind *, struct backend *,

@@ -164,21 +164,30 @@ note_last_type(void *type, const struct wal_record *record, struct report *repor
     return DONE;
 }
 
-bool
-intake_is_flushed(const char *place, struct report *report)
+/* Visit the records of the place's log, and change nothing. */
+static bool
+peek(const char *place, enum outcome (*each)(void *, const struct wal_record *, struct report *),
+    void *context, struct report *report)
 {
     const int root = disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     const int directory = root < 0 ? -1 : intake_directory(root);
-    uint8_t type = INTAKE_FLUSHED;
     struct wal_found found;
     const bool is_read =
-        directory >= 0 && wal_read(directory, note_last_type, &type, &found, report) == DONE;
+        directory >= 0 && wal_read(directory, each, context, &found, report) == DONE;
 
     if (directory >= 0)
         disk->close(directory);
     if (root >= 0)
         disk->close(root);
-    return is_read && type == INTAKE_FLUSHED;
+    return is_read;
+}
+
+bool
+intake_is_flushed(const char *place, struct report *report)
+{
+    uint8_t type = INTAKE_FLUSHED;
+
+    return peek(place, note_last_type, &type, report) && type == INTAKE_FLUSHED;
 }
 
 /* ---- redo ----------------------------------------------------------------------------- */
@@ -209,6 +218,22 @@ add_item(struct redoing *self, const struct record *record, bool is_applied)
         item.copy.exists = item.row.kind == PUT;
     }
     item_pack(&item, &self->redone);
+}
+
+void
+intake_read(const char *place, struct bytes *redone)
+{
+    struct redoing self = { .records = NULL };
+    struct report ignored;
+
+    peek(place, on_record, &self, &ignored);
+    for (const struct record *record = self.records; record; record = record->hh.next)
+        if (!is_prior(&record->item))
+            add_item(&self, record, true);
+    bytes_add(redone, bytes_view(&self.redone));
+    end_group(&self, view_of(""));
+    forget_all(&self);
+    bytes_free(&self.redone);
 }
 
 /* Append the item of a prior, and write its file. An old row has no file. */

@@ -518,6 +518,46 @@ def checked_by_doctor(site):
     has(doctor.communicate()[0].decode(), "remote at far: a test file was written, read, overwritten")
 
 
+def newest_change(site):
+    """A small change is only in the intake log when the worker is killed, and a large one may be only announced."""
+    def status(*words):
+        return site.run("status", "--config", worker.conf, *words, name="knarr-worker")
+
+    def shows(*words, **more):
+        began_ns = time.time_ns()
+        seq = json.loads(site.knarr(*words, "--wait", "--json", **more))["seq"]
+        worker.stop(signal.SIGKILL)
+        before = stamps()
+        newest = json.loads(status("--json").stdout)["newest_change"]
+        same((newest["seq"], stamps()), (seq, before))
+        assert began_ns <= newest["time_ns"] <= time.time_ns(), newest
+        worker.start()
+        return newest
+
+    def stamps():
+        return subprocess.check_output(["find", site.path("far"), "-printf", "%p %C@\n"])
+
+    site.configure([FAR])
+    worker = Worker(site)
+    same(status().returncode, 1)
+    has(status().stderr.decode(), "no backup at " + site.path("far"), "mounted")
+    site.start()
+    shows("write", ROOT + "a", "--content", "1")
+    shows("write", ROOT + "a", "--content", "2")
+    shows("put", "-", ROOT + "large", stdin=os.urandom(MIB))
+    newest = shows("rm", ROOT + "a")
+    until(lambda: (json.loads(status("--json").stdout)["recovery_point"] or {}).get("seq") == newest["seq"], "the recovery point follows")
+    worker.stop()
+    site.write(ROOT + "missed", "3")
+    site.stop(signal.SIGKILL)
+    worker.start()
+    found = json.loads(status("--json").stdout)
+    same((found["newest_change"], found["recovery_point"]["seq"]), (newest, newest["seq"]))
+    has(status().stdout.decode(), time.strftime("newest change   %d, at %%F %%T %%z" % newest["seq"], time.localtime(newest["time_ns"] // 10 ** 9)))
+    os.truncate(site.path("far/.knarr-manifest/0000000000000001"), 10)
+    same(json.loads(status("--json").stdout)["recovery_point"], None)
+
+
 def read_rule(site):
     """A worker on this machine has no link, and the printed command ends the warning."""
     def warnings():
@@ -902,6 +942,7 @@ if __name__ == "__main__":
         ("a message from before a freeze does not renew a worker's session", frozen_after_a_message),
         ("a worker may be the only holder of a redirected file", redirected),
         ("doctor checks a place through its worker", checked_by_doctor),
+        ("a worker's status shows its newest change, also after a kill and without the server", newest_change),
         ("doctor warns that a read rule on a worker sends each read over the link", read_rule),
         ("a worker's key gives access only to its own backup", known_by_its_key),
         ("a backup may have several keys, which are allowed and revoked one by one", several_keys),
