@@ -97,6 +97,22 @@ def worker_on_one_node(rig):
 
 
 @in_cluster(with_worker)
+def unknown_nodes(rig):
+    """The worker's configuration names only the first leader, as if the other nodes had come later."""
+    same(rig.await_complete(), "a")
+    join(rig, invite(rig, "a"))
+    conf = json.loads(content_of(rig.path("out/worker.conf")))
+    replace(rig.path("out/worker.conf"), json.dumps({**conf, "server": "tcp://%s:1935" % rig.host("a")}))
+    start_worker(rig)
+    reaches_worker(rig, "first")
+    until(lambda: os.path.exists(rig.path("far/.knarr-servers")), "the worker has stored the nodes", 60)
+    rig.stop("out", "knarr-worker")
+    rig.stop("a")
+    start_worker(rig)
+    reaches_worker(rig, "second")
+
+
+@in_cluster(with_worker)
 def open_invitation(rig):
     same(rig.await_complete(), "a")
     has(rig.knarr("backup", "invite", "far", at="b", code=1), "nothing was changed", "'a' is the leader")
@@ -250,6 +266,7 @@ if __name__ == "__main__":
     main([
         ("a first worker takes one command on each node, and follows the leader", first_worker),
         ("a worker on only one node is a problem before and after a failover", worker_on_one_node),
+        ("a worker finds the nodes that its configuration lacks", unknown_nodes),
         ("an invitation outlives its leader, and a join needs two nodes", open_invitation),
         ("a revoked worker stays revoked at a node that was away", revocation),
         ("a revocation on a node that serves alone holds after the return", revoked_alone),
