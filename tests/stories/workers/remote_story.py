@@ -524,8 +524,9 @@ def newest_change(site):
         return site.run("status", "--config", worker.conf, *words, name="knarr-worker")
 
     def shows(*words, **more):
+        site.in_sync()
         began_ns = time.time_ns()
-        seq = json.loads(site.knarr(*words, "--wait", "--json", **more))["seq"]
+        seq = json.loads(site.knarr(*words, "--json", **more))["seq"]
         worker.stop(signal.SIGKILL)
         before = stamps()
         newest = json.loads(status("--json").stdout)["newest_change"]
@@ -537,7 +538,7 @@ def newest_change(site):
     def stamps():
         return subprocess.check_output(["find", site.path("far"), "-printf", "%p %C@\n"])
 
-    site.configure([FAR])
+    site.configure([FAR], sync_type="sync")
     worker = Worker(site)
     same(status().returncode, 1)
     has(status().stderr.decode(), "no backup at " + site.path("far"), "mounted")
@@ -547,10 +548,7 @@ def newest_change(site):
     shows("put", "-", ROOT + "large", stdin=os.urandom(MIB))
     newest = shows("rm", ROOT + "a")
     until(lambda: (json.loads(status("--json").stdout)["recovery_point"] or {}).get("seq") == newest["seq"], "the recovery point follows")
-    worker.stop()
-    site.write(ROOT + "missed", "3")
     site.stop(signal.SIGKILL)
-    worker.start()
     found = json.loads(status("--json").stdout)
     same((found["newest_change"], found["recovery_point"]["seq"]), (newest, newest["seq"]))
     has(status().stdout.decode(), time.strftime("newest change   %d, at %%F %%T %%z" % newest["seq"], time.localtime(newest["time_ns"] // 10 ** 9)))
