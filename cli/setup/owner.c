@@ -31,6 +31,18 @@ give(const char *directory, const struct stat *owner, struct report *report)
     return report_errno(report, errno, "cannot change the owner of %.200s", directory);
 }
 
+/* Like give(), but create a missing directory first, because the user may not be allowed to. */
+static enum outcome
+provide(const char *directory, const struct stat *owner, struct report *report)
+{
+    const mode_t mask = umask(022); /* the user must pass through new parents */
+
+    if (access(directory, F_OK) != 0 && zsys_dir_create("%s", directory) == 0)
+        chmod(directory, 0750);
+    umask(mask);
+    return give(directory, owner, report);
+}
+
 static bool
 become(const struct stat *owner)
 {
@@ -99,7 +111,9 @@ owner_become(const struct conf *conf, bool may_be_new, struct report *report)
         outcome = give(conf->workspace, &owner, report);
     }
     if (outcome == DONE && may_be_new && strcmp(conf->primary.kind, "local") == 0)
-        outcome = give(conf->primary.place, &owner, report);
+        outcome = path_is_under(view_of(conf->primary.place), view_of(conf->workspace))
+            ? give(conf->primary.place, &owner, report)
+            : provide(conf->primary.place, &owner, report);
     if (outcome == DONE && !become(&owner))
         outcome = report_errno(report, errno, "cannot act as user %u", (unsigned) owner.st_uid);
     return outcome;
@@ -111,10 +125,6 @@ owner_provide(const struct conf *conf, const char *directory)
     struct report ignored;
     struct stat owner;
 
-    if (geteuid() != 0 || !find_owner(conf->workspace, &owner))
-        return;
-    umask(022); /* the user must pass through new parents */
-    if (access(directory, F_OK) != 0 && zsys_dir_create("%s", directory) == 0)
-        chmod(directory, 0750);
-    give(directory, &owner, &ignored);
+    if (geteuid() == 0 && find_owner(conf->workspace, &owner))
+        provide(directory, &owner, &ignored);
 }

@@ -149,7 +149,7 @@ has_other_disk(const struct conf *conf)
 
     for (size_t b = 0; b < conf->backup_count; b++)
         if (conf->backups[b].bucket ||
-            (stat(conf->workspace, &own) == 0 && stat(conf->backups[b].place, &other) == 0 &&
+            (stat(conf->primary.place, &own) == 0 && stat(conf->backups[b].place, &other) == 0 &&
                 own.st_dev != other.st_dev))
             return true;
     return false;

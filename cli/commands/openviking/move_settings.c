@@ -211,6 +211,14 @@ knarr_json(struct move *self, const char *workspace, const char *secret)
     return json;
 }
 
+/* After a promotion, a workspace may have no directory `viking`. */
+static bool
+is_workspace(struct move *self, const char *directory)
+{
+    return access(move_text(self, "%s/viking", directory), F_OK) == 0 ||
+        access(move_text(self, "%s/.knarr/catalog.db", directory), F_OK) == 0;
+}
+
 static bool
 create(struct move *self, const char *directory)
 {
@@ -225,7 +233,7 @@ create(struct move *self, const char *directory)
     workspace = places_absolute(
         directory ? directory : move_text(self, "%s/knarr", self->openviking->workspace));
     json = knarr_json(self, workspace, secret);
-    is_saved = json && access(move_text(self, "%s/viking", workspace), F_OK) == 0
+    is_saved = json && is_workspace(self, workspace)
         ? MOVE_FAIL(self, "%s is a workspace already; name a new directory with --dir", workspace)
         : save_json(self, self->knarr_file, json);
     json_decref(json);

@@ -387,6 +387,8 @@ adapt_kit(struct recovery *self, const char *workspace)
     self->text = memory_print("%s", self->kit.settings);
     remove_if_present(self,
         self->probe ? "storage.agfs.knarr.cluster" : "storage.agfs.knarr.openviking_config");
+    if (!self->probe) /* a new node keeps its files in its own workspace */
+        remove_if_present(self, "storage.agfs.knarr." PRIMARY_DIR);
     outcome = avoid_bad_key_file(self);
     if (outcome == DONE)
         outcome = settings_parse(self);

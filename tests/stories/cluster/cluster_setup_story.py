@@ -91,7 +91,7 @@ def running_server(rig):
     ann.knarr("a", "config", "set", "server.root_api_key", "secret" * 6, "server.host", rig.host("a"))
     replace(rig.path("a/ov.conf"), "// a comment\n" + content_of(rig.path("a/ov.conf")).decode())
     ann.give("a", "ov.conf")
-    ann.knarr("a", "config", "set", "encryption.enabled", "true")
+    ann.knarr("a", "config", "set", "encryption.enabled", "true", "storage.agfs.knarr.primary_dir", rig.path("a/files"))
     ann.start("a")
     until(lambda: "is ready" in rig.log("a"), "the single server")
     ann.knarr("a", "write", "old", "--content", "from the single server")
@@ -105,6 +105,7 @@ def running_server(rig):
         copies = [path for name in NAMES for path in glob.glob(rig.path(name, file)) + glob.glob(rig.path(name, ".openviking", file))]
         same([(content_of(path), os.stat(path).st_mode & 0o777) for path in copies], [(content_of(copies[0]), 0o600)] * 3, file)
     has(content_of(rig.path("b/ov.conf")).decode(), "// a comment", '"far"', '"host": "%s"' % rig.host("b"))
+    same([os.path.exists(rig.path(top, "default/resources/old")) for top in ("a/files", "b/data/viking")], [True, True])
     rig.stop("a")
     rig.write("new", b"")
     same(ann.knarr("c", "cat", "old"), "from the single server")
