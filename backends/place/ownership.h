@@ -75,4 +75,7 @@ enum outcome ownership_refuse_unrecorded(const struct known_primary *, const cha
 enum outcome ownership_refuse_empty_start(const char *where, const char *backup,
     const struct marker *, struct report *);
 
+/* Ends a message about a lost primary or catalog, if a backup could take over. */
+#define PROMOTION_ADVICE "To let a backup take over instead: knarr promote NAME"
+
 #endif

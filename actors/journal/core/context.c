@@ -1,5 +1,6 @@
 #include "actors/journal/core/context.h"
 
+#include "backends/place/ownership.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -9,15 +10,30 @@
 enum { SEGMENT_BYTES_LEAST = 2 * WAL_RECORD_MAX, SEGMENT_BYTES_MOST = 1 << 30 };
 enum { SEGMENTS_IN_FREE_SPACE = 32 }; /* so two segments take at most a sixteenth */
 
+/* Return the server's last words. After an I/O error, the operator may need to replace the disk. */
+static struct report
+last_words(const struct journal *self, const struct report *report)
+{
+    struct report words = *report;
+
+    if (report->cause == CAUSE_IO && conf_keeps_manifests(self->conf) && !self->conf->cluster.name)
+        report_set(&words, RETRY, CAUSE_IO,
+            "%.300s. If the disk is lost, replace it and run: knarr recover. " PROMOTION_ADVICE,
+            report->text);
+    return words;
+}
+
 void
 journal_break(struct journal *self, const struct report *report)
 {
+    const struct report words = last_words(self, report);
+
     if (self->is_broken)
         return;
     self->is_broken = true;
     LOG(ERROR, "journal_broken", "reason=%s", log_quote(report->text));
     host_post(self->host, "supervisor",
-        &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(report->text) } }, NULL);
+        &(struct message){ .tag = FATAL, .fatal = { .reason = view_of(words.text) } }, NULL);
 }
 
 void

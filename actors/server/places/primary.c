@@ -477,9 +477,8 @@ apply_action(struct startup *self, enum start_action action, struct report *repo
     return DONE;
 }
 
-/* Inspect the primary and the workspace, and decide how to start. Change nothing. */
 static enum outcome
-decide_start(struct startup *self, enum start_action *action, struct report *report)
+inspect_for_start(struct startup *self, enum start_action *action, struct report *report)
 {
     const struct conf *conf = self->conf;
     const enum outcome outcome =
@@ -498,6 +497,24 @@ decide_start(struct startup *self, enum start_action *action, struct report *rep
         return ownership_refuse_unrecorded(&self->known, conf->primary.place,
             conf->cluster.name != NULL, report);
     return *action == START_REFUSE ? REFUSED : DONE;
+}
+
+/*
+ * Inspect the primary and the workspace, and decide how to start. Change nothing. Wherever a recovery
+ * is the way back, a promotion is the quicker one.
+ */
+static enum outcome
+decide_start(struct startup *self, enum start_action *action, struct report *report)
+{
+    const enum outcome outcome = inspect_for_start(self, action, report);
+
+    if (outcome == REFUSED && strstr(report->text, "knarr recover") &&
+        conf_keeps_manifests(self->conf) && !self->conf->cluster.name) {
+        const struct report refusal = *report;
+
+        report_set(report, REFUSED, refusal.cause, "%s. " PROMOTION_ADVICE, refusal.text);
+    }
+    return outcome;
 }
 
 /*

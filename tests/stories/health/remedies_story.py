@@ -127,7 +127,8 @@ def refused_start(site):
     same(site.stop(), 0)
     shutil.rmtree(site.path("data/viking"))
     start, doctor = COMMAND.findall(shell(site, "knarr status --config " + shlex.quote(site.conf), code=None))[:2]
-    (recover,) = COMMAND.findall(shell(site, start, code=1))
+    recover, promote = COMMAND.findall(shell(site, start, code=1))
+    has(shell(site, promote.replace("NAME", "b1"), code=None), "becomes the primary")
     has(shell(site, doctor, code=1), recover + "\n")
     shell(site, recover)
     site.start()
