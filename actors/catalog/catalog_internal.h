@@ -261,6 +261,7 @@ struct catalog {
         struct condition *changed;
         const char *path, *to; /* of the change in progress; or NULL */
         uint64_t lost_position;
+        bool is_unverified;
     } sharing;
     unsigned locks; /* nested locks of the owner */
 

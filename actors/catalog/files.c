@@ -83,6 +83,14 @@ catalog_hide_lost(struct catalog *self, uint64_t position)
     catalog_unlock(self);
 }
 
+void
+files_set_unverified(struct catalog *self, bool is_unverified)
+{
+    catalog_lock(self);
+    self->sharing.is_unverified = is_unverified;
+    catalog_unlock(self);
+}
+
 /* ---- other threads -------------------------------------------------------------------------- */
 
 static bool
@@ -172,6 +180,8 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
     version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
     content_hash_from(version.hash, file->is_uncertain ? view_of("") : attributes_view(&hash));
     file->recorded = version;
+    file->is_unverified =
+        self->sharing.is_unverified && file->content_id == 0 && fingerprint_is_known(&version);
     file->entry.version = fingerprint_is_known(&version)
         ? XXH3_64bits(&version, sizeof version) | 1
         : read_version(version.size, version.mtime_ns);

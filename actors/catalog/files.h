@@ -25,7 +25,11 @@ struct file {
     uint64_t content_id; /* not 0: the primary has released the content, and backups keep it */
     bool is_redirected;  /* the content is released, or will be */
     bool is_uncertain;
+    bool is_unverified; /* only the hash can tell whether the primary has the right bytes */
 };
+
+/* For the catalog's owner: set `is_unverified` of every file that has a hash. */
+void files_set_unverified(struct catalog *, bool);
 
 /*
  * Describe a path. `attributes` may be NULL. NOT_FOUND: the path has no file, and the entry is

@@ -197,6 +197,7 @@ static const struct handler handlers[] = {
     { RECONFIGURED, on_reconfigured },
     { RETRY_PATHS, on_retry_paths },
     { PRUNE_FILES, on_prune_files },
+    { PRUNE_VERSIONS, on_prune_history },
     { WORKER_CONNECTED, on_worker_connected },
     { CONFIG_APPLY, on_config_apply_request },
     { STATUS_REQUEST, on_status_request },

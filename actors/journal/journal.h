@@ -7,7 +7,7 @@
  *     receives  COMMIT AWAIT RETRY_PATHS              from the router
  *               STATUS_REQUEST ROUTE RECALL           from the router
  *               PRUNE_FILES SET_ASIDE LIST_PAST       from the router
- *               STAGE DATA UNSTAGE                    from the router
+ *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
  *               FOLLOW PROGRESS RESEND                from the backups
  *               LOCATE INSPECTED, content             from the reader
  *               WORKER_CONNECTED                      from the hub
@@ -175,6 +175,9 @@ bool journal_has_stopped_cleanly(struct catalog *);
  * request.
  */
 void journal_outdate_maps(struct catalog *);
+
+/* Return true if only the backups may have the right bytes of some files (rows/unverified.h). */
+bool journal_is_unverified(struct catalog *);
 
 /* False if the catalog may lack a redirected file (import.c). */
 bool journal_import_is_complete(struct catalog *);

@@ -248,18 +248,21 @@ read_released(struct job *job)
 /*
  * Compare the primary's file with the recorded hash. A large file with block checksums is compared
  * only at its last piece: such a file is rarely wrong, and a bucket would deliver the file twice.
+ * An unverified file of any size is compared first, or a read of a range would check nothing.
  */
 static enum outcome
 verify_primary(struct job *job)
 {
     const uint64_t checked_bytes = job->all->verified.is_near ? VERIFIED_FIRST_BYTES : 0;
     struct reading again = *job->reading;
+    const uint64_t first_bytes = job->file.is_unverified ? UINT64_MAX
+        : again.is_unchecked                             ? VERIFIED_FIRST_DISK_BYTES
+                                                         : checked_bytes;
 
     again.if_version = again.entry.version;
     again.shows_damage = true;
     return read_verified(&job->all->verified, source_primary(job->all, job->fiber), &again,
-        &job->file.recorded, again.is_unchecked ? VERIFIED_FIRST_DISK_BYTES : checked_bytes,
-        job->report);
+        &job->file.recorded, first_bytes, job->report);
 }
 
 void
@@ -273,7 +276,8 @@ origin_ask_for_repair(const struct job *job)
 static bool
 needs_verification(const struct job *job)
 {
-    return job->choice == READ_VERIFIED || job->reading->is_unchecked;
+    return job->choice == READ_VERIFIED || job->reading->is_unchecked ||
+        (job->file.is_unverified && job->reading->length > 0);
 }
 
 /* Return true if the bytes that were read belong to the row. Else *outcome may say why not. */

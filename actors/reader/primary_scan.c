@@ -5,6 +5,8 @@
  */
 #include "actors/scan/scan.h"
 
+#include "actors/backup/backup.h"
+#include "actors/backup/manifest.h"
 #include "actors/catalog/files.h"
 #include "actors/reader/source.h"
 #include "backends/openviking/state.h"
@@ -43,6 +45,19 @@ expect(void *sources, struct fiber *fiber, const char *path, struct expected *ex
     return outcome == RETRY ? RETRY : DONE;
 }
 
+/* An audit also reads the headers of the history that a promoted backup has brought along. */
+static enum outcome
+expect_for_audit(void *sources, struct fiber *fiber, const char *path, struct expected *expected,
+    struct report *report)
+{
+    const struct view at = view_of(path);
+
+    if (path_overlaps(at, view_of(PRIOR_DIRECTORY)) ||
+        path_overlaps(at, view_of(MANIFEST_DIRECTORY)) || view_begins(at, "/" KIT_PREFIX))
+        expected->kind = EXPECT_ANYTHING;
+    return expect(sources, fiber, path, expected, report);
+}
+
 static void
 post(void *sources, const struct message *message, struct body *take)
 {
@@ -56,8 +71,10 @@ post(void *sources, const struct message *message, struct body *take)
 void
 sources_scan(struct sources *self, const struct message_scan *m)
 {
+    const bool is_audit = m->depth == SCAN_KEYS && !m->throttled;
     const struct scan_source source = { self->host, source_primary(self, NULL), false,
-        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths, expect, post, NULL };
+        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths,
+        is_audit ? expect_for_audit : expect, post, NULL };
 
     scanner_control(&self->scanner, &source, m);
 }

@@ -104,6 +104,26 @@ may_free_versions(struct request *r, const struct envelope *envelope, const char
     return false;
 }
 
+/* Pass the request to the journal. Nobody reads the primary's manifest, so it goes as a whole. */
+static void
+prune_former_history(struct request *r, const struct envelope *envelope,
+    const struct message_prune_versions *m)
+{
+    struct report report;
+
+    if (m->before_ns != UINT64_MAX || m->uri.length > 0)
+        request_answer(r,
+            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+                "the primary keeps no versions. To see what it still has from its time as a "
+                "backup: knarr backup prune primary"),
+            &report);
+    else if (m->is_dry || may_free_versions(r, envelope, r->router->conf->primary.name))
+        send_journal(r->router,
+            &(struct message){ .tag = PRUNE_VERSIONS,
+                .prune_versions = { .id = r->number, .is_dry = m->is_dry } },
+            NULL);
+}
+
 /* Pass the request to a local backup, which answers with an ADMIN_RESPONSE. */
 void
 on_prune_versions(void *arg, struct envelope *envelope)
@@ -116,6 +136,10 @@ on_prune_versions(void *arg, struct envelope *envelope)
     char time[MOMENT_BYTES];
     struct report report;
 
+    if (r && view_is(m->backup, self->conf->primary.name)) {
+        prune_former_history(r, envelope, m);
+        return;
+    }
     if (!r || !is_backup(r, m->backup) || !request_optional_path(r, m->uri))
         return;
     while (!view_is(m->backup, backup->name))

@@ -46,6 +46,13 @@ was_emptied(struct request *r, const struct entry *old)
     return true;
 }
 
+/* Like verify_first(), for a file that nobody may have read since a promotion. */
+static bool
+verifies_promoted_first(struct request *r)
+{
+    return r->file.is_unverified && verify_first(r);
+}
+
 /*
  * Like verify_first(), for a file without block checksums. A change that reads only a part of the
  * file cannot give the journal a hash to compare.
@@ -53,7 +60,7 @@ was_emptied(struct request *r, const struct entry *old)
 static bool
 verifies_unchecked_first(struct request *r)
 {
-    return is_unchecked(r) && verify_first(r);
+    return (r->file.is_unverified || is_unchecked(r)) && verify_first(r);
 }
 
 /* Build a small file of `size` bytes from the old file, and from the new bytes at `head`. */
@@ -203,7 +210,7 @@ has_lost_upload(struct request *r)
 static void
 replace_attributes(struct request *r)
 {
-    if (recall(r) || was_emptied(r, &r->old))
+    if (recall(r) || verifies_promoted_first(r) || was_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {
         commit_rebuilt(r, PUT, 0, r->old.size);
@@ -214,6 +221,16 @@ replace_attributes(struct request *r)
         r->result_size = r->old.size;
         change_commit(r, CHMOD);
     }
+}
+
+/*
+ * The same before an append, unless the file was written since the start: a growing log would be read
+ * again for each line. That is safe, because the journal compares the hash of the old bytes anyway.
+ */
+static bool
+verifies_head_first(struct request *r)
+{
+    return r->old.mtime_ns / 1000000000 <= r->router->args->run && verifies_promoted_first(r);
 }
 
 static void
@@ -234,7 +251,8 @@ granted_write(struct request *r)
         return;
     }
     r->old = old;
-    if ((r->how == APPEND || r->how == AT_OFFSET) && (recall(r) || was_emptied(r, &old)))
+    if ((r->how == APPEND || r->how == AT_OFFSET) &&
+        (recall(r) || verifies_head_first(r) || was_emptied(r, &old)))
         return;
     if (r->how == AT_OFFSET && r->offset != old.size && verifies_unchecked_first(r))
         return;
@@ -446,7 +464,7 @@ move_file(struct request *r, const struct entry *from)
     r->mode = from->mode;
     if (r->file.content_id) {
         change_commit(r, RENAME);
-    } else if (was_emptied(r, from)) {
+    } else if (verifies_promoted_first(r) || was_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
         commit_rebuilt(r, RENAME, 0, from->size);
@@ -495,7 +513,7 @@ granted_mode(struct request *r)
     r->old = old;
     if (outcome != DONE)
         request_failed(r, outcome, &report);
-    else
+    else if (!verifies_promoted_first(r)) /* the scan passes over a file that changes */
         change_commit(r, CHMOD);
 }
 

@@ -144,11 +144,11 @@ read_by_reader(struct request *r)
         NULL);
 }
 
-/* Return true if the primary has the content, and the answer fits into the router's buffer. */
+/* Return true if the primary has trusted content, and the answer fits into the router's buffer. */
 static bool
 is_small_local_read(const struct request *r, const struct entry *entry)
 {
-    return r->file.content_id == 0 &&
+    return r->file.content_id == 0 && !r->file.is_unverified &&
         (r->length <= SMALL_READ_BYTES || entry->size <= SMALL_READ_BYTES);
 }
 

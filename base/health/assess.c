@@ -184,6 +184,9 @@ assess_primary(const struct health_facts *facts, struct health *health)
         add(health, HEALTH_UNLISTED_DIRECTORIES, "primary", NULL,
             "knarr has no permission to list some directories on the primary, so they are not "
             "backed up");
+    if (facts->is_unverified)
+        add(health, HEALTH_PRIMARY_UNVERIFIED, "primary", NULL,
+            "the primary's content is not verified yet, after its promotion");
     if (facts->has_unknown_redirects)
         add(health, HEALTH_REDIRECTS_UNKNOWN, "primary", NULL,
             "redirected files may be missing: a backup that stores them did not answer when the "

@@ -113,6 +113,7 @@ struct health_facts {
     bool is_full;
     const char *write_error;
     bool has_unlisted_directories, has_unknown_redirects;
+    bool is_unverified; /* no scan has read the content since a promotion */
     struct {
         const char *example, *backups; /* the URI of a file, and the backups with its content */
     } unreachable;

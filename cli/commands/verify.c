@@ -235,6 +235,7 @@ print_place(struct verify *self, const struct message_verified *m)
         json_view(&self->json, "findings", m->findings);
         json_view(&self->json, "advice", m->advice);
         json_flag(&self->json, "has_old_kit", m->has_old_kit);
+        json_number(&self->json, "old_history", m->old_history);
         json_close(&self->json, '}');
         return;
     }
@@ -242,6 +243,9 @@ print_place(struct verify *self, const struct message_verified *m)
         text_advice(stdout, "%.*s", VIEW(m->findings));
     if (m->advice.length > 0)
         text_advice(stdout, "%.*s: %.*s", VIEW(m->place), VIEW(m->advice));
+    if (m->old_history > 0)
+        text_advice(stdout, "%.*s: " OLD_HISTORY_ADVICE, VIEW(m->place), m->old_history,
+            m->old_history == 1 ? "" : "s");
     if (m->skipped.length > 0)
         text_advice(stdout, "%.*s: not scanned: %.*s", VIEW(m->place), VIEW(m->skipped));
     if (m->unseen.length > 0)
@@ -263,6 +267,7 @@ print_places(struct verify *self)
         if (message.tag == VERIFIED) {
             print_place(self, &message.verified);
             is_healthy &= message.verified.unseen.length == 0 &&
+                message.verified.old_history == 0 &&
                 (self->tree[0] || message.verified.findings.length == 0);
         }
     close_list(self);

@@ -17,6 +17,9 @@
 /* Beside the excerpt, gateways get shared memory of this size, for gateway/metrics/s3_requests.h. */
 enum { GATEWAY_COUNTERS_BYTES = 512 << 10 };
 
+/* While this file is in the workspace, only the server may read the primary's files. */
+#define UNVERIFIED_SIGN "/.knarr/unverified"
+
 /* For a server with curve_dir, in Z85.  Otherwise the texts are empty. */
 struct client_key {
     char server[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES], secret[CURVE_TEXT_BYTES];

@@ -9,11 +9,13 @@
 #include "base/names/uri.h"
 #include "base/sums/packed.h"
 #include "base/system/nofollow.h"
+#include "conf/gateway/excerpt.h"
 #include "gateway/gateway.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -28,6 +30,23 @@ direct_root(const struct conf *conf)
         conf->has_redirects || conf->has_read_backups || conf->cluster.name)
         return -1;
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
+}
+
+/* A promotion restarts the gateways, so once the sign is gone we need not look again. */
+bool
+direct_is_trusted(const struct conf *conf)
+{
+    static atomic_bool is_trusted;
+    struct stat found;
+    char *sign;
+
+    if (is_trusted)
+        return true;
+    sign = memory_print("%s" UNVERIFIED_SIGN, conf->workspace);
+    if (disk->statat(AT_FDCWD, sign, &found) != 0 && errno == ENOENT)
+        is_trusted = true;
+    free(sign);
+    return is_trusted;
 }
 
 /* Open a path of the primary.  Without a session, fail if a name in the path is not cached. */
@@ -85,7 +104,7 @@ direct_open(struct request *request, const char *uri, struct stat *stat)
     char path[PATH_BYTES_MAX + 1];
     int fd;
 
-    if (!find_path(request, uri, path))
+    if (!find_path(request, uri, path) || !direct_is_trusted(request->gateway->conf))
         return -1;
     /* A new access time would cost a write of the inode.  Only the file's owner may prevent that. */
     fd = open_path(request, path, TO_READ | O_NOATIME);

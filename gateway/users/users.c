@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "gateway/server/direct.h"
 
 #include <argon2.h>
 #include <fcntl.h>
@@ -42,7 +43,7 @@ collect(void *text, const void *bytes, size_t length, uint64_t size)
     return size <= FILE_BYTES_MAX;
 }
 
-/* Read a file through the server, because only the server can decrypt. */
+/* Read a file through the server, because only the server can decrypt and verify it. */
 static void
 read_from_server(const struct gateway *gateway, const char *path, struct bytes *text)
 {
@@ -66,7 +67,8 @@ read_users(const struct gateway *gateway, const char *account)
     struct bytes text = read_file(gateway->conf, path);
     json_t *users;
 
-    if (text.length > 0 && cipher_is_encrypted(bytes_view(&text)))
+    if (text.length > 0 &&
+        (cipher_is_encrypted(bytes_view(&text)) || !direct_is_trusted(gateway->conf)))
         read_from_server(gateway, path, &text);
     users = text.length ? json_loadb(text.at, text.length, 0, NULL) : NULL;
     bytes_free(&text);

@@ -56,6 +56,8 @@ struct journal {
     bool is_finishing;     /* the supervisor waits for the last checkpoint */
     bool is_broken;        /* see journal_break() */
     bool has_unknown_maps; /* a map may name files for which no target could be asked */
+    bool is_unverified;    /* see rows/unverified.h */
+    bool has_scan_gap;     /* the primary's running scan may miss such files, which have moved */
     enum config_apply_phase config_apply_phase;
 
     /* The private state of the parts, from the bottom up. */

@@ -26,6 +26,8 @@ decide_inspection(struct inspection_facts f)
         return f.is_file ? INSPECTION_COMPLETE : INSPECTION_KEEP_ROW;
     if (!f.is_file && f.is_adoption)
         return INSPECTION_REPORT_MISSING;
+    if (f.may_be_damaged)
+        return INSPECTION_REPORT_DAMAGED;
     return f.differs ? INSPECTION_NEW_VERSION : INSPECTION_COMPLETE;
 }
 

@@ -42,15 +42,17 @@ enum base_state decide_base(struct base_facts f);
  */
 
 struct inspection_facts {
-    bool is_uncertain; /* false: the row only lacks its hash */
-    bool is_file;      /* the primary has a file at the path */
-    bool is_adoption;  /* of a file that another program has changed */
-    bool differs;      /* from the row */
+    bool is_uncertain;   /* false: the row only lacks its hash */
+    bool is_file;        /* the primary has a file at the path */
+    bool is_adoption;    /* of a file that another program has changed */
+    bool differs;        /* from the row */
+    bool may_be_damaged; /* the primary is unverified, and only the hash differs */
 };
 
 enum inspection_action {
     INSPECTION_KEEP_ROW,
     INSPECTION_REPORT_MISSING, /* and keep the row */
+    INSPECTION_REPORT_DAMAGED, /* likewise */
     INSPECTION_COMPLETE,       /* at the same position */
     INSPECTION_NEW_VERSION,    /* the backups replace or remove their copies */
 };

@@ -33,6 +33,12 @@ journal_count_recoveries(struct catalog *catalog)
 }
 
 bool
+journal_is_unverified(struct catalog *catalog)
+{
+    return catalog_number(catalog, UNVERIFIED) > 0;
+}
+
+bool
 journal_has_folder_loss(struct catalog *catalog)
 {
     return catalog_has_numbers(catalog, FOLDER_LOSSES);

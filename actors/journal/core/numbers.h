@@ -18,8 +18,8 @@
 #define LOST "lost"               /* the last position before the last scan that replaces rows */
 #define IMPORTED "adopted"        /* 1: the last import was complete */
 #define PLAIN_UNTIL "plain_until" /* the time since which rows need MACs; 0: always */
+#define UNVERIFIED "unverified"   /* 1: see rows/unverified.h */
 #define NEXT_PAUSES "pause:"      /* and the name of a backup that the next start pauses */
-#define UNVERIFIED "unverified"   /* 1: nobody has read the files since a promotion after a loss */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
 

@@ -15,6 +15,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/unverified.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
@@ -96,6 +97,7 @@ collect_files(struct journal *self, struct collection *all)
     unsigned b;
 
     facts->has_unlisted_directories = journal_has_unlisted_directories(self->catalog);
+    facts->is_unverified = unverified_awaits_scan(self);
     facts->has_unknown_redirects = self->has_unknown_maps;
     if (redirected_find_unreachable(self, &all->unreachable)) {
         facts->unreachable.example = all->unreachable.uri;

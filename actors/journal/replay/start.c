@@ -12,6 +12,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/journal/rows/unverified.h"
 #include "backends/place/place.h"
 #include "base/disk.h"
 #include "base/log.h"
@@ -40,6 +41,8 @@ journal_expect_promoted(struct catalog *catalog, uint64_t passed_seq)
     catalog_note_number(catalog, NEXT_SCAN, SCAN_NONE);
     catalog_note_number(catalog, IMPORTED, 1);
     catalog_note_number(catalog, UNVERIFIED, 1);
+    catalog_scan_put(catalog, 0,
+        &(struct catalog_scan){ .has_ended = false }); /* of the old primary */
     feeds_compare_all(catalog);
 }
 
@@ -215,6 +218,8 @@ replay_open(struct journal *self, const struct journal_args *args, struct report
     outcome = open_directory(self, args->directory, report);
     if (outcome == DONE)
         outcome = open_rows(self, report);
+    if (outcome == DONE)
+        outcome = unverified_open(self, report);
     if (outcome == DONE)
         outcome = node_open(self, args->is_forced, report);
     if (outcome == DONE)

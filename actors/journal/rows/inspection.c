@@ -168,6 +168,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
     const bool is_file = found->kind == PUT;
     const bool is_other =
         is_file ? memcmp(row->hash, version.hash, sizeof row->hash) != 0 : found->kind != row->kind;
+    const struct fingerprint recorded = row_fingerprint(row);
     const bool has_other_time = is_file && !mtime_is_near(version.mtime_ns, row->mtime_ns);
     const enum inspection_action action = decide_inspection((struct inspection_facts){
         .is_uncertain = row->is_uncertain,
@@ -175,14 +176,16 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         .is_adoption =
             !is_file && catalog_finding_at(self->catalog, 0, row->path) == FINDING_CHANGED,
         .differs = is_other || has_other_time || row->mode != found->mode,
+        .may_be_damaged = self->is_unverified && is_file && is_other &&
+            fingerprint_fits(&recorded, version.size, version.mtime_ns),
     });
 
     if (action == INSPECTION_KEEP_ROW)
         return;
-    if (action == INSPECTION_REPORT_MISSING) {
-        row->is_uncertain = false; /* an adoption removes no copy */
+    if (action == INSPECTION_REPORT_MISSING || action == INSPECTION_REPORT_DAMAGED) {
+        row->is_uncertain = false; /* the backups keep their copies */
         catalog_row_put(self->catalog, row);
-        finding_note(self, 0, row->path, FINDING_MISSING, row->size);
+        finding_note(self, 0, row->path, is_file ? FINDING_DAMAGED : FINDING_MISSING, row->size);
         return;
     }
     if (is_other || row->mtime_ns != version.mtime_ns || !is_file)

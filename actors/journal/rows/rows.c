@@ -20,6 +20,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/unverified.h"
 #include "base/clock.h"
 
 #include <stdio.h>
@@ -211,6 +212,7 @@ rows_note(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     findings_follow(self, op);
+    unverified_follow(self, op);
     censuses_follow(self, op);
     if (op->kind != RELEASE || op->stamp.is_from_leader)
         self->newest_seq =

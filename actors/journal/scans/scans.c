@@ -10,6 +10,9 @@
  *
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Requests
  * cost money, so the scheduled scan of a bucket reads no content, and rarely the headers.
+ *
+ * An unverified primary (rows/unverified.h) gets its scheduled scan at once and with the content,
+ * whatever its kind and the interval are.
  */
 #include "actors/journal/scans/scans_internal.h"
 
@@ -18,6 +21,8 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/unverified.h"
+#include "backends/place/aside.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -115,6 +120,8 @@ save_progress(struct journal *self, unsigned place, const char *after)
 {
     struct catalog_scan saved = { clock_wall_ns() / 1000000000, true, "" };
 
+    if (place == 0 && self->has_scan_gap)
+        return;
     if (after) {
         load_schedule(self, place, &saved);
         strcpy(saved.after, after);
@@ -155,7 +162,7 @@ scheduled_depth(struct journal *self, unsigned place)
     const bool is_bucket =
         place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
 
-    if (!is_bucket)
+    if (!is_bucket || (place == 0 && unverified_awaits_scan(self)))
         return SCAN_CONTENT;
     return has_new_key_set(self, place) ? SCAN_KEYS : SCAN_ENTRIES;
 }
@@ -191,6 +198,7 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
 {
     struct scanning *scan = scanning_of(self, place);
 
+    self->has_scan_gap &= place > 0;
     scan->running = purpose;
     scan->ends_fill = awaits_first_scan(self, place);
     scan->order =
@@ -244,7 +252,8 @@ follow_schedule(struct journal *self, unsigned place)
     depth = scheduled_depth(self, place);
     scan->epoch = self->epoch;
     scan->due_ms = clock_ms();
-    if (interval_s > 0 && (age_s >= interval_s || saved.after[0])) {
+    if ((interval_s > 0 && (age_s >= interval_s || saved.after[0])) ||
+        (place == 0 && unverified_awaits_scan(self))) {
         LOG(INFO, "scan_begins", "place=%s after=%s", place_name(self, place),
             log_quote(saved.after));
         begin(self, place, SCHEDULED_SCAN, depth, saved.after);
@@ -296,6 +305,8 @@ scan_work(struct journal *self, unsigned place)
     } else if (scan->running == ASKED_SCAN &&
         clock_ms() > self->scans->verifying.asked_ms + ABANDONED_MS) {
         scan_give_up(self, place, "the client has stopped asking");
+    } else if (scan->running == SCHEDULED_SCAN && place == 0 && self->has_scan_gap) {
+        scan->running = NO_SCAN; /* and begins again from the saved path */
     }
     if (scan->running || place_unscanned_reason(self, place) || (feed && !feed->session.is_open))
         return UINT64_MAX;
@@ -322,6 +333,7 @@ scans_work(struct journal *self)
         first_ms = MIN(first_ms, MIN(due_ms, failover_ms));
     }
     remedies_work(self);
+    unverified_review(self);
     return first_ms;
 }
 
@@ -414,6 +426,8 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
             finding_note(self, place, path, kind, m->size);
         else
             note_on_primary(self, path, kind, m);
+    } else if (place == 0 && self->is_unverified && kind == FINDING_DAMAGED) {
+        journal_repair_primary(self, path); /* looks again, because no later scan may */
     }
 }
 
@@ -499,6 +513,13 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
     scan->running = NO_SCAN;
 }
 
+/* The scan of the primary reports no other internal paths (actors/reader/primary_scan.c). */
+static bool
+is_former_history(struct view path)
+{
+    return path_is_internal(path) && !path_overlaps(path, view_of(ASIDE_DIRECTORY));
+}
+
 static void
 take_report(struct journal *self, unsigned place, const struct message_scanned *m, struct view seen)
 {
@@ -508,6 +529,10 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
 
     while (message_next(&seen, &message) && message.tag == SEEN && !path_flaw(message.seen.path) &&
         message.seen.path.length > 1) {
+        if (place == 0 && is_former_history(message.seen.path)) {
+            history_count_key(self, &message.seen);
+            continue;
+        }
         snprintf(text, sizeof text, "%.*s", VIEW(message.seen.path));
         take_seen(self, place, text, &message.seen);
         scan->asked.plain_extras +=

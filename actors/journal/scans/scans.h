@@ -4,10 +4,11 @@
 /*
  * scans - looks for faults in each place, and acts on the findings (rows/findings.h).
  *
- *     scans.c         orders the scan of each place, and takes its reports
- *     extra_files.c   files that only a backup has
- *     remedies.c      repairs files, or adopts the files of other programs
- *     verify.c        a client's run of scans and remedies
+ *     scans.c            orders the scan of each place, and takes its reports
+ *     extra_files.c      files that only a backup has
+ *     former_history.c   what the primary still has from its time as a backup
+ *     remedies.c         repairs files, or adopts the files of other programs
+ *     verify.c           a client's run of scans and remedies
  */
 
 #include "actors/journal/core/context.h"
@@ -31,6 +32,9 @@ void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t s
 /* Drop the rows of the files that a recovery has missed, once no backup can have these files. */
 void extras_give_up_missing(struct journal *);
 void on_prune_files(void *, struct envelope *);
+
+/* former_history.c */
+void on_prune_history(void *, struct envelope *);
 
 /* remedies.c */
 void remedies_request(struct journal *, unsigned place); /* a pass over its findings */

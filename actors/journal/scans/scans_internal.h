@@ -26,6 +26,7 @@ struct scanning {
         bool is_open, is_bucket, has_old_kit;
         uint64_t files, bytes, keys[KEY_COUNTS];
         uint64_t plain_files, plain_versions, plain_extras; /* in an encrypted place */
+        uint64_t old_history;                               /* as in VERIFIED */
         char worker_config[256];                            /* as in SCANNED */
         struct report unseen;
     } asked;
@@ -67,6 +68,9 @@ scanning_of(struct journal *self, unsigned place)
 /* scans.c */
 void scan_ask(struct journal *, unsigned place, enum scan_depth);
 void scan_give_up(struct journal *, unsigned place, const char *reason);
+
+/* former_history.c: count a file that an audit has seen there. */
+void history_count_key(struct journal *, const struct message_seen *);
 
 /* remedies.c */
 enum outcome remedies_adopt(struct journal *, struct report *);

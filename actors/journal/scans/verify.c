@@ -238,7 +238,7 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
                        .verified = { view_of(place_name(self, place)), !is_over, asked->files,
                            asked->bytes, view_of(skipped ? skipped : ""), view_of(unseen.text),
                            view_of(findings), view_of(advice.text), asked->plain_files,
-                           asked->has_old_kit, asked->plain_extras } },
+                           asked->has_old_kit, asked->plain_extras, asked->old_history } },
         packed);
     free(findings);
     return 1 + pack_keys(self, asked, packed);

@@ -350,6 +350,16 @@ removed_backups(const struct conf *conf, const struct conf *next)
     return removed & conf_durable_receivers(conf);
 }
 
+static enum outcome
+refuse_while_unverified(const char *backup, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "the primary has not been verified and repaired since its promotion, so '%s' may have the "
+        "only good copy of a file. First run: knarr verify --repair. To remove the backup anyway: "
+        "knarr backup remove %s --force",
+        backup, backup);
+}
+
 /*
  * Count the files that lose their last backup. A disk that travels may lag for days without a
  * problem, so only its present files count.
@@ -361,6 +371,8 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
     struct uncovered files = { conf, next, .removed = removed_backups(conf, next) };
     uint64_t covered = 0; /* a backup without rules has all rows up to here */
 
+    if (files.removed != 0 && journal_is_unverified(catalog))
+        return refuse_while_unverified(conf->backups[__builtin_ctzll(files.removed)].name, report);
     if (files.removed == 0 || conf_durable_receivers(next) == 0)
         return DONE;
     for (unsigned b = 0; b < next->backup_count; b++) {

@@ -1,6 +1,6 @@
 /*
  * prune - lists and removes files that a backup has and the primary never had, and files that a
- * repair has set aside.
+ * repair has set aside. A promoted primary may also have a history from its time as a backup.
  */
 
 #include "base/clock.h"
@@ -30,6 +30,7 @@ find_down(void *context, const struct knarr_backup_status *status)
 
 struct extras {
     uint64_t unknown, versions, lost, set_aside;
+    uint64_t history_bytes;
     struct json json;
 };
 
@@ -41,6 +42,17 @@ is_prunable(const struct knarr_finding *file)
 
     return is_set_aside || strcmp(file->kind, "unknown") == 0 ||
         strcmp(file->kind, "bad_version") == 0;
+}
+
+static void
+print_json(struct json *json, const struct knarr_finding *file)
+{
+    json_open(json, NULL, '{');
+    json_text(json, "uri", file->uri);
+    json_text(json, "path", file->path);
+    json_text(json, "state", file->kind);
+    json_number(json, "size", file->size);
+    json_close(json, '}');
 }
 
 static bool
@@ -60,22 +72,18 @@ print_extra(void *context, const struct knarr_finding *file)
         self->unknown++;
     else
         self->set_aside++;
-    if (!options.json) {
+    if (options.json)
+        print_json(&self->json, file);
+    else
         text_line(stdout, "%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
-        return true;
-    }
-    json_open(&self->json, NULL, '{');
-    json_text(&self->json, "uri", file->uri);
-    json_text(&self->json, "path", file->path);
-    json_text(&self->json, "state", file->kind);
-    json_number(&self->json, "size", file->size);
-    json_close(&self->json, '}');
     return true;
 }
 
 static void
 print_sum(const struct extras *self, const char *name)
 {
+    char size[TEXT_FIELD_BYTES];
+
     if (self->set_aside > 0)
         text_advice(stdout,
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
@@ -95,9 +103,28 @@ print_sum(const struct extras *self, const char *name)
             "%" PRIu64
             " damaged among the kept versions. To give them up: knarr backup prune %s --yes",
             self->versions, name);
-    if (self->versions + self->unknown + self->lost + self->set_aside == 0)
+    if (self->history_bytes > 0)
+        text_advice(stdout,
+            "%s of history: the manifest and versions from the primary's time as a backup. Nothing "
+            "reads them. To remove them: knarr backup prune %s --yes",
+            size_text(self->history_bytes, size), name);
+    if (self->versions + self->unknown + self->lost + self->set_aside + self->history_bytes == 0)
         printf("There is nothing to prune on '%s'.\n", name);
     text_advice(stdout, "This list is from the last scan. For a new scan: knarr verify");
+}
+
+/* Measure or remove the former history of the primary. False: the failure is printed. */
+static bool
+prune_history(struct call *call, const char *name, bool is_dry, uint64_t *bytes)
+{
+    struct knarr_result result;
+
+    *bytes = 0;
+    if (strcmp(name, "primary") != 0)
+        return true;
+    if (knarr_prune_versions(call->knarr, name, NULL, UINT64_MAX, is_dry, &result) == KNARR_DONE)
+        *bytes = result.count;
+    return call_end(&result) == EXIT_DONE;
 }
 
 static enum exit_code
@@ -106,12 +133,20 @@ list_extras(struct call *call, const char *name)
     struct knarr_result result;
     struct extras list = { .json = { stdout, false } };
 
+    if (!prune_history(call, name, true, &list.history_bytes))
+        return EXIT_FAILED;
     if (!options.json) {
         knarr_status(call->knarr, NULL, NULL, find_down, NULL, call, &result);
         knarr_result_clear(&result);
     }
     if (options.json)
         json_open(&list.json, NULL, '[');
+    if (options.json && list.history_bytes > 0)
+        print_json(&list.json,
+            &(struct knarr_finding){ .kind = "history",
+                .path = "/",
+                .uri = "/",
+                .size = list.history_bytes });
     if (knarr_findings(call->knarr, name, print_extra, &list, &result) == KNARR_DONE &&
         !options.json)
         print_sum(&list, name);
@@ -132,7 +167,7 @@ count_prunable(void *count, const struct knarr_finding *file)
  * list when its removal is durable.
  */
 static enum exit_code
-remove_extras(struct call *call, const char *name)
+remove_extras(struct call *call, const char *name, uint64_t history_bytes)
 {
     enum { POLL_MS = 50, STUCK_MS = 15000 };
     struct knarr_result result;
@@ -156,10 +191,25 @@ remove_extras(struct call *call, const char *name)
             left, files, name);
     if (options.json)
         printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
-    else
+    else if (files > 0 || history_bytes == 0)
         printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file was" : "files were",
             name);
     return EXIT_DONE;
+}
+
+/* Only the server's owner may remove a history, so don't ask for that unless there is one. */
+static enum exit_code
+remove_all(struct call *call, const char *name)
+{
+    char size[TEXT_FIELD_BYTES];
+    uint64_t bytes;
+
+    if (!prune_history(call, name, true, &bytes) ||
+        (bytes > 0 && !prune_history(call, name, false, &bytes)))
+        return EXIT_FAILED;
+    if (bytes > 0 && !options.json)
+        printf("Removed %s of history from the primary.\n", size_text(bytes, size));
+    return remove_extras(call, name, bytes);
 }
 
 static enum exit_code
@@ -197,7 +247,7 @@ run_backup_prune(struct call *call)
         return call_usage(call, "a PATH needs --versions-before");
     if (!call_connect(call))
         return call->status;
-    return options.yes ? remove_extras(call, call->arguments[0])
+    return options.yes ? remove_all(call, call->arguments[0])
                        : list_extras(call, call->arguments[0]);
 }
 

@@ -100,6 +100,8 @@ find_obstacle(const struct conversion *self, const struct conf_backend *backup,
     if (m->plain > 0)
         return memory_print("%" PRIu64 " file%s still plain", m->plain,
             m->plain == 1 ? " is" : "s are");
+    if (m->old_history > 0)
+        return memory_print(OLD_HISTORY_ADVICE, m->old_history, m->old_history == 1 ? "" : "s");
     if (backup && !backup->receives && self->conf->allows_plain)
         return memory_print("receives no writes, and so stays plain. To keep it so: knarr config "
                             "set backup.%s.encryption.enabled false",
@@ -117,6 +119,7 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
 
     audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);
     audit->has_open_plain |= backup && backup->receives && !*unseen && m->plain > 0;
+    audit->has_old_history |= m->old_history > 0;
     audit->is_complete &= !obstacle;
     audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
     if (strstr(unseen, "is paused") && !self->is_rotation)

@@ -131,8 +131,13 @@ print_places(const struct conversion *self, const struct audit *audit)
 }
 
 static enum exit_code
-print_end(const struct conversion *self, bool is_complete)
+print_end(const struct conversion *self, const struct audit *audit, bool is_complete)
 {
+    if (audit->has_old_history) {
+        call_notice("not finished, because the primary's former history lacks the current key. To "
+                    "give it up: knarr backup prune primary --yes. Then run: knarr key encrypt");
+        return self->is_rotation ? EXIT_DONE : EXIT_FAILED;
+    }
     if (is_complete && !self->conf->allows_plain) {
         puts("Done. The server accepts only encrypted files.");
         return EXIT_DONE;
@@ -174,7 +179,7 @@ convert_and_finish(struct conversion *self)
     may_finish = is_complete || (is_forced && !audit.has_open_plain);
     if (self->conf->allows_plain && may_finish && !change_settings(self, false))
         return call_failed("not finished; remove the cause, and run again: knarr key encrypt");
-    return print_end(self, is_complete);
+    return print_end(self, &audit, is_complete);
 }
 
 /*
@@ -200,7 +205,7 @@ encrypt_all(struct conversion *self)
             code = convert_and_finish(self);
         } else {
             print_places(self, &audit);
-            code = print_end(self, audit.is_complete);
+            code = print_end(self, &audit, audit.is_complete);
         }
     }
     free(audit.text);

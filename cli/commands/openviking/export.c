@@ -12,12 +12,15 @@
 #include "base/memory.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
+#include "conf/places.h"
 #include "conf/policy.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 enum { PAGE_ROWS = 1024, ACCOUNTS_BYTES_MAX = 64 << 20 };
 
@@ -77,6 +80,10 @@ check_stop(struct exporting *self, struct report *report)
             "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
             "openviking export` again. To give the files up, remove " LOST_MAP_NAME
             " from their directories before the start");
+    if (journal_is_unverified(self->catalog))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the primary has not been verified since its promotion. Start knarr, run `knarr verify "
+            "--repair`, stop knarr, and run `knarr openviking export` again");
     return has_run || !journal_has_stopped_cleanly(self->catalog) ? refuse_unfinished(report)
                                                                   : DONE;
 }
@@ -273,6 +280,25 @@ print_result(const struct exporting *self)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+/* Refuse a primary on a disk that OpenViking would not find. A symbolic link is enough. */
+static enum outcome
+check_directory(const struct conf *conf, struct report *report)
+{
+    char *usual = places_below(conf->workspace, "viking");
+    enum outcome outcome = DONE;
+    struct stat wanted, found;
+
+    if (!conf->primary.bucket && stat(conf->primary.place, &found) == 0 &&
+        (stat(usual, &wanted) != 0 || wanted.st_dev != found.st_dev ||
+            wanted.st_ino != found.st_ino))
+        outcome = report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "OpenViking looks for its files in %.150s, but the primary is in %.150s. Make that "
+            "path a symbolic link to the primary; if a backup is there, move it away first",
+            usual, conf->primary.place);
+    free(usual);
+    return outcome;
+}
+
 static enum outcome
 run(struct exporting *self, struct report *report)
 {
@@ -292,6 +318,8 @@ run(struct exporting *self, struct report *report)
         outcome = catalog_open(&self->catalog, self->workspace.directory, report);
     if (outcome == DONE)
         outcome = open_primary(self, report);
+    if (outcome == DONE)
+        outcome = check_directory(conf, report);
     if (outcome == DONE)
         outcome = check_stop(self, report);
     if (outcome == DONE)

@@ -88,6 +88,9 @@ only_an_uncertain_row_follows_the_primary(void)
         { "an adoption removes no copy",
             { .is_uncertain = true, .is_adoption = true, .differs = true },
             INSPECTION_REPORT_MISSING },
+        { "a failed change makes no damage on a promoted primary right",
+            { .is_uncertain = true, .is_file = true, .differs = true, .may_be_damaged = true },
+            INSPECTION_REPORT_DAMAGED },
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
