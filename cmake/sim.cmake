@@ -8,6 +8,9 @@ target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/p
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=redirected_check) # tests/sim/checks/releases.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point) # tests/sim/past/ledger.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/checks/points.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end) # tests/sim/promotions/planned.c
+target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c
+  -Wl,--wrap=sender_is_owner,--wrap=program_beside,--wrap=restart_execute)
 
 function(simulation name part)
   set(test ${KNARR_TEST_PREFIX}sim/${name})
@@ -39,6 +42,7 @@ scenario(paths 300)
 scenario(groups 150)
 scenario(returns 100)
 scenario(losses 200)
+scenario(promotions 200)
 scenario(history 60)
 scenario(history-keys 60)
 scenario(history-logs 60)
@@ -52,6 +56,7 @@ else()
   simulation(first_groups quick knarr-sim --scenario groups --seeds 10 --from 1)
   simulation(first_returns quick knarr-sim --scenario returns --seeds 10 --from 1)
   simulation(first_losses quick knarr-sim --scenario losses --seeds 20 --from 1)
+  simulation(first_promotions quick knarr-sim --scenario promotions --seeds 15 --from 1)
   simulation(more_fixed_seeds sim knarr-sim --seeds 420 --from 81)
   simulation(fresh_seeds sim ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 2000)
 endif()

@@ -19,6 +19,7 @@
 #include "tests/sim/operator.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/pieces.h"
+#include "tests/sim/promotions/planned.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
@@ -189,6 +190,10 @@ read_file(struct client *client, const struct action *action, uint64_t id)
 static void
 reload(void (*change)(struct settings *, uint64_t), uint64_t amount)
 {
+    if (planned_is_switching())
+        return;
+    world->needs_config_apply |= world->settings.vacant != 0;
+    world->settings.vacant = 0;
     change(&world->settings, amount);
     world->has_other_conf = true;
     world->needs_config_apply |= change != settings_change;
@@ -199,7 +204,7 @@ reload(void (*change)(struct settings *, uint64_t), uint64_t amount)
 static void
 do_fault(const struct client *client, const struct action *action)
 {
-    struct device *device = sim_device(action->device);
+    struct device *device = sim_device(world->settings.devices[action->device]);
     const uint64_t until_ns = sim_now_ns() + action->lasts_ms * MS_NS;
 
     if (action_strikes_device(action) && device->bad_until_ns <= sim_now_ns())
@@ -232,6 +237,7 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_ROT: rot_strike(action->device, action->amount); return;
     case ACTION_LOSS: losses_plan(action->amount); return;
     case ACTION_UNPLUG: losses_plan_unplug(action->device); return;
+    case ACTION_PROMOTE: planned_begin(action->amount); return;
     case ACTION_BLOCK: device->failing_name = strrchr(action->step.path, '/') + 1; break;
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;
@@ -255,7 +261,7 @@ do_fault(const struct client *client, const struct action *action)
     if (device->slow_ns < world->settings.fault_ns)
         device->slow_ns = world->settings.fault_ns;
     device->bad_until_ns = until_ns;
-    device->bad_part = action->device == 0 ? "/viking" : NULL;
+    device->bad_part = device == sim_device(0) ? "/viking" : NULL;
     world->may_end_itself |= action->device == 0;
 }
 
@@ -334,7 +340,9 @@ run_operator(struct client *operator)
 {
     uint64_t pause_ms = POLL_MS;
 
-    if (!world->is_calm && are_all_done()) {
+    if (planned_is_under_way()) {
+        planned_poll();
+    } else if (!world->is_calm && are_all_done()) {
         operator_begin();
         pause_ms += world->settings.late_ms; /* late requests of clients that left */
     } else if (world->is_settled) {
@@ -374,7 +382,7 @@ on_answer(const struct client *client, const struct message_answer *m)
 static bool
 is_rotten(struct view source)
 {
-    return source.length == 2 && source.at[0] == 'b' && (world->rotten >> (source.at[1] - '0') & 1);
+    return world->rotten >> settings_backup_of(source) & 1;
 }
 
 /*
@@ -418,7 +426,7 @@ clients_on_reply(struct view peer, struct envelope *envelope)
     if (m->tag == WELCOME) {
         set_state(client, IDLE, 0);
     } else if (client == &clients[OPERATOR]) {
-        operator_receive(envelope);
+        (planned_is_under_way() ? planned_receive : operator_receive)(envelope);
     } else if (client->state == WAITING && is_reply_to(m, client->action + 1)) {
         if (m->tag == ANSWER)
             on_answer(client, &m->answer);
@@ -449,6 +457,8 @@ act(struct client *client)
     case IDLE:
         if (client == &clients[OPERATOR])
             run_operator(client);
+        else if (planned_is_preparing() && random_chance(&world->random, 900))
+            set_state(client, IDLE, POLL_MS); /* save some actions for the switch itself */
         else
             do_next(client);
         break;

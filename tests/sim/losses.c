@@ -5,9 +5,12 @@
 #include "actors/server/serve.h"
 #include "tests/history/recovery_point.h"
 #include "tests/history/replay/loss.h"
+#include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
+#include "tests/sim/promotions/planned.h"
+#include "tests/sim/promotions/takeover.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
 
@@ -18,14 +21,13 @@
 #include <jansson.h>
 #include <sys/param.h>
 
-#define WORKSPACE "/d0/data"
-#define STATE WORKSPACE "/.knarr"
-
 struct noted_loss {
     struct loss loss; /* first: coverage() gets a pointer to it */
     struct settings settings;
     unsigned seen; /* a bit for each backup */
     bool have_rules_changed;
+    bool keeps_catalog; /* the primary was on another disk */
+    struct takeover takeover;
 };
 
 static struct {
@@ -64,6 +66,26 @@ move(const char *from, const char *to)
     sim_disk_at_change = at_change;
 }
 
+static void
+discard(const char *directory, unsigned device)
+{
+    char lost[32];
+
+    snprintf(lost, sizeof lost, "/d%u/lost%u", device, ++self->count);
+    move(directory, lost);
+}
+
+static void
+discard_files(unsigned place)
+{
+    const unsigned device = world->settings.devices[place];
+
+    if (settings_is_in_bucket(&world->settings, place))
+        objects_remove_all(device);
+    else
+        discard(settings_root(&world->settings, place), device);
+}
+
 /* ---- backups that are away ------------------------------------------------------------------ */
 
 void
@@ -75,10 +97,10 @@ losses_plan_unplug(unsigned backup)
 static void
 set_plugged(unsigned backup, bool is_plugged)
 {
-    char place[16], shelf[16];
+    const char *place = settings_root(&world->settings, backup);
+    char shelf[16];
 
-    snprintf(place, sizeof place, "/d%u/copy", backup);
-    snprintf(shelf, sizeof shelf, "/d%u/shelf", backup);
+    snprintf(shelf, sizeof shelf, "/d%u/shelf", world->settings.devices[backup]);
     sim_trace("b%u is %s", backup, is_plugged ? "plugged in" : "unplugged");
     move(is_plugged ? shelf : place, is_plugged ? place : shelf);
     world->unplugged ^= 1U << backup;
@@ -156,9 +178,10 @@ survey_backups(struct noted_loss *noted)
         struct snapshot seen = { 0 };
         const struct snapshot_entry *point;
 
-        if (settings_is_in_memory(&world->settings, b))
+        if ((world->settings.in_memory | world->settings.vacant) >> b & 1)
             continue;
-        if (self->absences[b].since_ns > 0) {
+        if (self->absences[b].since_ns > 0 ||
+            (noted->takeover.without | world->unlisted) >> b & 1) {
             noted->loss.unseen++;
             continue;
         }
@@ -178,6 +201,7 @@ choose_kind(struct noted_loss *noted, enum end end)
     const bool is_disk_sound = end != END_CUT && !world->may_end_itself;
 
     noted->loss.keeps_files = self->chance % 3 == 0 && is_disk_sound;
+    noted->keeps_catalog = self->chance % 3 == 1 && noted->takeover.backup > 0;
     noted->loss.is_consistent = self->chance / 3 % 3 == 0 && !(world->may_give_up & noted->seen);
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
@@ -207,13 +231,41 @@ has_marker(unsigned backup)
 }
 
 static void
+discard_lost(const struct noted_loss *noted)
+{
+    const struct settings *settings = &world->settings;
+    const bool is_in_workspace = settings->devices[0] == 0 && !settings_is_in_bucket(settings, 0);
+
+    if (is_in_workspace && !noted->loss.keeps_files && !noted->keeps_catalog) {
+        discard(SIM_WORKSPACE, 0);
+        return;
+    }
+    if (!noted->keeps_catalog)
+        discard(SIM_STATE, 0);
+    if (!noted->loss.keeps_files)
+        discard_files(0);
+}
+
+/* A promotion refuses unless the operator names each backup that it cannot read. */
+static void
+prepare_takeover(struct takeover *takeover)
+{
+    for (unsigned b = 1; b <= world->settings.known_backups; b++)
+        if (world->unplugged >> b & 1 || !has_marker(b))
+            takeover->without |= 1U << b;
+    takeover_prepare(takeover);
+}
+
+static void
 lose(enum end end)
 {
     struct noted_loss *noted = arena_new(sizeof *noted);
-    char lost[32];
 
     *noted = (struct noted_loss){ { .coverage = coverage }, world->settings,
-        .have_rules_changed = world->needs_config_apply };
+        .have_rules_changed = world->needs_config_apply,
+        .takeover = takeover_choose(self->chance) };
+    if (noted->takeover.backup == 0 && settings_is_in_bucket(&world->settings, 0))
+        return; /* worlds do not recover into a bucket */
     survey_backups(noted);
     if (noted->loss.point_seq <= self->recovered_seq)
         return; /* there is no backup to speak of */
@@ -225,11 +277,15 @@ lose(enum end end)
     for (unsigned b = 1; b <= world->settings.known_backups; b++)
         if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b))
             self->excused |= 1U << b;
+    self->excused |= noted->takeover.without | world->unlisted;
     sim_trace("LOST: the %s; the newest recovery point is %" PRIu64 "%s",
-        noted->loss.keeps_files ? "catalog" : "primary", noted->loss.point_seq,
-        noted->loss.is_consistent ? ", and the operator wants it" : "");
-    snprintf(lost, sizeof lost, "/d0/lost%u", ++self->count);
-    move(noted->loss.keeps_files ? STATE : WORKSPACE, lost);
+        noted->loss.keeps_files    ? "catalog"
+            : noted->keeps_catalog ? "files"
+                                   : "primary",
+        noted->loss.point_seq, noted->loss.is_consistent ? ", and the operator wants it" : "");
+    discard_lost(noted);
+    if (noted->takeover.backup > 0)
+        prepare_takeover(&noted->takeover);
     self->pending = noted;
     world->may_be_contradicted = ~0U;
     *self->logs = '\0';
@@ -269,7 +325,7 @@ read_recovered_seq(void)
     struct report report;
     uint64_t seq = 0;
 
-    if (catalog_open(&catalog, STATE, &report) == DONE)
+    if (catalog_open(&catalog, SIM_STATE, &report) == DONE)
         seq = catalog_checkpoint_seq(catalog);
     catalog_close(&catalog);
     return seq;
@@ -281,9 +337,19 @@ losses_recover(struct conf *conf)
     struct recovery_options options = { .backup = "",
         .is_consistent = self->pending->loss.is_consistent,
         .show = on_summary };
+    struct takeover *takeover = &self->pending->takeover;
+    const struct settings *settings = &world->settings;
     struct report report;
+    const enum outcome outcome = takeover->backup > 0
+        ? takeover_run(takeover, conf, &options, &report)
+        : serve_recovery(conf, &options, &report);
 
-    if (serve_recovery(conf, &options, &report) != DONE)
+    if (outcome != DONE && takeover->backup > 0 && settings->in_buckets &&
+        settings->request_faults &&
+        (report.cause == CAUSE_NETWORK || report.cause == CAUSE_TIMEOUT ||
+            report.cause == CAUSE_BUSY))
+        run_end(END_SELF); /* the operator repeats the command */
+    if (outcome != DONE)
         world_fail("recovery", "%s", report.text);
     sim_disk_at_change = NULL;
     self->recovered_seq = read_recovered_seq();
@@ -296,7 +362,7 @@ losses_before_cut(void)
     const size_t length = strlen(self->logs);
     struct bytes log = { 0 };
 
-    if (self->pending && sim_disk_read(STATE "/" RECOVERY_LOG, &log) && log.length > 0)
+    if (self->pending && sim_disk_read(SIM_STATE "/" RECOVERY_LOG, &log) && log.length > 0)
         snprintf(self->logs + length, sizeof self->logs - length, "%.*s\n", VIEW(bytes_view(&log)));
     bytes_free(&log);
 }
@@ -317,12 +383,24 @@ read_named(const char *start, struct snapshot *kept)
     world_keep(kept, &named);
 }
 
+/* A promotion never reads the old primary, so the operator may wipe it and use it for a backup. */
+static void
+end_takeover(struct noted_loss *noted)
+{
+    if (noted->loss.keeps_files)
+        discard_files(0);
+    noted->loss.keeps_files = false;
+    takeover_conclude(&noted->takeover);
+}
+
 static void
 end_recovery(void)
 {
     struct loss *loss = &self->pending->loss;
     struct snapshot recovered = { 0 };
 
+    if (self->pending->takeover.backup > 0)
+        end_takeover(self->pending);
     read_named("returned\tviking:/", &loss->returned);
     read_named("missing\tviking:/", &loss->missing);
     inspect_snapshot(0, &recovered);
@@ -362,6 +440,8 @@ losses_after_run(enum end end)
             end_recovery();
         return;
     }
+    if (planned_is_switching())
+        return;
     note_absences();
     if (self->is_planned && !world->is_calm)
         lose(end);

@@ -38,6 +38,7 @@ struct options {
 struct totals {
     uint64_t runs, failures, sum;
     double simulated_s;
+    struct promotion_counts promotions;
 };
 
 static void
@@ -82,6 +83,8 @@ run(struct options *options, struct totals *totals)
     totals->runs++;
     totals->sum = totals->sum * 31 + sim_sum();
     totals->simulated_s += (double) sim_now_ns() / 1e9;
+    totals->promotions.planned += world->promotions.planned;
+    totals->promotions.after_loss += world->promotions.after_loss;
     if (is_good)
         return;
     totals->failures++;
@@ -247,6 +250,9 @@ main(int argc, char **argv)
         printf("%u runs, %" PRIu64 " turns, at rest after %" PRIu64
                " ms, %zu messages waited at most\n",
             world->runs, world->turns, world->catch_up_ms, world->mail_peak);
+    if (totals.promotions.planned + totals.promotions.after_loss > 0)
+        printf("%" PRIu64 " planned promotions, and %" PRIu64 " after a loss\n",
+            totals.promotions.planned, totals.promotions.after_loss);
     printf("sum %016" PRIx64 "\n", totals.sum); /* of all messages and their times */
     printf("%" PRIu64 " worlds, %" PRIu64 " broken; %.2f simulated hours in %ld s\n", totals.runs,
         totals.failures, totals.simulated_s / 3600, (long) (time(NULL) - began));

@@ -5,6 +5,7 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/losses.h"
+#include "tests/sim/promotions/planned.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
@@ -176,7 +177,7 @@ static bool
 accept_backup(const struct message_lag *lag)
 {
     static uint64_t next_ns; /* one reload at a time */
-    const unsigned backup = (unsigned) (lag->backup.at[1] - '0');
+    const unsigned backup = settings_backup_of(lag->backup);
     const bool is_ahead =
         memmem(lag->reason.at, lag->reason.length, "backup accept", strlen("backup accept"));
 
@@ -348,7 +349,10 @@ check_verified(struct view places)
                 m.counter.value, VIEW(m.counter.subject));
     }
     check_config_applied();
-    begin_readback();
+    if (!world->has_other_conf && planned_begin_at_rest())
+        begin_task(AWAITING);
+    else
+        begin_readback();
 }
 
 static void

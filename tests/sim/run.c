@@ -16,6 +16,7 @@
 #include "tests/sim/disk/vfs.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/openviking.h"
+#include "tests/sim/promotions/planned.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/workers.h"
@@ -54,9 +55,9 @@ static void
 sample_point(const char *path)
 {
     static unsigned changes;
-    unsigned backup;
+    const unsigned backup = settings_place_of(&world->settings, path);
 
-    if (sscanf(path, "/d%u/", &backup) == 1 && backup > 0 && ++changes % SAMPLE_CHANGES == 0)
+    if (backup > 0 && ++changes % SAMPLE_CHANGES == 0)
         world_capture_points(1U << backup);
 }
 
@@ -67,6 +68,7 @@ at_change(const char *call, const char *path)
     sim_sum_add(view_of(path));
     sim_trace("           %s %s", call, path);
     last_copy_check(call, path);
+    planned_check_change(call, path);
     sample_point(path);
     workers_change();
     if (world->changes_left == 0 || --world->changes_left > 0)
@@ -113,21 +115,23 @@ may_lose_primary(void)
 {
     const struct settings *settings = &world->settings;
 
-    return world->may_end_itself ||
+    return world->may_end_itself || planned_may_fail() ||
         (settings_is_in_bucket(settings, 0) && settings->request_faults && !world->is_calm);
 }
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
-static struct conf *
-read_conf(void)
+struct conf *
+run_read_conf(const char *path)
 {
     struct conf_problems problems = { 0 };
     struct conf *conf = NULL;
 
-    if (conf_load(&conf, "/d0/ov.conf", &problems) != DONE)
+    if (conf_load(&conf, path, &problems) != DONE)
         world_fail("conf", "%s", problems.count ? problems.at[0].text : "it cannot be read");
     conf_problems_free(&problems);
+    if (!conf)
+        run_end(END_BROKEN);
     return conf;
 }
 
@@ -161,15 +165,14 @@ run_server(void)
     clients_start();
     workers_start();
     log_setup(sim_traces ? LEVEL_DEBUG : LEVEL_ERROR, 0);
-    conf = read_conf();
-    if (!conf)
-        run_end(END_BROKEN);
     if (losses_need_recovery())
-        losses_recover(conf);
+        losses_recover(run_read_conf(SIM_CONF));
+    planned_before_start();
+    conf = run_read_conf(SIM_CONF);
     if (world->is_openviking_next)
         openviking_run(conf);
     world_record("m %" PRIu64 " start\n", sim_now_ns());
-    outcome = serve(&conf, (struct serve_options){ .named = "/d0/ov.conf" }, &report);
+    outcome = serve(&conf, (struct serve_options){ .named = SIM_CONF }, &report);
     conf_free(&conf);
     sim_trace("the server ended: %s", outcome == DONE ? "on request" : report.text);
     if (outcome != DONE && !may_lose_primary())

@@ -9,6 +9,7 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/past/past.h"
+#include "tests/sim/promotions/planned.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
 
@@ -42,19 +43,26 @@ world_note_run_ended(void)
 }
 
 void
-world_write_conf(void)
+world_write_file(const char *path, const char *text)
 {
     void (*const at_change)(const char *, const char *) = sim_disk_at_change;
-    char *text = settings_conf(&world->settings);
     int fd;
 
-    world->away |= world_unconfigured_backups();
     sim_disk_at_change = NULL;
-    fd = sim_disk.openat(AT_FDCWD, "/d0/ov.conf", O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    fd = sim_disk.openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     sim_disk.pwrite(fd, text, strlen(text), 0);
     sim_disk.sync(fd);
     sim_disk.close(fd);
     sim_disk_at_change = at_change;
+}
+
+void
+world_write_conf(void)
+{
+    char *text = settings_conf(&world->settings);
+
+    world->away |= world_unconfigured_backups();
+    world_write_file(SIM_CONF, text);
     free(text);
 }
 
@@ -74,9 +82,11 @@ world_new(uint64_t seed, uint64_t order, const struct scenario *scenario)
     for (unsigned i = 0; i < DEVICES_MAX; i++)
         sim_device(i)->is_ordered = world->script.settings.has_ordered_disks;
     world->settings = world->script.settings;
+    world->had_bucket_primary = settings_is_in_bucket(&world->settings, 0);
     objects_new();
     past_new();
     losses_new();
+    planned_new();
     world_write_conf();
     sim_disk_sync_all();
 }
@@ -104,21 +114,11 @@ new_capture(void)
     return capture;
 }
 
-/*
- * Remove the set-aside files from a snapshot.  No client wrote the name of a version that was set
- * aside.  At the end, `prune` must remove it.
- */
-static void
-drop_set_aside(struct snapshot *seen)
+/* No client wrote the name of a version that was set aside. At the end, `prune` must remove it. */
+static bool
+is_set_aside(const char *path)
 {
-    size_t count = 0;
-
-    for (size_t i = 0; i < seen->count; i++)
-        if (strstr(seen->at[i].path, ASIDE_INFIX))
-            free(seen->at[i].path);
-        else
-            seen->at[count++] = seen->at[i];
-    seen->count = count;
+    return strstr(path, ASIDE_INFIX);
 }
 
 static void
@@ -128,7 +128,7 @@ take_snapshot(unsigned place, struct snapshot *copy)
 
     inspect_snapshot(place, &seen);
     if (place > 0) {
-        drop_set_aside(&seen);
+        inspect_drop(&seen, is_set_aside);
         inspect_recovery_point(place, &seen);
     }
     world_keep(copy, &seen);

@@ -18,7 +18,9 @@
 
 #define SIM_TOP "w" /* clients work only below this directory */
 #define SIM_PREFIX "/default/resources/" SIM_TOP
-#define SIM_PRIMARY "/d0/data/viking"
+#define SIM_CONF "/d0/ov.conf"
+#define SIM_WORKSPACE "/d0/data"
+#define SIM_STATE SIM_WORKSPACE "/.knarr"
 
 enum { FAULT_NAME_BYTES = 64, COMPLAINT_BYTES = 2048 };
 
@@ -38,6 +40,10 @@ struct capture {
     uint64_t away_until_ns[SCRIPT_BACKUPS_MAX]; /* as in struct observation */
 };
 
+struct promotion_counts {
+    uint64_t planned, after_loss;
+};
+
 struct simulation {
     struct script script;
     struct settings settings; /* as the operator wants them now */
@@ -55,11 +61,14 @@ struct simulation {
     unsigned may_give_up; /* a bit for each backup that has been full, or has refused a COPY */
     unsigned may_be_contradicted; /* likewise: has its point from before a recovery or an import */
     unsigned locked_out;          /* a bit for each backup with files whose root key is deleted */
+    unsigned unlisted;            /* a bit for each former primary that has no recovery point yet */
     struct {
         bool exists;
         uint64_t seq;
     } points[1 + SCRIPT_BACKUPS_MAX]; /* the recovery point that each backup has saved last */
     bool has_clock_gone_back;
+    bool had_bucket_primary; /* at any time, so a failed change may be half done */
+    struct promotion_counts promotions;
     size_t next_action;
     struct random random; /* for every choice outside the script */
     char *history;        /* lines, see tests/history/history.h */
@@ -107,7 +116,8 @@ void world_capture_caches(void); /* while a server runs */
 void world_keep(struct snapshot *, struct snapshot *seen);
 /* Write the configuration as the operator. No crash tears the file. */
 void world_write_conf(void);
-unsigned world_unconfigured_backups(void); /* a bit for each */
+void world_write_file(const char *path, const char *text); /* likewise */
+unsigned world_unconfigured_backups(void);                 /* a bit for each */
 void world_note_run_ended(void);
 bool end_is_known(int status);
 
@@ -119,9 +129,11 @@ struct view;
 struct envelope;
 void clients_on_reply(struct view peer, struct envelope *);
 
-/* run.c: ends the process */
+/* run.c */
 noreturn void run_server(void);
 noreturn void run_end(enum end);
+struct conf;
+struct conf *run_read_conf(const char *path); /* a wrong file ends the run */
 
 /* final.c: after the last run */
 void final_check(void);

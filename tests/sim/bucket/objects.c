@@ -72,6 +72,13 @@ objects_remove(unsigned place, const char *key)
         DL_DELETE(buckets->first[place], object);
 }
 
+void
+objects_remove_all(unsigned place)
+{
+    buckets->first[place] = NULL;
+    buckets->uploads[place] = NULL;
+}
+
 struct object *
 objects_make(unsigned place, const char *key)
 {

@@ -41,6 +41,7 @@ struct object *objects_find_version(unsigned place, const char *key, const char 
 /* Create an empty object.  Replace any object with this key. */
 struct object *objects_make(unsigned place, const char *key);
 void objects_remove(unsigned place, const char *key);
+void objects_remove_all(unsigned place);
 void object_label(struct object *, const char *name, const char *value);
 const char *object_value(const struct object *, const char *label); /* or NULL */
 

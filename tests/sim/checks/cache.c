@@ -10,16 +10,15 @@ static const struct backend_kind *
 open_store(unsigned backup, struct backend **opened)
 {
     const struct backend_kind *kind = backend_kind_find("memory");
-    char name[8];
+    const struct backup_name name = settings_name(&world->settings, backup);
     const struct backend_args args = {
-        .name = name,
-        .place = name,
+        .name = name.text,
+        .place = name.text,
         .max_bytes = world->settings.cache_bytes,
         .is_reader = true,
     };
     struct report report;
 
-    snprintf(name, sizeof name, "b%u", backup);
     kind->open(opened, &args, &report);
     return kind;
 }

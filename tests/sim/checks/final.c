@@ -204,7 +204,7 @@ final_check(void)
     if (sim_traces)
         fputs(world->history, stderr);
     replay_start(&replay, history, &violations);
-    replay.may_be_half = settings_is_in_bucket(&world->settings, 0);
+    replay.may_be_half = world->had_bucket_primary;
     for (const struct capture *capture = world->captures; capture; capture = capture->next)
         if (capture->kind == CAPTURE_STILL)
             check_capture(&replay, capture);

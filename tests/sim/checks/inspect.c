@@ -3,6 +3,7 @@
 #include "actors/backup/intake/intake.h"
 #include "actors/backup/manifest.h"
 #include "backends/encrypted/encrypted.h"
+#include "backends/place/marker.h"
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 #include "base/sums/packed.h"
@@ -20,15 +21,17 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { ROOT_BYTES = 32 };
-
-static void
-print_root(unsigned place, char root[ROOT_BYTES])
+/* Return the path on the disk of a place. The caller frees it. */
+static char *
+print_path(unsigned place, const char *path)
 {
-    if (place == 0)
-        strcpy(root, SIM_PRIMARY);
-    else
-        snprintf(root, ROOT_BYTES, "/d%u/copy", place);
+    return memory_print("%s%s", settings_root(&world->settings, place), path);
+}
+
+static unsigned
+bucket_of(unsigned place)
+{
+    return world->settings.devices[place];
 }
 
 struct keys *
@@ -50,17 +53,16 @@ inspect_keys(void)
 static bool
 read_stored(unsigned place, const char *path, struct bytes *content)
 {
-    char root[ROOT_BYTES], *whole;
+    char *whole;
     bool is_there;
 
     if (settings_is_in_memory(&world->settings, place))
         return cache_read(place, path, content);
     if (settings_is_in_bucket(&world->settings, place)) {
         requests_execute_due();
-        return objects_read(place, path, content);
+        return objects_read(bucket_of(place), path, content);
     }
-    print_root(place, root);
-    whole = memory_print("%s%s", root, path);
+    whole = print_path(place, path);
     is_there = sim_disk_read(whole, content);
     free(whole);
     return is_there;
@@ -103,20 +105,38 @@ read_all(struct snapshot *snapshot, unsigned place, const char *start)
     keys_free(&keys);
 }
 
+static bool
+has_promoted(void)
+{
+    return world->promotions.planned + world->promotions.after_loss > 0;
+}
+
+void
+inspect_drop(struct snapshot *snapshot, bool (*is_unwanted)(const char *path))
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < snapshot->count; i++)
+        if (is_unwanted(snapshot->at[i].path))
+            free(snapshot->at[i].path);
+        else
+            snapshot->at[count++] = snapshot->at[i];
+    snapshot->count = count;
+}
+
 void
 inspect_snapshot(unsigned place, struct snapshot *snapshot)
 {
-    char root[ROOT_BYTES];
-
-    print_root(place, root);
     if (settings_is_in_memory(&world->settings, place)) {
         cache_snapshot(snapshot, place);
     } else if (settings_is_in_bucket(&world->settings, place)) {
         requests_execute_due();
-        objects_snapshot(snapshot, place);
+        objects_snapshot(snapshot, bucket_of(place));
     } else {
-        sim_disk_snapshot(snapshot, root);
+        sim_disk_snapshot(snapshot, settings_root(&world->settings, place));
     }
+    if (place == 0 && has_promoted()) /* a backup's versions stay, and no client sees them */
+        inspect_drop(snapshot, snapshot_is_prior);
     if (settings_encrypts(&world->settings, place))
         read_all(snapshot, place, "");
 }
@@ -131,7 +151,7 @@ read_for_point(const void *place, const char *path, struct bytes *stored)
 static uint64_t
 last_number(unsigned place, const char *directory)
 {
-    char *path = memory_print("/d%u/copy%s", place, directory);
+    char *path = print_path(place, directory);
     struct snapshot files = { 0 };
     uint64_t last = 0;
 
@@ -139,7 +159,8 @@ last_number(unsigned place, const char *directory)
     for (size_t i = 0; i < files.count; i++)
         if (files.at[i].path[1] == '0')
             last = strtoull(files.at[i].path + 1, NULL, 16);
-    for (const struct object *object = objects_first(place); object; object = object->next)
+    for (const struct object *object = objects_first(bucket_of(place)); object;
+         object = object->next)
         if (strstr(object->key, directory) && strrchr(object->key, '/')[1] == '0')
             last = strtoull(strrchr(object->key, '/') + 1, NULL, 16);
     snapshot_free(&files);
@@ -154,6 +175,36 @@ inspect_is_ahead(unsigned place)
 }
 
 void
+inspect_marker(unsigned place, struct marker *marker)
+{
+    struct bytes text = { 0 };
+
+    read_stored(place, PLACE_MARKER, &text);
+    marker_parse(marker, bytes_view(&text));
+    bytes_free(&text);
+}
+
+static bool
+is_in_point(const char *path)
+{
+    return view_begins(view_of(path), POINT_ROOT);
+}
+
+/* Like a recovery, ignore a point from before the place's time as the primary. */
+static void
+drop_outdated_point(unsigned place, struct snapshot *snapshot)
+{
+    const struct snapshot_entry *point = snapshot_find(snapshot, POINT_ROOT);
+    struct marker marker;
+
+    if (!point || !has_promoted())
+        return;
+    inspect_marker(place, &marker);
+    if (marker_was_primary_after(&marker, point->size))
+        inspect_drop(snapshot, is_in_point);
+}
+
+void
 inspect_recovery_point(unsigned place, struct snapshot *snapshot)
 {
     struct bytes redone = { 0 };
@@ -165,6 +216,7 @@ inspect_recovery_point(unsigned place, struct snapshot *snapshot)
         &(struct point_source){ read_for_point, &place, last_number(place, SEGMENTS),
             .is_ahead = world->may_give_up >> place & 1, .logged = bytes_view(&redone) });
     bytes_free(&redone);
+    drop_outdated_point(place, snapshot);
     if (world->settings.has_versioning)
         read_all(snapshot, place, BUCKET_VERSIONS);
     for (struct snapshot_entry *row = snapshot->at; row < snapshot->at + snapshot->count; row++)
@@ -203,7 +255,7 @@ static void
 read_labels(unsigned place, const char *path, struct attributes *found)
 {
     char *key = memory_print(OBJECTS_PREFIX "%s", path), *end;
-    const struct object *object = objects_find(place, key);
+    const struct object *object = objects_find(bucket_of(place), key);
     const char *text = object_value(object, "x-amz-meta-knarr-attributes-1");
     const char *action = object_value(object, "x-amz-meta-step");
 
@@ -223,10 +275,9 @@ void
 inspect_attributes(unsigned place, const char *path, struct attributes *found)
 {
     struct keys *keys = settings_encrypts(&world->settings, place) ? inspect_keys() : NULL;
-    char root[ROOT_BYTES], *whole;
+    char *whole;
 
-    print_root(place, root);
-    whole = memory_print("%s%s", root, path);
+    whole = print_path(place, path);
     if (settings_is_in_bucket(&world->settings, place))
         read_labels(place, path, found);
     else

@@ -16,6 +16,9 @@
  */
 void inspect_snapshot(unsigned place, struct snapshot *);
 void inspect_recovery_point(unsigned place, struct snapshot *); /* adds as point_add() */
+void inspect_drop(struct snapshot *, bool (*is_unwanted)(const char *path));
+struct marker;
+void inspect_marker(unsigned place, struct marker *);
 /* Return true if the place has the file with exactly these bytes. */
 bool inspect_has(unsigned place, const char *path, const void *bytes, size_t length);
 

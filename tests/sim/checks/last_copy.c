@@ -76,17 +76,18 @@ last_copy_check(const char *call, const char *path)
 {
     static const char zeros[UNIQUE_BYTES];
     struct bytes content = { NULL, 0, 0 };
-    unsigned backup = 0;
-    int root = 0;
+    const unsigned backup = settings_place_of(&world->settings, path);
+    const char *root = settings_root(&world->settings, backup);
 
     if (taken.backup > 0)
         check_taken();
-    if (strcmp(call, "remove") == 0 || strcmp(call, "rename") == 0)
-        sscanf(path, "/d%u/copy%n", &backup, &root);
-    if (root == 0 || !is_checked_world() || is_internal(path + root))
+    if (backup == 0 || !view_begins(view_of(path), root) ||
+        (strcmp(call, "remove") != 0 && strcmp(call, "rename") != 0))
+        return;
+    if (!is_checked_world() || is_internal(path + strlen(root)))
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
         memcmp(content.at, zeros, UNIQUE_BYTES) != 0)
-        note_taken(backup, path + root, bytes_view(&content));
+        note_taken(backup, path + strlen(root), bytes_view(&content));
     bytes_free(&content);
 }

@@ -44,7 +44,7 @@ log_read(struct log *self, unsigned place)
     void (*const took)(uint64_t) = sim_disk_took;
     const struct random random = world->random;
     const struct disk *const was = disk;
-    char *path = memory_print("/d%u/copy/" INTAKE_NAME, place);
+    char *path = memory_print("%s/" INTAKE_NAME, settings_root(&world->settings, place));
     struct wal_found found;
     struct report ignored;
     int directory;

@@ -13,20 +13,22 @@ void __wrap_point_note_saved(struct backup *);
 void
 __wrap_point_note_saved(struct backup *owner)
 {
-    const unsigned backup = (unsigned) (owner->args.backend.name[1] - '0');
+    const unsigned backup = settings_backup_of(view_of(owner->args.backend.name));
 
     __real_point_note_saved(owner);
     world->points[backup].exists = owner->manifest.head.recovery_ns > 0;
     world->points[backup].seq = owner->manifest.head.recovery_seq;
-    if (owner->point.is_reached)
+    if (owner->point.is_reached) {
         world->may_be_contradicted &= ~(1U << backup);
+        world->unlisted &= ~(1U << backup);
+    }
 }
 
 static void
 check_kept(unsigned backup, bool has_point, const char *how)
 {
-    const bool may_be_half_done = settings_is_in_bucket(&world->settings, 0) &&
-        (world->may_end_itself || world->settings.request_faults);
+    const bool may_be_half_done =
+        world->had_bucket_primary && (world->may_end_itself || world->settings.request_faults);
     const bool is_excused =
         (world->may_give_up | world->may_be_contradicted) >> backup & 1 || may_be_half_done;
 

@@ -55,7 +55,7 @@ rows_check(const struct snapshot *primary)
 
     disk = &sim_disk;
     sim_vfs_use(&world->random);
-    if (catalog_open(&catalog, "/d0/data/.knarr", &report) != DONE ||
+    if (catalog_open(&catalog, SIM_STATE, &report) != DONE ||
         catalog_use_keys(catalog, keys, keys != NULL, &report) != DONE) {
         world_fail("rows", "%s", report.text);
     } else if (journal_has_stopped_cleanly(catalog)) { /* else only a replay completes the rows */

@@ -118,7 +118,7 @@ note_head(struct ledger *self, const struct message_segment *next)
 static struct ledger *
 ledger_of(const struct backup *owner)
 {
-    return &ledgers[owner->args.backend.name[1] - '0'];
+    return &ledgers[settings_backup_of(view_of(owner->args.backend.name))];
 }
 
 /* A logged group ends a point without a segment. The linker leads these calls here. */

@@ -45,6 +45,9 @@ static const struct scenario scenarios[] = {
     { "returns", .faults = ~(OPERATIONS | BIT(ACTION_ROT) | BIT(ACTION_FILL)), .has_stores = true,
         .workers_per_mille = 200, .has_returns = true },
     { "losses", LOSSES },
+    { "promotions", .faults = ~BIT(ACTION_ROT), .has_stores = true, .buckets_per_mille = 100,
+        .request_faults_per_mille = 50, .workers_per_mille = 200, .large_per_mille = 20,
+        .has_promotions = true },
     { "history", HISTORY },
     { "history-keys", HISTORY, .replaces_keys = true },
     { "history-logs", HISTORY, .has_logs = true },
@@ -404,6 +407,22 @@ add_losses(struct script *self, uint64_t seed)
     }
 }
 
+/* A world has planned promotions, or losses, or both. */
+static void
+add_promotions(struct script *self, uint64_t seed)
+{
+    struct random random;
+    uint64_t count;
+
+    random_seed(&random, seed, 'q');
+    count = PICK(&random, 0, 1, 1, 2, 3, 4);
+    if (count == 0 || random_chance(&random, 400))
+        add_losses(self, seed);
+    for (; count > 0; count--)
+        self->actions[random_between(&random, self->count / 8, self->count - 5)] =
+            (struct action){ .kind = ACTION_PROMOTE, .amount = random_next(&random) };
+}
+
 /* Change the plain script. Each addition has its own random stream. */
 static void
 add_specials(struct script *self, uint64_t seed, const struct scenario *scenario, struct plan *plan)
@@ -424,6 +443,27 @@ add_specials(struct script *self, uint64_t seed, const struct scenario *scenario
         add_returns(self, seed);
     if (scenario->has_losses)
         add_losses(self, seed);
+    if (scenario->has_promotions)
+        add_promotions(self, seed);
+}
+
+static void
+choose_settings(struct settings *settings, uint64_t seed, const struct scenario *scenario,
+    struct random *random)
+{
+    settings_choose(settings, random);
+    settings_choose_machine(settings, seed, scenario->workers_per_mille);
+    if (!scenario->has_stores)
+        settings->in_buckets = 0;
+    settings_choose_primary(settings, seed, scenario->buckets_per_mille,
+        scenario->request_faults_per_mille);
+    settings->encrypts |= scenario->replaces_keys;
+    settings_choose_sizes(settings, seed, scenario->large_per_mille);
+    settings_choose_openviking(settings, seed, scenario->openviking_per_mille);
+    if (scenario->rules_paths)
+        choose_path_rules(settings, seed);
+    if (scenario->has_promotions)
+        settings_allow_promotions(settings, seed, scenario->request_faults_per_mille);
 }
 
 void
@@ -435,17 +475,7 @@ script_write(struct script *self, uint64_t seed, const struct scenario *scenario
     uint64_t fault_per_mille, read_per_mille, hurry;
 
     random_seed(&random, seed, 'p');
-    settings_choose(&self->settings, &random);
-    settings_choose_machine(&self->settings, seed, scenario->workers_per_mille);
-    if (!scenario->has_stores)
-        self->settings.in_buckets = 0;
-    settings_choose_primary(&self->settings, seed, scenario->buckets_per_mille,
-        scenario->request_faults_per_mille);
-    self->settings.encrypts |= scenario->replaces_keys;
-    settings_choose_sizes(&self->settings, seed, scenario->large_per_mille);
-    settings_choose_openviking(&self->settings, seed, scenario->openviking_per_mille);
-    if (scenario->rules_paths)
-        choose_path_rules(&self->settings, seed);
+    choose_settings(&self->settings, seed, scenario, &random);
     self->count = random_between(&random, SCRIPT_LENGTH_MIN, SCRIPT_LENGTH_MAX);
     changes = choose_changes(&random);
     faults = choose_faults(&random, scenario);
@@ -490,7 +520,7 @@ script_print_action(const struct action *action, FILE *out)
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
         "config apply", "rot", "network", "worker", "another root key", "failing name", "loss",
-        "unplugged disk" };
+        "unplugged disk", "promotion" };
     const struct step *step = &action->step;
 
     if (action->kind == ACTION_READ) {

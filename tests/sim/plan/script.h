@@ -38,9 +38,10 @@ enum action_kind {
     ACTION_WORKER,       /* likewise, a worker freezes, loses power, or is killed */
     ACTION_KEY,          /* a new root key encrypts stored files from the next start on */
     /* Only some scenarios have the following kinds. */
-    ACTION_BLOCK,  /* for `lasts_ms`, the device fails for files with the name in `step` */
-    ACTION_LOSS,   /* the primary or its catalog is lost when this run ends, by `amount` */
-    ACTION_UNPLUG, /* likewise, a backup's disk leaves until some time after the recovery */
+    ACTION_BLOCK,   /* for `lasts_ms`, the device fails for files with the name in `step` */
+    ACTION_LOSS,    /* the primary or its catalog is lost when this run ends, by `amount` */
+    ACTION_UNPLUG,  /* likewise, a backup's disk leaves until some time after the recovery */
+    ACTION_PROMOTE, /* a planned promotion of a backup, chosen by `amount` */
     ACTION_KINDS
 };
 
@@ -75,10 +76,11 @@ struct scenario {
     bool replaces_keys;            /* every world is encrypted, and gets a new root key */
     bool has_logs;                 /* most writes are appends, and can be made in place */
     bool keeps_versions;           /* backups have keep_days, and hours and days pass */
-    bool has_groups;  /* many clients wait for small writes, and single files fail on backups */
-    bool has_returns; /* backups often leave the configuration, and return */
-    bool has_losses;  /* of the primary or its catalog, each with a recovery */
-    bool rules_paths; /* policies match directories, and clients rename many directories */
+    bool has_groups;     /* many clients wait for small writes, and single files fail on backups */
+    bool has_returns;    /* backups often leave the configuration, and return */
+    bool has_losses;     /* of the primary or its catalog, each with a recovery */
+    bool has_promotions; /* planned ones, and after most losses */
+    bool rules_paths;    /* policies match directories, and clients rename many directories */
 };
 
 /* Find a scenario by its name, or return NULL. */

@@ -31,7 +31,40 @@ choose_changeable(struct settings *s, struct random *random)
 bool
 settings_has(const struct settings *s, unsigned backup)
 {
-    return backup <= s->backups && !(s->left_out >> backup & 1);
+    return backup <= s->backups && !((s->left_out | s->vacant) >> backup & 1);
+}
+
+struct backup_name
+settings_name(const struct settings *s, unsigned backup)
+{
+    return (struct backup_name){ { s->renamed >> backup & 1 ? 'c' : 'b', (char) ('0' + backup) } };
+}
+
+unsigned
+settings_backup_of(struct view name)
+{
+    return name.length == 2 ? (unsigned) (name.at[1] - '0') : 0;
+}
+
+const char *
+settings_root(const struct settings *s, unsigned place)
+{
+    static const char *const roots[1 + SCRIPT_BACKUPS_MAX] = { "/d0/data/viking", "/d1/copy",
+        "/d2/copy", "/d3/copy", "/d4/copy" };
+
+    return roots[s->devices[place]];
+}
+
+unsigned
+settings_place_of(const struct settings *s, const char *path)
+{
+    unsigned device, place = SCRIPT_BACKUPS_MAX;
+
+    if (sscanf(path, "/d%u/", &device) != 1)
+        return 0;
+    while (place > 0 && s->devices[place] != device)
+        place--;
+    return place;
 }
 
 static unsigned
@@ -181,6 +214,8 @@ settings_choose(struct settings *s, struct random *random)
 {
     choose_changeable(s, random);
     s->known_backups = s->backups;
+    for (unsigned place = 0; place <= SCRIPT_BACKUPS_MAX; place++)
+        s->devices[place] = place;
     s->clients = (unsigned) random_between(random, 1, SCRIPT_CLIENTS_MAX);
     s->has_ordered_disks = random_chance(random, 500);
     s->excludes = random_chance(random, 300) ? (unsigned) random_below(random, 16) : 0;
@@ -261,6 +296,15 @@ choose_stores(struct settings *s, uint64_t seed)
     choose_service(s, &random);
 }
 
+static void
+limit_service(struct settings *s, unsigned request_faults_max)
+{
+    if (s->answer_ns > PRIMARY_NS)
+        s->answer_ns = PRIMARY_NS;
+    if (s->request_faults_per_mille > request_faults_max)
+        s->request_faults_per_mille = request_faults_max;
+}
+
 /*
  * Put the primary into a bucket, in some worlds.  The primary uses the same service as the backups
  * in buckets.
@@ -277,10 +321,7 @@ settings_choose_primary(struct settings *s, uint64_t seed, uint64_t per_mille,
     if (!s->in_buckets)
         choose_service(s, &random);
     s->in_buckets |= 1;
-    if (s->answer_ns > PRIMARY_NS)
-        s->answer_ns = PRIMARY_NS;
-    if (s->request_faults_per_mille > request_faults_max)
-        s->request_faults_per_mille = request_faults_max;
+    limit_service(s, request_faults_max);
 }
 
 /*
@@ -344,6 +385,32 @@ settings_choose_openviking(struct settings *s, uint64_t seed, uint64_t per_mille
 
     random_seed(&random, seed, 'v');
     s->has_openviking = !settings_is_in_bucket(s, 0) && random_chance(&random, per_mille);
+}
+
+/* Any bucket may become the primary, so the limits for a primary in a bucket apply to all. */
+void
+settings_allow_promotions(struct settings *s, uint64_t seed, unsigned request_faults_max)
+{
+    struct random random;
+    unsigned others;
+
+    random_seed(&random, seed, 'P');
+    s->has_promotions = true;
+    s->promotes_at_rest = random_chance(&random, 300);
+    s->encrypts |= random_chance(&random, 200);
+    if (s->redirects && s->backups == 1)
+        s->backups = s->known_backups = 2;
+    others = ~(1U << random_between(&random, 1, s->backups));
+    if (s->redirects)
+        s->redirects = ((1U << s->backups) - 1) << 1 & others;
+    s->in_memory &= others & ~s->redirects;
+    s->remote &= others;
+    s->shared &= others;
+    s->plain &= others;
+    s->excludes &= others;
+    limit_service(s, request_faults_max);
+    if (s->in_buckets)
+        s->large_per_mille = 0;
 }
 
 void

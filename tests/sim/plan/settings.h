@@ -5,6 +5,7 @@
  * settings - the configuration and the environment of a world's server.
  */
 
+#include "base/view.h"
 #include "tests/sim/runtime/random.h"
 
 #include <stdio.h>
@@ -71,6 +72,14 @@ struct settings {
     bool has_attributes; /* see checks/attributes.h */
     bool has_openviking; /* between two runs OpenViking may run */
     uint64_t fault_ns;   /* the extra time of each call at a disk with any fault */
+    bool has_promotions, promotes_at_rest;
+    unsigned devices[1 + SCRIPT_BACKUPS_MAX]; /* the disk or bucket of each place */
+    unsigned renamed; /* a bit for each backup that is called c2 instead of b2 */
+    unsigned vacant;  /* likewise: promoted after a loss, and not replaced yet */
+};
+
+struct backup_name {
+    char text[4];
 };
 
 void settings_choose(struct settings *, struct random *);
@@ -86,6 +95,9 @@ void settings_choose_sizes(struct settings *, uint64_t seed, uint64_t per_mille)
 /* Likewise: OpenViking sometimes runs in `per_mille` of the worlds. */
 void settings_choose_openviking(struct settings *, uint64_t seed, uint64_t per_mille);
 
+/* Make sure that one backup can become the primary at first. */
+void settings_allow_promotions(struct settings *, uint64_t seed, unsigned request_faults_max);
+
 /* Make random changes by operators while the server runs. */
 void settings_change(struct settings *, uint64_t seed);
 void settings_change_policies(struct settings *, uint64_t seed);
@@ -93,6 +105,12 @@ void settings_change_policies(struct settings *, uint64_t seed);
 void settings_change_backups(struct settings *, uint64_t seed);
 
 bool settings_has(const struct settings *, unsigned backup);
+struct backup_name settings_name(const struct settings *, unsigned backup);
+unsigned settings_backup_of(struct view name);
+/* Return the directory of a place on a disk. */
+const char *settings_root(const struct settings *, unsigned place);
+/* Return the place on the device of this path; 0 also if the device has no place. */
+unsigned settings_place_of(const struct settings *, const char *path);
 /* Return true if a policy can match this file.  The path may have a prefix. */
 bool settings_is_ruled(const struct settings *, const char *path);
 unsigned settings_third_targets(const struct settings *); /* like `redirects`, for RULED_THIRD */

@@ -23,7 +23,8 @@ redirects_conf(const struct settings *s)
         return targets;
     for (unsigned i = 1; i <= s->backups; i++)
         if (s->redirects >> i & 1) {
-            char *more = memory_print("%s%s\"b%u\"", targets, *targets ? ", " : "", i);
+            char *more =
+                memory_print("%s%s\"%s\"", targets, *targets ? ", " : "", settings_name(s, i).text);
 
             free(targets);
             targets = more;
@@ -43,7 +44,7 @@ settings_bucket_conf(const struct settings *s, unsigned backup)
                         "\"access_key\": \"key\", \"secret_key\": \"secret\", "
                         "\"stall_ms\": %" PRIu64 ", \"connections\": %" PRIu64
                         ", \"disable_batch_delete\": %s, \"directory_marker_mode\": \"%s\"}",
-        backup, s->stall_ms, s->connections, s->deletes_singly ? "true" : "false",
+        s->devices[backup], s->stall_ms, s->connections, s->deletes_singly ? "true" : "false",
         s->fills_markers ? "nonempty" : "empty");
 }
 
@@ -58,8 +59,8 @@ place_conf(const struct settings *s, unsigned backup)
         return memory_print("\"backend\": \"remote\"");
     if (settings_is_in_bucket(s, backup))
         return settings_bucket_conf(s, backup);
-    return memory_print("\"backend\": \"local\", \"local\": {\"local_dir\": \"/d%u/copy\"}",
-        backup);
+    return memory_print("\"backend\": \"local\", \"local\": {\"local_dir\": \"%s\"}",
+        settings_root(s, backup));
 }
 
 static char *
@@ -68,15 +69,16 @@ backup_conf(const struct settings *s, unsigned backup)
     char *place = place_conf(s, backup);
     const unsigned days = settings_is_remote(s, backup) ? 0 : settings_keep_days(s, backup);
     char *term = days > 0 ? memory_print(", \"keep_days\": %u", days) : memory_copy("", 0);
-    char *text = memory_print("{\"name\": \"b%u\", %s%s%s%s%s}", backup, place, term,
-        s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
-                                                     : "",
-        !(s->excludes >> backup & 1) ? ""
-            : s->rules_paths         ? ", \"excludes\": [{" BY_PATH "}]"
-                                     : ", \"excludes\": [{" BY_EXTENSION "}]",
-        s->serves_reads ? ", \"operations\": [{\"operation\": \"read\", \"priority\": 1}, "
-                          "{\"operation\": \"write\", \"priority\": 1}]"
-                        : "");
+    char *text =
+        memory_print("{\"name\": \"%s\", %s%s%s%s%s}", settings_name(s, backup).text, place, term,
+            s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
+                                                         : "",
+            !(s->excludes >> backup & 1) ? ""
+                : s->rules_paths         ? ", \"excludes\": [{" BY_PATH "}]"
+                                         : ", \"excludes\": [{" BY_EXTENSION "}]",
+            s->serves_reads ? ", \"operations\": [{\"operation\": \"read\", \"priority\": 1}, "
+                              "{\"operation\": \"write\", \"priority\": 1}]"
+                            : "");
 
     free(term);
     free(place);
@@ -115,11 +117,19 @@ sizes_conf(const struct settings *s)
         s->segments_from);
 }
 
+static char *
+primary_dir_conf(const struct settings *s)
+{
+    if (s->devices[0] == 0 || settings_is_in_bucket(s, 0))
+        return memory_copy("", 0);
+    return memory_print("\"primary_dir\": \"%s\", ", settings_root(s, 0));
+}
+
 char *
 settings_conf(const struct settings *s)
 {
     char *items = backups_conf(s), *redirects = redirects_conf(s), *sizes = sizes_conf(s);
-    char *text, *acks;
+    char *directory = primary_dir_conf(s), *text, *acks;
     char *primary = settings_is_in_bucket(s, 0) ? settings_bucket_conf(s, 0)
                                                 : memory_print("\"backend\": \"local\"");
 
@@ -132,7 +142,7 @@ settings_conf(const struct settings *s)
                         "\"retry_quarantine_after_failures\": %" PRIu64
                         ", \"write_concurrency\": %" PRIu64 ", \"items\": [%s]}, "
                         "\"knarr\": {\"http\": false, \"endpoint\": \"ipc:///d0/socket\", "
-                        "%s%s\"journal_segment_bytes\": 262144, "
+                        "%s%s%s\"journal_segment_bytes\": 262144, "
                         "\"journal_body_bytes\": %" PRIu64 ", \"checkpoint_interval_ms\": %" PRIu64
                         ", \"transfer_window_bytes\": %" PRIu64 ", \"backup_in_flight\": %" PRIu64
                         ", \"backup_flush_delay_ms\": %" PRIu64 ", \"backup_flush_items\": %" PRIu64
@@ -143,12 +153,13 @@ settings_conf(const struct settings *s)
             : "",
         primary, redirects, s->is_sync ? "sync" : "async", acks, s->quarantine_after,
         s->concurrency, items, s->remote ? "\"worker_endpoint\": \"" WORKERS_ENDPOINT "\", " : "",
-        sizes, s->body_bytes, s->checkpoint_ms, s->window_bytes, s->in_flight, s->flush_delay_ms,
-        s->flush_items, s->breaker_ms, s->quarantine_ms);
+        directory, sizes, s->body_bytes, s->checkpoint_ms, s->window_bytes, s->in_flight,
+        s->flush_delay_ms, s->flush_items, s->breaker_ms, s->quarantine_ms);
     free(items);
     free(primary);
     free(redirects);
     free(acks);
     free(sizes);
+    free(directory);
     return text;
 }
