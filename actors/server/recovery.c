@@ -429,7 +429,7 @@ take_summary(struct offline_recovery *self, struct envelope *envelope, char **af
     char *json;
 
     *outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
-    if (!m->more)
+    if (*outcome == DONE && !m->more)
         actor_stop(&self->server.recovery);
     if (*outcome == DONE && !m->more && !self->options->is_drill)
         *outcome = commit(self, report);
@@ -469,8 +469,8 @@ run(struct offline_recovery *self, struct report *report)
     struct body disk_keys;
     char *after;
 
-    actor_stop(&self->server.recovery);
-    self->server.recovery = actor_start(&recovery_actor, "recovery", &args, report);
+    if (!self->server.recovery) /* the backups could not answer a second actor of that name */
+        self->server.recovery = actor_start(&recovery_actor, "recovery", &args, report);
     if (!self->server.recovery)
         return REFUSED;
     after = memory_new(1);
