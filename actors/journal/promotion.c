@@ -175,13 +175,14 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
     struct catalog_finding finding = { .path = "" };
 
     while (catalog_finding_next(self->catalog, self->ids[b], &finding)) {
-        const bool is_aside = finding.kind == FINDING_ASIDE;
-
         if (finding.kind == FINDING_LOST)
             return REFUSE("'%s' has files that the primary has lost, such as %s. See knarr status",
                 name, path_excerpt(finding.path).text);
-        if (finding.kind == FINDING_UNKNOWN ||
-            (is_aside && !path_is_internal(view_of(finding.path))))
+        if (finding.kind == FINDING_ASIDE && !path_is_internal(view_of(finding.path)))
+            return REFUSE("'%s' keeps versions that a recovery has set aside, such as %s. Save "
+                          "those that you need, and then run: knarr backup prune %s",
+                name, path_excerpt(finding.path).text, shell_word(name).text);
+        if (finding.kind == FINDING_UNKNOWN)
             return REFUSE("'%s' has files that are not the primary's, such as %s. Move them away, "
                           "or run: knarr backup prune %s",
                 name, path_excerpt(finding.path).text, shell_word(name).text);

@@ -16,8 +16,12 @@
 #include "conf/changes.h"
 #include "conf/promotion.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+
+#define OPEN_RECORD INTERNAL_PREFIX "/" RECOVERING
+#define CLOSED_RECORD INTERNAL_PREFIX "/promoted"
 
 enum {
     CATCH_UP_MS = 10000,
@@ -50,16 +54,22 @@ take_line(char **rest, char *into, size_t capacity)
     return *rest != NULL;
 }
 
-bool
-promotion_is_recorded(const struct conf *conf, struct promotion *self)
+static bool
+read_record(const struct conf *conf, const char *name, struct promotion *self)
 {
     char text[RECORD_BYTES], *rest = text;
 
-    workspace_read_text(conf->workspace, INTERNAL_PREFIX "/" RECOVERING, text, sizeof text);
+    workspace_read_text(conf->workspace, name, text, sizeof text);
     return view_begins(view_of(strsep(&rest, "\n")), PROMOTING) && rest &&
         take_line(&rest, self->backup, sizeof self->backup) &&
         take_line(&rest, self->old_name, sizeof self->old_name) &&
         take_line(&rest, self->place, sizeof self->place);
+}
+
+bool
+promotion_is_recorded(const struct conf *conf, struct promotion *self)
+{
+    return read_record(conf, OPEN_RECORD, self);
 }
 
 bool
@@ -69,14 +79,33 @@ promotion_is_configured(const struct promotion *self, const struct conf *conf)
 }
 
 enum outcome
-promotion_remove_record(const struct conf *conf, struct report *report)
+promotion_close_record(const struct conf *conf, struct report *report)
 {
-    struct workspace workspace = { .directory =
-                                       memory_print("%s/" INTERNAL_PREFIX, conf->workspace) };
-    const enum outcome outcome = workspace_set_recovering(&workspace, NULL, report);
+    char *open = memory_print("%s/" OPEN_RECORD, conf->workspace);
+    char *closed = memory_print("%s/" CLOSED_RECORD, conf->workspace);
+    const bool is_closed = disk->renameat(AT_FDCWD, open, AT_FDCWD, closed) == 0 || errno == ENOENT;
+    const enum outcome outcome = is_closed && disk_sync_parent(closed)
+        ? DONE
+        : report_errno(report, errno, "cannot rename %s", open);
 
-    free(workspace.directory);
+    free(open);
+    free(closed);
     return outcome;
+}
+
+bool
+promotion_is_unreported(const struct conf *conf, struct promotion *self)
+{
+    return read_record(conf, CLOSED_RECORD, self);
+}
+
+void
+promotion_note_reported(const struct conf *conf)
+{
+    char *closed = memory_print("%s/" CLOSED_RECORD, conf->workspace);
+
+    disk->unlinkat(AT_FDCWD, closed, 0);
+    free(closed);
 }
 
 /* ---- the backup's directory ------------------------------------------------------------------ */
@@ -164,7 +193,7 @@ fence(struct swap *self, struct report *report)
 }
 
 static enum outcome
-commit_catalog(struct swap *self, struct report *report)
+commit_catalog(struct swap *self, const char *backup, struct report *report)
 {
     struct catalog *catalog;
     enum outcome outcome = catalog_open(&catalog, self->workspace->directory, report);
@@ -172,6 +201,7 @@ commit_catalog(struct swap *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     primary_note_id(catalog, self->place.marker.id);
+    primary_forget_older_backup(catalog, backup);
     outcome = journal_note_promoted(catalog, self->place.marker.id, report);
     if (outcome == DONE)
         outcome = journal_note_demoted(catalog, self->conf, self->old, self->known.id, report);
@@ -210,13 +240,13 @@ swap_roles(const struct conf *conf, struct workspace *workspace, const struct pr
         outcome = is_old_lost ? DONE : fence(&self, report);
         fault_point("promotion_fenced");
         if (outcome == DONE)
-            outcome = commit_catalog(&self, report);
+            outcome = commit_catalog(&self, promotion->backup, report);
         fault_point("promotion_committed");
     }
     if (outcome == DONE)
         outcome = mark_primary(&self, report);
     fault_point("promotion_marked");
-    return outcome == DONE ? workspace_set_recovering(workspace, NULL, report) : outcome;
+    return outcome == DONE ? promotion_close_record(conf, report) : outcome;
 }
 
 enum outcome
@@ -252,6 +282,7 @@ promotion_begin(struct server *s, struct envelope **take_promotable)
     s->promotable = *take_promotable;
     *take_promotable = NULL;
     s->is_restarting = s->is_stopping = true;
+    fault_point("promotion_begun");
 }
 
 static void
@@ -336,7 +367,10 @@ prepare(struct server *s, const struct conf_backend *backup, struct report *repo
     return promotion_lock(s->conf, backup, &s->workspace, report);
 }
 
-/* Return the new configuration; or NULL, if the command has not written it in time. */
+/*
+ * Return the new configuration; or NULL, if the command has not written it in time. A signal does
+ * not end this wait, because the command may be replacing ov.conf at that very moment.
+ */
 static struct conf *
 await_settings(struct server *s, const struct promotion *promotion, struct report *report)
 {
@@ -344,17 +378,18 @@ await_settings(struct server *s, const struct promotion *promotion, struct repor
     struct conf *next = NULL;
     bool has_time = true;
 
-    report_set(report, RETRY, CAUSE_TIMEOUT, "the command has not changed ov.conf");
     while (has_time) {
         struct conf_problems problems = { 0 };
 
-        has_time = pause_briefly(s, report) && clock_ms() < until_ms;
+        pause_briefly(s, report);
+        has_time = clock_ms() < until_ms;
         conf_load(&next, s->options.named, &problems);
         conf_problems_free(&problems);
         if (next && promotion_is_configured(promotion, next))
             return next;
         conf_free(&next);
     }
+    report_set(report, RETRY, CAUSE_TIMEOUT, "the command has not changed ov.conf");
     return NULL;
 }
 
@@ -378,6 +413,8 @@ promotion_end(struct server *s, struct report *report)
     }
     if (promotion_record(&s->workspace, &promotion, "", &why) == DONE)
         next = await_settings(s, &promotion, &why);
+    else if (promotion_is_recorded(s->conf, &promotion)) /* the command may have seen it */
+        return report_set(report, REFUSED, why.cause, "%s", why.text);
     if (!next) {
         give_up(s, &why);
         return workspace_set_recovering(&s->workspace, NULL, report);

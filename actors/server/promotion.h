@@ -10,7 +10,7 @@
  *     knarr promote    PROMOTE ···························· ov.conf ·····························
  *     the server          stop clients ─▶ catch up ─▶ record ─▶ wait ─▶ fence ─▶ catalog ─▶ marker
  *
- * The record is a file in the workspace, and is removed last. No server starts while it exists.
+ * The record is a file in the workspace, and is closed last. No server starts while it is open.
  * The fence turns the old primary into a backup, so an old ov.conf cannot start on it.
  *
  * Until ov.conf changes, the server can give up: it removes the record, and starts again as it was.
@@ -18,6 +18,10 @@
  * settings that no server can start with, and a killed command could not put the old ones back.
  * Once the record exists, the backup has every change, so the command can repeat the remaining
  * steps without a server.
+ *
+ * The server may finish although the command has been killed. On the way back, the old primary takes
+ * the backup's name, so repeating the command would swap the roles again. That is why a closed record
+ * stays under another name until a command has reported the result.
  *
  * After a loss, a recovery chooses the rows instead (recovery.c). Its fence is the number
  * `promoted` in the backup's marker, and the command changes ov.conf after the marker.
@@ -39,7 +43,10 @@ enum outcome promotion_record(const struct workspace *, const struct promotion *
 bool promotion_is_recorded(const struct conf *, struct promotion *);
 /* Return true if ov.conf has been changed for this promotion. */
 bool promotion_is_configured(const struct promotion *, const struct conf *);
-enum outcome promotion_remove_record(const struct conf *, struct report *);
+enum outcome promotion_close_record(const struct conf *, struct report *);
+/* Read the closed record. False: there is none. */
+bool promotion_is_unreported(const struct conf *, struct promotion *);
+void promotion_note_reported(const struct conf *);
 
 /*
  * Make a backup's directory ready to be a primary: apply the changes in its intake log, and lock it

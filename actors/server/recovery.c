@@ -313,8 +313,10 @@ begin_promotion(struct recovery_destination *target, struct report *report)
         return report_set(report, RETRY, CAUSE_BUSY, "the old server may still write");
     if (outcome == DONE && !target->catalog)
         outcome = open_catalog(self, report);
-    return outcome == DONE ? journal_note_promoted(target->catalog, target->marker.id, report)
-                           : outcome;
+    if (outcome != DONE)
+        return outcome;
+    primary_forget_older_backup(target->catalog, self->options->backup);
+    return journal_note_promoted(target->catalog, target->marker.id, report);
 }
 
 /* Wait until the old server has stopped writing, and forget what the first run has salvaged. */

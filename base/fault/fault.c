@@ -36,6 +36,7 @@ struct rule {
     char calls[NAMES_BYTES]; /* ",a,b,"; empty: all calls that change data */
     char path[NAMES_BYTES];
     char site[NAMES_BYTES];
+    char after[NAMES_BYTES]; /* a point; empty once the process has reached it */
     unsigned long long when;
     bool is_sticky;
     struct fault fault;
@@ -168,6 +169,8 @@ read_word(struct rule *rule, const char *word)
         snprintf(rule->path, sizeof rule->path, "%s", word + 5);
     else if (strncmp(word, "site=", 5) == 0)
         snprintf(rule->site, sizeof rule->site, "%s", word + 5);
+    else if (strncmp(word, "after=", 6) == 0)
+        snprintf(rule->after, sizeof rule->after, "%s", word + 6);
     else if (strncmp(word, "when=", 5) == 0)
         read_when(rule, word + 5);
     else if (strncmp(word, "do=", 3) == 0)
@@ -230,6 +233,17 @@ names_site(const struct rule *rule)
     return !*rule->site || (disk_site && strcmp(disk_site, rule->site) == 0);
 }
 
+/* Return true up to and including the point that the rule waits for. */
+static bool
+is_waiting(struct rule *rule, const char *call)
+{
+    const bool waits = *rule->after;
+
+    if (strcmp(rule->after, call) == 0)
+        *rule->after = '\0';
+    return waits;
+}
+
 static bool
 is_time(const struct rule *rule)
 {
@@ -262,7 +276,7 @@ follow_rules(const char *call, bool is_changing, int fd, const char *name)
     for (size_t i = 0; i < rule_count; i++) {
         struct rule *const rule = &rules[i];
 
-        if (!names_call(rule, call, is_changing) || !names_site(rule) ||
+        if (is_waiting(rule, call) || !names_call(rule, call, is_changing) || !names_site(rule) ||
             !names_path(rule, fd, name))
             continue;
         rule->matched++;

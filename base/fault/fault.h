@@ -20,6 +20,7 @@
  *     path=TEXT            only if the path contains TEXT; for a rename, the new path. The link of
  *                          an unnamed file counts as a rename
  *     site=FUNCTION        only syncs by this function
+ *     after=point:NAME     only the steps after that point
  *     when=N | N+          the N-th matching step, or all steps from N on. Default: every step
  *     do=kill              SIGKILL to the process instead of the step
  *     do=EIO, ENOSPC, ...  the step fails with this error, without any effect

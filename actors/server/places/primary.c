@@ -353,6 +353,15 @@ primary_has_older_backup(struct catalog *catalog, const char *backup)
     return catalog_number(catalog, name) > 0;
 }
 
+void
+primary_forget_older_backup(struct catalog *catalog, const char *backup)
+{
+    char name[OLDER_NAME_BYTES];
+
+    older_name(backup, name);
+    catalog_note_number(catalog, name, 0);
+}
+
 /*
  * Record that the configured backups may be older than this new catalog. Then an empty place may be
  * a mount point, and an extra file of a backup may be a lost file, as after a recovery.

@@ -56,6 +56,8 @@ void primary_note_id(struct catalog *, const char *id);
 
 /* True if this backup was configured when the catalog was lost. */
 bool primary_has_older_backup(struct catalog *, const char *backup);
+/* Free the name of a promoted backup, so that a new, empty disk may take it. */
+void primary_forget_older_backup(struct catalog *, const char *backup);
 
 /* Remove the run of a failed start from a marker in memory.  No backup has that run. */
 void primary_drop_unused_run(struct catalog *, struct marker *);

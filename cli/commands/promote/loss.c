@@ -4,6 +4,7 @@
 
 #include "actors/server/keyring.h"
 #include "actors/server/places/primary.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "cli/commands/recover/run.h"
 #include "cli/output/text.h"
@@ -63,13 +64,14 @@ conclude(const struct conf *next, enum exit_code code)
 {
     struct report report;
 
-    if (promotion_remove_record(next, &report) != DONE)
+    if (promotion_close_record(next, &report) != DONE)
         return admin_end(REFUSED, &report);
     preview_print_result(next, NULL);
     if (code == EXIT_DONE)
         promote_start_server(next);
     else
         text_advice(stdout, "Some files may be missing or old, as listed above. Start the server");
+    promotion_note_reported(next);
     return code;
 }
 
@@ -95,6 +97,7 @@ promote_drafted(struct promote *self)
             return EXIT_FAILED;
         code = promote_in_child(self, recover_in_place);
     }
+    fault_point("promotion_recovered");
     if (!is_marked(self) || !revision_save(&self->revision))
         return EXIT_FAILED;
     return conclude(self->revision.conf, code);

@@ -4,6 +4,7 @@
 
 #include "actors/server/keyring.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/shell.h"
@@ -127,6 +128,20 @@ finish_alone(struct promote *self)
         shell_word(self->old_name).text);
 }
 
+/* Wait for the server's next process. False: the server has ended instead. */
+static bool
+await_restart(const struct conf *conf, uint64_t started_ns)
+{
+    for (uint64_t seen_ms = clock_ms(); clock_ms() < seen_ms + EXEC_MS; usleep(POLL_MS * 1000)) {
+        if (!call_workspace_is_locked(conf))
+            continue;
+        if (start_time_ns(conf) != started_ns)
+            return true;
+        seen_ms = clock_ms();
+    }
+    return false;
+}
+
 static bool
 await_server(struct promote *self)
 {
@@ -140,7 +155,7 @@ await_server(struct promote *self)
 
 /* Follow the server through its last steps, or take them in its place. ov.conf is saved. */
 static enum exit_code
-conclude(struct promote *self)
+conclude(struct promote *self, uint64_t started_ns)
 {
     const struct conf *next = self->revision.conf;
     struct promotion record;
@@ -159,9 +174,12 @@ conclude(struct promote *self)
                            "running, start it. Then repeat the command");
     }
     preview_print_result(next, self->old_name);
-    if (is_alone)
+    if (is_alone || !await_restart(next, started_ns))
         promote_start_server(next);
-    return is_alone || await_server(self) ? EXIT_DONE : EXIT_FAILED;
+    else if (!await_server(self))
+        return EXIT_FAILED;
+    promotion_note_reported(next);
+    return EXIT_DONE;
 }
 
 static enum exit_code
@@ -170,13 +188,14 @@ switch_over(struct promote *self)
     const uint64_t started_ns = start_time_ns(self->conf);
     struct knarr_result result;
 
+    fault_point("promotion_verified");
     if (!ask(self, self->old_name, &result))
         return EXIT_FAILED;
     if (result.is_busy)
         return call_failed("'%s' is being compared again. Repeat the command", self->name);
     if (!await_record(self, started_ns) || !revision_save(&self->revision))
         return EXIT_FAILED;
-    return conclude(self);
+    return conclude(self, started_ns);
 }
 
 enum exit_code
@@ -200,7 +219,7 @@ planned_resume(struct promote *self, const struct promotion *record)
     const bool is_saved = conf && promotion_is_configured(record, conf)
         ? revision_open(&self->revision)
         : promote_draft(self) && revision_save(&self->revision);
-    const enum exit_code code = is_saved ? conclude(self) : EXIT_FAILED;
+    const enum exit_code code = is_saved ? conclude(self, 0) : EXIT_FAILED;
 
     conf_free(&conf);
     promote_drop_draft(self);

@@ -163,6 +163,17 @@ const struct poptOption promote_options[] = {
     POPT_TABLEEND,
 };
 
+/* Return true if an earlier run of this command was killed after the promotion's last step. */
+static bool
+lacks_only_report(const struct promote *self, const struct conf *conf, struct promotion *record)
+{
+    struct report ignored;
+
+    return options.yes && promotion_is_unreported(conf, record) &&
+        strcmp(record->backup, self->name) == 0 && promotion_is_configured(record, conf) &&
+        promote_has_happened(conf, &ignored);
+}
+
 static enum exit_code
 resume(struct promote *self, const struct conf *conf, const struct promotion *record)
 {
@@ -206,7 +217,9 @@ run_promote(struct call *call)
     conf = admin_conf(call, AS_SERVER_USER_OR_ROOT);
     if (!conf)
         return call->status;
-    code = promotion_is_recorded(conf, &record) ? resume(&self, conf, &record) : begin(&self, conf);
+    code = promotion_is_recorded(conf, &record) || lacks_only_report(&self, conf, &record)
+        ? resume(&self, conf, &record)
+        : begin(&self, conf);
     conf_free(&conf);
     return code;
 }

@@ -301,7 +301,7 @@ finish(struct conf *conf, const struct promotion *record)
     }
     roles_plan_crash(300, SWAP_CHANGES);
     outcome = record->old_name[0] ? promotion_finish(conf, false, &report)
-                                  : promotion_remove_record(conf, &report);
+                                  : promotion_close_record(conf, &report);
     conf_free(&conf);
     sim_trace("the repeated command ends: %s", outcome == DONE ? "done" : report.text);
     if (outcome != DONE && !planned_may_fail())

@@ -101,7 +101,7 @@ takeover_run(struct takeover *self, struct conf *conf, struct recovery_options *
         roles_save_draft();
         self->is_saved = true;
     }
-    return promotion_remove_record(conf, report);
+    return promotion_close_record(conf, report);
 }
 
 void

@@ -1,7 +1,8 @@
 """installation - the real side of a life: a server, a worker, the backups' disks, and a transcript.
 
-Each backup is the directory with the backup's name. The backup WORKER is at a worker, which outlives the server.
-The backup NO_VERSIONS has no keep_days, and the backups in BUCKETS have no directory.
+At first, each backup is the directory with the backup's name. The backup WORKER is at a worker, which outlives the server.
+The backup NO_VERSIONS has no keep_days, and the backups in BUCKETS have no directory. A promotion gives a backup's place to
+"primary", so later the primary can be a bucket, and a backup can lie in the workspace.
 """
 
 import contextlib
@@ -54,8 +55,10 @@ class Installation:
     def __init__(self, site, transcript, service=None):
         self.site = site
         self.service = service  # for buckets
-        self.buckets = {}  # by the backup's name
+        self.workspace = None  # a disk
+        self.buckets = {}  # by the backup's name, and "primary"
         self.disks = {}  # by the backup's name, and "primary"
+        self.given_up = []  # the places of lost primaries
         self.has_images = False
         self.transcript = transcript  # a list of lines
         self.worker = None
@@ -64,17 +67,17 @@ class Installation:
         self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
 
     def close(self):
-        for place in [*self.buckets.values(), *self.disks.values()]:
+        for place in [*self.buckets.values(), *self.disks.values(), *self.given_up, self.workspace]:
             place.close()
 
     # ---- the configuration -----------------------------------------------------------------
 
-    def disk_item(self, name):
-        return backup(name, self.site.path(name), keep_days=0 if name == NO_VERSIONS else KEEP_DAYS)
+    def disk_item(self, name, directory=None):
+        return backup(name, directory or self.disks[name].path, keep_days=0 if name == NO_VERSIONS else KEEP_DAYS)
 
     def item(self, name):
         if name in self.buckets:
-            return self.buckets[name].item()
+            return self.buckets[name].item(name)
         return {"name": name, "backend": "remote"} if self.is_remote(name) else self.disk_item(name)
 
     def is_remote(self, name):
@@ -86,21 +89,39 @@ class Installation:
     def conf(self):
         return json.loads(content_of(self.site.conf))
 
-    def add_disk(self, name):
-        self.disks[name] = (Disk if self.has_images else Directory)(self.site.path("data" if name == "primary" else name))
+    def new_disk(self, directory):
+        return (Disk if self.has_images else Directory)(self.site.path(directory))
+
+    def add_place(self, name):
+        if name in BUCKETS:
+            self.buckets[name] = Bucket(self.service, name)
+        else:
+            self.disks[name] = self.new_disk(name + (str(len(self.given_up)) if self.given_up else ""))
+
+    def has_image(self, name):
+        """Does the place have a file system of its own?"""
+        return isinstance(self.disks.get(name), Disk)
+
+    def swap_roles(self, name):
+        for places in self.disks, self.buckets:
+            places.update({new: places.pop(old) for old, new in ((name, "primary"), ("primary", name)) if old in places})
+
+    def give_up(self, name):
+        self.given_up.append((self.buckets if name in self.buckets else self.disks).pop(name))
 
     def create(self, names, is_encrypted, has_images, has_s3_api):
         site = self.site
         self.has_images = has_images
-        for name in {"primary", *names}.difference(BUCKETS):
-            self.add_disk(name)
+        self.workspace = self.new_disk("data")
+        self.disks["primary"] = Directory(site.path("data/viking"))
+        for name in names:
+            self.add_place(name)
         endpoint = "ipc://" + site.path("workers.sock")
         os.mkdir(site.path("keys"))
-        self.buckets = {name: Bucket(self.service, name) for name in names if name in BUCKETS}
         site.configure([self.item(name) for name in names], knarr={"quarantine_ms": 500, "worker_endpoint": endpoint})
         encryption = {"enabled": is_encrypted, "local": {"key_file": site.path("keys/root")}}
         site.write_conf(json.dumps({**self.conf(), "encryption": encryption, **({"s3_api": S3_API} if has_s3_api else {})}, indent=1))
-        replace(site.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER)}))
+        replace(site.path("worker.conf"), json.dumps({"server": endpoint, "backup": self.disk_item(WORKER, site.path(WORKER))}))
         self.start()
         if WORKER in names:
             self.start_worker()
@@ -132,13 +153,14 @@ class Installation:
     def cut_power(self):
         """Ends the server and the worker. The disks come back with what was durable, and so does the worker."""
         had_worker = bool(self.worker)
+        images = [self.workspace, *(disk for name, disk in self.disks.items() if self.has_image(name))]
         with self.frozen():
-            for disk in self.disks.values():
+            for disk in images:
                 disk.cut()
             self.kill()
             if had_worker:
                 self.kill_worker()
-        for disk in self.disks.values():
+        for disk in images:
             disk.image.remount()
         if had_worker:
             self.start_worker()
@@ -149,6 +171,10 @@ class Installation:
 
     def log_since_start(self):
         return self.site.logged()[self.log_start:]
+
+    def note_restart(self):
+        """The server has restarted itself for a promotion, or has given that up."""
+        self.log_start += max(self.log_since_start().rfind("promoted "), 0)
 
     def has_worker_joined(self):
         """Has the running worker reached the running server? For a moment after a restart, the status cannot tell."""
@@ -228,7 +254,7 @@ class Installation:
 
     def disk(self, name):
         """Returns the directory of "primary" or of a backup, also while the backup is detached."""
-        return self.site.path("data/viking") if name == "primary" else self.disks[name].location
+        return self.disks[name].location
 
     def stored_path(self, name, path=""):
         return os.path.join(self.disk(name), STORED_ROOT, path)
@@ -242,13 +268,25 @@ class Installation:
         else:
             os.unlink(self.stored_path(name, path))
 
-    def erase(self, directory):
-        """Removes a directory of the workspace. If that is a whole disk, an empty disk takes its place."""
-        path = self.site.path(directory)
-        if os.path.ismount(path):
-            self.disks["primary"].replace()
+    def erase(self, part):
+        """Loses the primary's "files", its "catalog", or "all". An empty disk takes the place of a lost one."""
+        residents = {name for name, disk in self.disks.items() if disk.path == self.site.path("data/viking")}
+        if part == "all" and residents <= {"primary"}:
+            self.erase_disk(self.workspace)
+        elif part != "files":
+            shutil.rmtree(self.site.path("data/.knarr"))
+        if part == "catalog" or (part == "all" and "primary" in residents):
+            return
+        if "primary" in self.buckets:
+            self.buckets["primary"].clear()
         else:
-            shutil.rmtree(path)
+            self.erase_disk(self.disks["primary"])
+
+    def erase_disk(self, disk):
+        if isinstance(disk, Disk):
+            disk.replace()
+        else:
+            shutil.rmtree(disk.path)
 
     def detach(self, name):
         self.detached.add(name)
@@ -280,15 +318,19 @@ class Installation:
         os.mkdir(directory)
         conf = self.conf()
         conf.pop("s3_api", None)
+        agfs = conf["storage"]["agfs"]
+        agfs["backend"] = "local"
+        agfs.pop("s3", None)
+        agfs["knarr"].pop("primary_dir", None)
         shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
         with contextlib.ExitStack() as buckets, contextlib.closing(Site(self.site.programs, directory)) as site:
             with self.frozen():
-                for item in conf["storage"]["agfs"]["backups"]["items"]:
+                for item in agfs["backups"]["items"]:
                     name = item["name"]
                     if name in self.buckets:
-                        item.update(buckets.enter_context(self.buckets[name].clone()).item())
+                        item.update(buckets.enter_context(self.buckets[name].clone()).item(name))
                     elif item != CACHE:
-                        item.update(self.disk_item(name))
+                        item.update(self.disk_item(name, self.site.path(name)))
                         self.disks[name].copy_to(os.path.join(directory, name))
             site.write_conf(json.dumps(conf).replace(self.site.directory, directory))
             self.transcript.append("    with copies of the backups:")

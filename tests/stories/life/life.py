@@ -32,6 +32,15 @@ class Life:
         """Has a step begun with these words?"""
         return any(step[:len(words)] == words for step in self.done)
 
+    def has_recovered(self):
+        return self.has_done("recover") or self.has_done("promote_after_loss")
+
+    def has_had_loss(self):
+        return self.has_recovered() or any(map(self.has_done, ("recover_consistent", "take_over", "lose_in_outage")))
+
+    def has_promoted(self):
+        return self.has_done("promote") or self.has_done("promote_after_loss")
+
     def note_acknowledged(self, path):
         """A backup has the file's present content, so no loss may bring an earlier one back."""
         for files in self.recent:

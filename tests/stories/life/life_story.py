@@ -91,8 +91,8 @@ def run_script(options):
 
 def run_seeds(options):
     fixed = {"the tour": TOUR, "the tour of disks": TOUR_OF_DISKS, **REGRESSIONS, **(BUCKET_REGRESSIONS if options.buckets else {})}
-    scripts = {} if options.themes else {title: parse(text) for title, text in fixed.items()}
-    scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets) for seed in range(SEED, SEED + options.lives)})
+    scripts = {} if options.themes or options.often else {title: parse(text) for title, text in fixed.items()}
+    scripts.update({"life %d" % seed: script_of(seed, options.themes, options.buckets, options.often) for seed in range(SEED, SEED + options.lives)})
     done, failed = collections.Counter(), 0
     with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
         futures = [pool.submit(live, options, title, script) for title, script in scripts.items()]
@@ -101,10 +101,10 @@ def run_seeds(options):
             print(result.report, end="", flush=True)
             done.update(name for name, *_ in result.done)
             failed += bool(result.failure)
-    print("steps:", ", ".join("%s %d" % (name, done[name]) for name in steps.BY_NAME))
+    print("steps:", ", ".join("%s %d" % (name, done[name]) for name in [*steps.BY_NAME, "refused_promotion"]))
     print("%d lives, %d failed" % (len(scripts), failed))
     left_out = steps.IMAGE_STEPS if options.no_images else []
-    unused = [] if options.themes else [name for name in steps.BY_NAME if not done[name] and name not in left_out]
+    unused = [] if options.themes or options.often else [name for name in steps.BY_NAME if not done[name] and name not in left_out]
     if unused:
         print("FAILED every step has run. The tour lacks:", ", ".join(unused))
     return not failed and not unused
@@ -116,6 +116,7 @@ def main():
     parser.add_argument("--lives", type=int, default=2, help="the number of random lives; KNARR_SEED is the first seed")
     parser.add_argument("--jobs", type=int, default=4, help="lives at the same time")
     parser.add_argument("--themes", nargs="+", choices=THEMES, help="the themes of every life, instead of random themes")
+    parser.add_argument("--often", choices=THEMES, help="a theme that every life has, as often as all its other themes together")
     parser.add_argument("--buckets", action="store_true", help="start Ceph, and give each random life a bucket or two")
     parser.add_argument("--script", help="run these steps, separated by semicolons, and print the transcript")
     parser.add_argument("--shrink", action="store_true", help="with --script: drop the steps that the failure does not need")

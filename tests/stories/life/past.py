@@ -92,7 +92,7 @@ def recover_without_primary(life, mark):
     real = life.real
     real.stop()
     folder.unplug(life)
-    real.erase("data")
+    real.erase("all")
     result = real.run("recover", "--at", mark.time)
     files = modes = {}
     if not re.search("nothing can be recovered|keeps no versions", result[1]):

@@ -37,7 +37,8 @@ TOUR = """
 """
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
-    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing
+    cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
+    promote a lagging; promote_after_loss a all racing
 """
 
 # Short lives that have failed before.
@@ -47,6 +48,8 @@ REGRESSIONS = {
         begin ab plain; write 1.txt 10; mark; remove_backup a; write 1.txt 20; mark_at_once; lose_catalog; write 1.txt 30;
         add_backup a; replace_disk b""",
     "a plain backup returns after the encryption": "begin aw plain; write 1.txt 10; mark; remove_backup w; encrypt; add_backup w",
+    "a new disk takes the name of a promoted backup after an earlier recovery":
+        "begin ab plain; recover all settled; promote_after_loss a files settled",
     "a version with an unrecorded new key is not damaged":
         "begin ab encrypted; write 1.txt 5000; mark; new_key; interrupt_plan b 1.txt; write 1.txt 10",
 }
@@ -112,7 +115,7 @@ def predict(files, name, *words):
         files.remove_tree(words[0])
 
 
-def script_of(seed, themes=None, has_buckets=False):
+def script_of(seed, themes=None, has_buckets=False, often=None):
     def add(line):
         script.append(line.strip())
         predict(saved if " folder/" in line else files, *line.split())
@@ -129,6 +132,8 @@ def script_of(seed, themes=None, has_buckets=False):
 
     chance = random.Random(seed)
     themes = themes or draw_themes(chance, seed)
+    if often:
+        themes = themes + [often] * len(themes)
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
     if "full_disks" in themes and not has_buckets and chance.random() < 0.3:
         backups = "z"  # no other backup can hide what a full one loses

@@ -5,6 +5,7 @@ part of a script is a script, too. To add a step, write the function, add a row 
 TOUR (script.py).
 """
 
+import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
@@ -29,7 +30,6 @@ from upload import Upload
 
 import knarr
 
-LOST_DIRECTORIES = {"all": "data", "files": "data/viking", "catalog": "data/.knarr"}
 CHECKED_MARKS = 5
 
 
@@ -207,7 +207,7 @@ def daily_change(life, server):
     if server == "killed":
         life.real.start()
     # After a recovery, the watcher keeps the server's files until a first comparison. The kill may come before that.
-    folder.settle(life, may_be_held=server == "killed" and life.has_done("recover"))
+    folder.settle(life, may_be_held=server == "killed" and life.has_recovered())
 
 
 def save(life, path, size, server="running"):
@@ -250,7 +250,7 @@ def mount_excluded(life, path, size):
         folder.put(life, path, b"e" * int(size))
     shutil.rmtree(folder.local(life, "folder/" + folder.EXCLUDED))
     life.real.start()
-    folder.settle(life, may_be_held=life.has_done("recover"))
+    folder.settle(life, may_be_held=life.has_recovered())
 
 
 def mount_disk(life):
@@ -326,7 +326,12 @@ def has_missed_encryption(life, name):
 
 
 def finish_encryption(life):
-    life.real.knarr("key", "encrypt", *(["--force"] if life.has_done("replace_disk") else []))
+    words = "key", "encrypt", *(["--force"] if life.has_done("replace_disk") else [])
+    code, text = life.real.run(*words)
+    if code != 0:
+        assert life.has_promoted() and "knarr backup prune primary --yes" in text, life.real.transcript[-1]
+        prune(life, "primary")
+        life.real.knarr(*words)
 
 
 def add_backup(life, name):
@@ -337,7 +342,7 @@ def add_backup(life, name):
     if name in life.full:
         healing.free(life, name)
     if name not in real.buckets and name not in real.disks:
-        real.add_disk(name)
+        real.add_place(name)
     if real.is_local(name):
         is_added = real.succeeds("backup", "add", name, real.disk(name))
         said = real.transcript[-1]
@@ -407,7 +412,7 @@ def repair(life):
 
 
 def prune(life, name):
-    require(name in life.model.backups)
+    require(name in {"primary", *life.model.backups})
     life.real.run("backup", "prune", name, "--yes")
 
 
@@ -490,12 +495,12 @@ def attach(life, name):
 
 
 def pull(life, name):
-    require(life.real.has_images and name in (life.model.backups & life.real.disks.keys()) - life.real.detached)
+    require(life.real.has_image(name) and name in life.model.backups - life.real.detached)
     life.real.pull(name)
 
 
 def fill(life, name, free_blocks):
-    require(life.real.has_images and name in (life.model.backups & life.real.disks.keys()) - life.full)
+    require(life.real.has_image(name) and name in life.model.backups - life.full)
     life.real.disks[name].fill(int(free_blocks))
     life.full.add(name)
 
@@ -509,9 +514,10 @@ def fill_primary(life, free_blocks, ending):
     """Clients race for the last blocks, and the power may be "cut". A refused write must leave no trace."""
     real = life.real
     require(real.has_images)
-    real.disks["primary"].fill(int(free_blocks))
+    disk = real.disks["primary"] if real.has_image("primary") else real.workspace
+    disk.fill(int(free_blocks))
     race = Race(life, real.cut_power if ending == "cut" else None)
-    real.disks["primary"].free()
+    disk.free()
     if ending == "cut":
         real.start()
     for reason in race.refusals:
@@ -589,7 +595,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     is_lagging = bool(race) or any(files != life.model.files for files in life.recent)
     for name in sorted(real.detached):
         healing.attach(life, name)
-    real.erase(LOST_DIRECTORIES[part])
+    real.erase(part)
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete recovery fails", text)
@@ -633,7 +639,7 @@ def take_over(life, name, timing):
 def lose_catalog(life):
     heal(life)
     life.real.stop()
-    shutil.rmtree(life.real.site.path(LOST_DIRECTORIES["catalog"]))
+    life.real.erase("catalog")
     code, text = life.real.run("recover")
     if code != 0:
         life.fail("complete recovery fails", text)
@@ -648,7 +654,7 @@ def lose_in_outage(life, name, part):
     heal(life)
     real.stop()
     real.detach(name)
-    real.erase(LOST_DIRECTORIES[part])
+    real.erase(part)
     life.uploads.clear()
     _, text = real.run("recover")
     real.start()
@@ -659,6 +665,76 @@ def lose_in_outage(life, name, part):
         real.run("recover")
         real.start()
     heal(life)
+
+
+# ---- promotions ------------------------------------------------------------------------------
+
+
+def may_refuse_promotion(life, name):
+    """The command must refuse a backup that lacks files or keeps redirected ones, and may refuse while that is unclear."""
+    return (name not in life.available() or life.has_done("exclude", name) or life.has_done("redirect")
+            or life.has_damage or life.real.is_remote(name))
+
+
+def run_beside_races(life, *words):
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        command = pool.submit(life.real.run, *words)
+        while not command.done():
+            life.done.append(("overwrite",))
+            overwrite(life)
+    return command.result()
+
+
+def promote(life, name, timing):
+    """The primary and a backup swap their places. The backup's name stays, so a second step is the way back."""
+    real = life.real
+    require(name in life.model.backups - life.full)
+    if timing == "settled":
+        heal(life)
+    if name in life.available() and not real.is_remote(name):
+        poll(lambda: real.states()[name] != "down", "the backup is back")
+    before, words = real.conf(), ("promote", name, "--old-name", name, "--yes")
+    code, text = run_beside_races(life, *words) if timing == "racing" else real.run(*words)
+    if code != 0 and life.has_had_loss() and "a recovery has set aside" in text:
+        prune(life, name)
+        code, text = real.run(*words)
+    real.note_restart()
+    if code != 0:
+        if not may_refuse_promotion(life, name) or real.conf() != before:
+            life.fail("promotion fails", text)
+        life.done.append(("refused_promotion",))
+        return
+    real.swap_roles(name)
+    life.uploads.clear()
+    life.forget_past_of(name)
+    life.is_reconfigured = True
+
+
+def promote_after_loss(life, name, part, timing, *flags):
+    """A new disk or bucket takes the backup's name. If the command refuses, it names the recovery."""
+    def command():
+        before = real.conf()
+        result = real.run("promote", name, "--yes", *flags)
+        if real.conf() == before:
+            if not life.has_done("redirect") or "knarr recover" not in result[1]:
+                life.fail("promotion fails", result[1])
+            life.done.append(("refused_promotion",))
+            return real.run("recover", *flags)
+        real.swap_roles(name)
+        real.give_up(name)
+        life.model.backups.remove(name)
+        life.model.excludes.pop(name, None)
+        life.paused.discard(name)
+        life.forget_past_of(name)
+        return result
+
+    real = life.real
+    require(name in life.model.backups - life.full and not real.is_remote(name))
+    if flags and life.has_done("fill"):  # a full backup gives up its recovery point
+        heal(life)
+    lose(life, part, timing, command, is_consistent=bool(flags))
+    if name not in life.model.backups:
+        add_backup(life, name)
 
 
 # ---- the table -------------------------------------------------------------------------------
@@ -744,6 +820,13 @@ STEPS = [
     Row("losses", 1, recover_consistent, "{timing}"),
     Row("losses", 1, lose_catalog),
     Row("takeovers", 1, take_over, "{backup} {timing}"),
+    Row("promotions", 3, promote, "{backup} {timing}", later="promote {backup} {timing}"),
+    Row("promotions", 2, promote, "{backup} racing", later="prune primary"),
+    Row("promotions", 1, promote_after_loss, "{backup} all {timing}", later="prune primary"),
+    Row("promotions", 1, promote_after_loss, "{backup} files {timing}"),
+    Row("promotions", 1, promote_after_loss, "{backup} catalog {timing}"),
+    Row("promotions", 1, promote_after_loss, "{backup} all racing"),
+    Row("promotions", 1, promote_after_loss, "{backup} all racing --consistent"),
     Row("disasters", 2, lose_in_outage, "{backup} all"),
     Row("disasters", 1, lose_in_outage, "{backup} files"),
     Row("disasters", 1, lose_in_outage, "{backup} catalog"),
