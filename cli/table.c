@@ -261,10 +261,12 @@ static const struct command rescue_commands[] = {
             "\n"
             "To only copy files out of a backup, add --to DIR. That changes nothing else, and\n"
             "works beside a running server. To undo a mistake, use 'knarr restore'." },
-    { "promote", "NAME", "Make a backup the primary, without copying the files",
+    { "promote", "[NAME] [--location DIR|URL]",
+        "Make a backup the primary, without copying the files",
         "knarr promote new-disk --yes\n"
-        "knarr promote usb --without cloud --yes",
-        0, 1, 1, WITH_SERVER(run_promote, promote_options),
+        "knarr promote usb --without cloud --yes\n"
+        "knarr promote --location /srv/eu-west --key master.key --yes",
+        0, 0, 1, WITH_SERVER(run_promote, promote_options),
         .details =
             "\n"
             "To move to another disk or bucket: add it with 'knarr backup add', and promote it\n"
@@ -274,6 +276,11 @@ static const struct command rescue_commands[] = {
             "After the loss of the primary or its catalog: stop the server, connect all backups,\n"
             "and promote one of them. That is much quicker than 'knarr recover', but leaves you\n"
             "with one backup less.\n"
+            "\n"
+            "If the whole machine is lost: on a worker's machine or a new one, give the backup "
+            "with\n"
+            "--location, and your copy of the root key with --key. Let the worker run, so that it\n"
+            "can stop the old server if that returns.\n"
             "\n"
             "Without --yes, the command only shows what it would change. If the server runs as a\n"
             "system service, use sudo. After an interruption, repeat the command." },

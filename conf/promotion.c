@@ -12,28 +12,21 @@
 
 #define AGFS "storage.agfs"
 #define REFUSE(...) report_set(report, REFUSED, CAUSE_CONFIG, __VA_ARGS__)
+#define UNSUITED(...) report_set(report, REFUSED, CAUSE_UNSUPPORTED, __VA_ARGS__)
 
 /* ---- refusals -------------------------------------------------------------------------------- */
 
-/* Return the way to go on with a backup that can never be a primary. */
-static const char *
-other_way(bool is_planned)
-{
-    return is_planned ? "Add another backup, and promote that one"
-                      : "Promote another backup, or copy the files back: knarr recover";
-}
-
 static enum outcome
-check_bucket(const struct conf_backend *backup, bool is_planned, struct report *report)
+check_bucket(const struct conf_backend *backup, struct report *report)
 {
     const struct bucket *bucket = backup->bucket;
 
     if (bucket->marker == MARKER_NONE || bucket->loses_metadata)
-        return REFUSE("the bucket of '%s' keeps no %s, which a primary needs. %s", backup->name,
-            bucket->loses_metadata ? "metadata" : "directory markers", other_way(is_planned));
+        return UNSUITED("its bucket keeps no %s, which a primary needs",
+            bucket->loses_metadata ? "metadata" : "directory markers");
     if (bucket->storage_class && storage_class_may_archive(bucket->storage_class))
-        return REFUSE("'%s' has the storage class %s, whose files may not be readable at once. %s",
-            backup->name, bucket->storage_class, other_way(is_planned));
+        return UNSUITED("it has the storage class %s, whose files may not be readable at once",
+            bucket->storage_class);
     return DONE;
 }
 
@@ -44,18 +37,18 @@ check_backup(const struct conf *conf, const struct conf_backend *backup, bool is
     const char *name = backup->name;
 
     if (backup_has_worker(backup))
-        return REFUSE("a worker keeps '%s', so promote it on that machine: %sstop the worker, and "
-                      "give its directory with --location; see knarr promote --help",
-            name, is_planned ? "let it catch up with 'knarr wait', stop this server, " : "");
+        return REFUSE("a worker keeps '%s', so promote it on that machine: %sgive the worker's "
+                      "directory with --location; see knarr promote --help",
+            name, is_planned ? "let it catch up with 'knarr wait', stop this server, and " : "");
     if (!backup->receives || backup->is_volatile)
-        return REFUSE("'%s' keeps no lasting copy of the files. %s", name, other_way(is_planned));
+        return UNSUITED("it keeps no lasting copy of the files");
     if (backup->is_encrypted != conf->primary.is_encrypted)
-        return REFUSE("the primary is encrypted, and '%s' is not. %s", name, other_way(is_planned));
+        return UNSUITED("the primary is encrypted, and '%s' is not", name);
     for (size_t rule = 0; rule < conf->redirect_count; rule++)
         if (conf->redirect_targets[rule].set >> (backup - conf->backups) & 1)
-            return REFUSE("a rule redirects files to '%s', which keeps them under other names. %s",
-                name, other_way(is_planned));
-    return backup->bucket ? check_bucket(backup, is_planned, report) : DONE;
+            return UNSUITED("a rule redirects files to '%s', which keeps them under other names",
+                name);
+    return backup->bucket ? check_bucket(backup, report) : DONE;
 }
 
 static enum outcome

@@ -9,7 +9,8 @@
 
 /*
  * Check what the settings alone can tell. `is_planned`: the server runs, and keeps its catalog.
- * REFUSED: the report names a way that works.
+ * UNSUPPORTED: this backup can never be the primary, and the report only says why. After any other
+ * refusal, the report names a way that works.
  */
 enum outcome conf_check_promotion(const struct conf *, const char *backup, bool is_planned,
     struct report *);

@@ -94,6 +94,9 @@ struct recovery_args {
 /* Return true if the DRILL needs its DISK_KEYs: to test a key, or to excuse a disk that is away. */
 bool drill_needs_catalog(const struct conf *, uint64_t key_copy);
 
+/* Refuse a promotion if any of these backups was not seen, and say how to go on. */
+enum outcome recovery_refuse_unseen(const struct conf *, uint64_t unseen, struct report *);
+
 extern const struct actor_kind recovery_actor;
 
 #endif

@@ -47,30 +47,42 @@ unseen_warn(struct recovery_run *self)
     }
 }
 
+/* Explain the way to a disk if there is one among them, because a command looks for disks first. */
 enum outcome
-unseen_refuse(const struct recovery_run *self, struct report *report)
+recovery_refuse_unseen(const struct conf *conf, uint64_t unseen, struct report *report)
 {
-    const struct recovery_source *first = NULL;
+    const struct conf_backend *example = NULL;
     struct bytes options = { NULL, 0, 0 };
     char *way;
 
-    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
-        const struct recovery_source *source = &self->sources[i];
-
-        if (source->answers || (self->destination->without >> source_index(self, source) & 1))
+    for (const struct conf_backend *backup = conf->backups;
+         backup < conf->backups + conf->backup_count; backup++) {
+        if (!(unseen >> (backup - conf->backups) & 1))
             continue;
-        first = first ? first : source;
+        if (!example || example->bucket || backup_has_worker(example))
+            example = backup;
         bytes_add_text(&options, " --without ");
-        bytes_add_text(&options, shell_word(source->name).text);
+        bytes_add_text(&options, shell_word(backup->name).text);
     }
-    if (!first)
+    if (!example)
         return DONE;
-    way = print_way_to(first->backup);
+    way = print_way_to(example);
     report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "the backup '%s' was not seen, and may have writes that no other backup has. To get them, "
-        "%s, and repeat this command. To go on without them, add%s",
-        first->name, way, bytes_text(&options));
+        "%s, and repeat this command. To go on without %s, add%s",
+        example->name, way, unseen & (unseen - 1) ? "all unseen backups" : "them",
+        bytes_text(&options));
     free(way);
     bytes_free(&options);
     return REFUSED;
+}
+
+enum outcome
+unseen_refuse(const struct recovery_run *self, struct report *report)
+{
+    uint64_t unseen = 0;
+
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
+        unseen |= (uint64_t) !self->sources[i].answers << source_index(self, &self->sources[i]);
+    return recovery_refuse_unseen(self->conf, unseen & ~self->destination->without, report);
 }

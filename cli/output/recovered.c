@@ -50,9 +50,24 @@ print_note(const struct recovered *self, const char *kind, const json_t *note)
 }
 
 static void
-print_result(const struct recovered *self, const json_t *result)
+print_fetched(const struct recovered *self, const json_t *result)
 {
     const json_t *backups = json_object_get(result, "backups");
+    const json_t *fetched = json_object_get(result, "fetched");
+    char text[TEXT_FIELD_BYTES];
+
+    if (self->is_in_place && number(fetched, "files") == 0)
+        return;
+    print_amount(self->workspace ? "recovered" : "verified", fetched);
+    for (size_t i = 0; i < json_array_size(backups); i++)
+        printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
+    printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
+        text_duration(number(result, "spent_ms"), text));
+}
+
+static void
+print_result(const struct recovered *self, const json_t *result)
+{
     const uint64_t moment_ns = number(result, "moment_ns"),
                    recovery_ns = number(result, "recovery_point_ns");
     char text[TEXT_FIELD_BYTES];
@@ -61,11 +76,7 @@ print_result(const struct recovered *self, const json_t *result)
     const bool may_differ_from_point = json_object_get(notes, "returned") ||
         json_object_get(notes, "unknown") || json_object_get(notes, "unproved");
 
-    print_amount(self->workspace ? "recovered" : "verified", json_object_get(result, "fetched"));
-    for (size_t i = 0; i < json_array_size(backups); i++)
-        printf("%s '%s'", i == 0 ? "from" : ",", string(json_array_get(backups, i)));
-    printf("%sin %s\n", json_array_size(backups) > 0 ? " " : "",
-        text_duration(number(result, "spent_ms"), text));
+    print_fetched(self, result);
     print_amount(self->is_only_files ? "the directory has"
             : self->workspace        ? "the primary has"
                                      : "a recovery would bring",

@@ -16,6 +16,7 @@ struct recovered {
     const char *workspace; /* NULL: a drill */
     bool wants_json;
     bool is_only_files; /* `workspace` gets the files themselves */
+    bool is_in_place;   /* a promotion, which usually fetches nothing */
     bool lacks_changes; /* the server has changes that reach no backup */
 
     struct progress progress;

@@ -60,7 +60,7 @@ on_message(void *context, const struct message *message, struct texts *texts)
     if (self->listing->on_backup)
         self->listing->on_backup(self->listing->context,
             &(struct earlier_backup){ texts_add(texts, m->name), texts_add(texts, m->failure),
-                m->keep_days, m->point_ns, m->covers });
+                m->keep_days, m->point_ns, m->next_ns, m->covers });
     return READ_ON;
 }
 

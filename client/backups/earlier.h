@@ -20,7 +20,7 @@ struct earlier_time {
 /* The fields of both structs are as in PAST_BACKUP and PAST_ENTRY. */
 struct earlier_backup {
     const char *name, *failure;
-    uint64_t keep_days, point_ns;
+    uint64_t keep_days, point_ns, next_ns;
     bool covers;
 };
 

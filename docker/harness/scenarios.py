@@ -1,4 +1,4 @@
-"""scenarios - the faults of the rig.  Each scenario begins and ends in a world where all is well.
+"""scenarios - the faults of the rig.  Each scenario begins in a world where all is well, and all but the last end in one.
 
 After each, every acknowledged write is on every backup that policy names, by content: world.verify().
 """
@@ -8,6 +8,7 @@ import time
 from cluster import cluster, cluster_with_store
 from engine import must
 from single import single, with_backups
+from takeover import site_is_lost
 from world import until
 
 PARTS = ("worker-b", "store-c", "server")
@@ -120,4 +121,5 @@ SCENARIOS = [
     ("a rolling restart fails no client", restarted),
     ("the disk is full in region B", full),
     ("the clock jumps", clock_jumps),
+    ("the server's site is lost, and region B takes over", site_is_lost),
 ]

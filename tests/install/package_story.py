@@ -56,7 +56,8 @@ verify --repair; restore a --at 0s; drill; backup accept disk; config apply; sud
 mkdir s3://pictures; cp a s3://pictures/a
 sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; share s3://pictures/a
 sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; doctor --notify; sudo config unset knarr.notify_url
-sudo backup add second /mnt/second; sudo backup remove second
+sudo backup add second /mnt/second; wait; sudo promote second --yes; sudo promote former-primary --yes --old-name second
+sudo backup remove second
 sudo backup add cloud s3://my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
 sudo backup remove cloud; sudo backup add eu --worker; sudo backup invite eu; sudo backup allow eu laptop; sudo backup list --workers
 sudo backup revoke eu; sudo backup remove eu; backup list; config get server.port; sudo folder add photos watched; folder list; wait
@@ -172,6 +173,62 @@ def disk_is_ejected(_, shell):
     run_ok(shell, "knarr write a --content a && knarr wait")
 
 
+def serves_photos(shell):
+    run_ok(shell, "knarr cat photos/1.jpg | cmp - photos/1.jpg && knarr write later --content x")
+    same(run_ok(shell, "sudo find /var/lib/knarr /mnt/*/knarr -user root"), "")
+
+
+def await_restart_loop(machine):
+    until(lambda: int(machine.output_of("systemctl", "show", "knarr", "-P", "NRestarts")) > 1, "the service fails again and again")
+
+
+def planned_promotion(machine, shell):
+    """The service may not write ov.conf, and the new disk belongs to root."""
+    shell.compare(beginning)
+    pid = machine.output_of("systemctl", "show", "knarr", "-P", "MainPID")
+    run_ok(shell, "plug new; sudo mkdir /mnt/new/knarr; sudo knarr backup add new /mnt/new/knarr && sudo knarr promote new --yes")
+    serves_photos(shell)
+    same(machine.output_of("systemctl", "show", "knarr", "-P", "MainPID"), pid)
+    run_ok(shell, "sudo systemctl restart knarr; knarr wait && knarr verify --content")
+
+
+def promotion_after_a_loss(machine, shell):
+    shell.compare(beginning)
+    run_ok(shell, "sudo systemctl kill -s KILL knarr; sudo rm -r /var/lib/knarr/viking")
+    await_restart_loop(machine)
+    has(shell.run("knarr promote disk --yes")[1], "with sudo")
+    has(run_ok(shell, "sudo knarr promote disk --yes"), "The service is running")
+    serves_photos(shell)
+
+
+def unreachable_primary(machine, shell):
+    shell.compare(beginning)
+    run_ok(shell, "sudo systemctl stop knarr")
+    run_ok(shell, """sudo knarr config set storage.agfs.s3 '{"endpoint": "http://127.0.0.1:9", "bucket": "gone", "access_key": "a", """
+                  """"secret_key": "b"}' && sudo knarr config set storage.agfs.backend s3 && sudo systemctl start --no-block knarr""")
+    until(lambda: "primary_away" in machine.output_of("journalctl", "-u", "knarr"), "the server waits")
+    has(shell.run("sudo knarr promote disk --yes")[1], "stop the server: sudo systemctl stop knarr")
+    run_ok(shell, "sudo systemctl stop knarr && sudo knarr promote disk --yes")
+    serves_photos(shell)
+
+
+def promotion_at_a_worker(machine, shell):
+    """The worker runs, and its directory lies in the workspace of the package's empty server."""
+    command = "knarr promote --location /var/lib/knarr/eu --key /mnt/stick/knarr.key --yes"
+    shell.compare(beginning)
+    run_ok(shell, "sudo knarr config set storage.agfs.backups.sync_type sync")
+    run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add eu --worker --host localhost)" --dir /var/lib/knarr/eu')
+    until(lambda: "kit" not in shell.run("knarr wait; sudo knarr drill --key /mnt/stick/knarr.key")[1], "the worker has the kit")
+    run_ok(shell, "sudo systemctl stop knarr; unplug usb; sudo rm -r /var/lib/knarr/{.knarr,viking} /etc/knarr/{root/master.key,workers}")
+    run_ok(shell, "sudo install -m 644 /usr/share/knarr/ov.conf /etc/openviking/ && sudo systemctl start knarr")
+    has(shell.run(command)[1], "sudo")
+    has(shell.run("sudo " + command)[1], "--without disk")
+    run_ok(shell, "sudo cmp /usr/share/knarr/ov.conf /etc/openviking/ov.conf && knarr health")
+    has(run_ok(shell, "sudo %s --without disk" % command), "The service is running")
+    run_ok(shell, "sudo knarr backup remove disk --force; knarr cat photos/1.jpg | cmp - photos/1.jpg && knarr write later --content x")
+    run_ok(shell, "systemctl is-active knarr-worker@eu")
+
+
 def transcript_story(name, text, before=""):
     def story(_, shell):
         shell.compare(before)
@@ -190,6 +247,10 @@ SENTENCES = [  # with the text that names the services of the sentence
     ("the journal's lines have their priority", journal_has_priorities, ""),
     ("one command protects a folder in a private home", private_folder, ""),
     ("a paused disk can be ejected", disk_is_ejected, ""),
+    ("a promotion beside the running service", planned_promotion, ""),
+    ("a promotion while the service fails to start", promotion_after_a_loss, ""),
+    ("a promotion asks to stop a service that waits for its primary", unreachable_primary, ""),
+    ("a promotion in the directory of a running worker", promotion_at_a_worker, ""),
     ("a first day", *transcript_story("docs/users/first-day.md", document("docs/users/first-day.md"))),
     *(("recipe: " + recipe.split("\n")[0], *transcript_story("docs/users/recipes.md", recipe, beginning)) for recipe in recipes),
 ]

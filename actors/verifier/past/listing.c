@@ -188,6 +188,7 @@ add_backups(struct past_listing *self)
                                .failure = view_of(self->failures[i].text),
                                .keep_days = self->spans[i].keep_days,
                                .point_ns = self->pages[i].span.point.since_ns,
+                               .next_ns = self->spans[i].next_ns,
                                .covers = past_is_covered(&self->pages[i], 1, &self->query) } },
             &self->body);
         self->count++;

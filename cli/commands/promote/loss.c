@@ -6,25 +6,37 @@
 #include "actors/server/places/primary.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
+#include "cli/commands/recover/recover_internal.h"
 #include "cli/commands/recover/run.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
 #include "conf/changes.h"
 
+bool
+loss_is_intact(const struct conf *conf)
+{
+    struct workspace workspace = { .lock = -1, .primary = -1, .is_read_only = true };
+    struct report ignored;
+    bool is_intact;
+
+    workspace.directory = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
+    is_intact = owner_become(conf, false, &ignored) == DONE &&
+        workspace_check_recovered(workspace.directory, &ignored) == DONE &&
+        primary_is_intact(conf, &workspace);
+    free(workspace.directory);
+    return is_intact;
+}
+
 /* With --dir, too, it is the old workspace that counts. */
 static enum exit_code
 check_lost(struct promote *self)
 {
     struct conf *conf = admin_conf(self->call, AS_SERVER_USER);
-    struct workspace workspace = { .lock = -1, .primary = -1, .is_read_only = true };
-    struct report ignored;
 
     if (!conf)
         return EXIT_FAILED;
-    workspace.directory = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
-    if (workspace_check_recovered(workspace.directory, &ignored) != DONE ||
-        !primary_is_intact(conf, &workspace))
+    if (!loss_is_intact(conf))
         return EXIT_DONE;
     return call_failed("the primary and its catalog are intact, and may have changes that '%s' "
                        "lacks. Start the server, and repeat the command",
@@ -39,6 +51,15 @@ check_without(const struct promote *self)
             call_failed("--without takes the name of another backup, and '%s' is none", *name);
             return false;
         }
+    return true;
+}
+
+bool
+loss_check_and_preview(struct promote *self)
+{
+    if (!check_without(self) || promote_in_child(self, suited_check) != EXIT_DONE)
+        return false;
+    preview_print(self, 0);
     return true;
 }
 
@@ -59,18 +80,27 @@ recover_in_place(struct promote *self)
 }
 
 /* Start the server only if no file is missing, as after a recovery. */
-static enum exit_code
-conclude(const struct conf *next, enum exit_code code)
+enum exit_code
+loss_conclude(struct promote *self, const struct conf *next, enum exit_code code)
 {
     struct report report;
 
     if (promotion_close_record(next, &report) != DONE)
         return admin_end(REFUSED, &report);
-    preview_print_result(next, NULL);
-    if (code == EXIT_DONE)
-        promote_start_server(next);
+    fault_point("promotion_ended");
+    if (self->new_machine)
+        recovery_note_key_copy(self->new_machine);
+    preview_print_result(self, next);
+    if (code != EXIT_DONE)
+        puts("Some files may be missing or old, as listed above. If you accept that:");
+    if (code == EXIT_DONE && install_control_service(next->file, "start"))
+        puts("The service is running.");
+    else if (self->new_machine)
+        recovery_advise_start(self->new_machine, next);
     else
-        text_advice(stdout, "Some files may be missing or old, as listed above. Start the server");
+        text_advice(stdout, "Start the server");
+    if (self->new_machine)
+        recovery_advise_folders(self->new_machine, next);
     promotion_note_reported(next);
     return code;
 }
@@ -92,15 +122,16 @@ promote_drafted(struct promote *self)
     enum exit_code code = EXIT_DONE;
 
     if (!is_marked(self)) {
-        if (!check_without(self) || promote_in_child(self, suited_check) != EXIT_DONE ||
-            !preview_confirm(self, 0))
+        if (!self->is_confirmed && !(loss_check_and_preview(self) && preview_confirm()))
             return EXIT_FAILED;
+        install_control_service(self->conf->file, "stop"); /* systemd keeps trying to start it */
         code = promote_in_child(self, recover_in_place);
     }
     fault_point("promotion_recovered");
     if (!is_marked(self) || !revision_save(&self->revision))
         return EXIT_FAILED;
-    return conclude(self->revision.conf, code);
+    fault_point("promotion_configured");
+    return loss_conclude(self, self->revision.conf, code);
 }
 
 enum exit_code
@@ -108,7 +139,8 @@ loss_run(struct promote *self)
 {
     enum exit_code code = EXIT_FAILED;
 
-    if (promote_draft(self) && promote_in_child(self, check_lost) == EXIT_DONE)
+    if (promote_draft(self) &&
+        (self->is_confirmed || promote_in_child(self, check_lost) == EXIT_DONE))
         code = promote_drafted(self);
     promote_drop_draft(self);
     return code;
@@ -118,8 +150,9 @@ enum exit_code
 loss_resume(struct promote *self, const struct promotion *record)
 {
     struct conf *conf = call_conf(false);
-    const enum exit_code code =
-        conf && promotion_is_configured(record, conf) ? conclude(conf, EXIT_DONE) : loss_run(self);
+    const enum exit_code code = conf && promotion_is_configured(record, conf)
+        ? loss_conclude(self, conf, EXIT_DONE)
+        : loss_run(self);
 
     conf_free(&conf);
     return code;

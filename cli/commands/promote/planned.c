@@ -11,6 +11,7 @@
 #include "cli/commands/verify.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
+#include "cli/setup/install.h"
 #include "cli/setup/owner.h"
 #include "client/pages.h"
 
@@ -54,13 +55,13 @@ static bool
 check_and_preview(struct promote *self)
 {
     struct knarr_result result;
-    const bool goes_on = promote_draft(self) && call_connect(self->call) &&
-        ask(self, "", &result) &&
-        (result.is_busy || promote_in_child(self, suited_check) == EXIT_DONE) &&
-        preview_confirm(self, result.count);
+    const bool goes_on = promote_draft(self) && ask(self, "", &result) &&
+        (result.is_busy || promote_in_child(self, suited_check) == EXIT_DONE);
 
+    if (goes_on)
+        preview_print(self, result.count);
     promote_drop_draft(self); /* other commands may change ov.conf during a long wait */
-    return goes_on;
+    return goes_on && preview_confirm();
 }
 
 static bool
@@ -153,6 +154,15 @@ await_server(struct promote *self)
     return call_end(&result) == EXIT_DONE;
 }
 
+static void
+start_server(const struct conf *conf)
+{
+    if (install_control_service(conf->file, "start"))
+        puts("The service is running.");
+    else
+        text_advice(stdout, "Start the server");
+}
+
 /* Follow the server through its last steps, or take them in its place. ov.conf is saved. */
 static enum exit_code
 conclude(struct promote *self, uint64_t started_ns)
@@ -173,9 +183,9 @@ conclude(struct promote *self, uint64_t started_ns)
         return call_failed("the server has given up waiting for this command. If it is not "
                            "running, start it. Then repeat the command");
     }
-    preview_print_result(next, self->old_name);
+    preview_print_result(self, next);
     if (is_alone || !await_restart(next, started_ns))
-        promote_start_server(next);
+        start_server(next);
     else if (!await_server(self))
         return EXIT_FAILED;
     promotion_note_reported(next);

@@ -5,6 +5,7 @@
 #include "base/names/shell.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
+#include "client/backups/earlier.h"
 #include "conf/changes.h"
 
 #include <inttypes.h>
@@ -23,39 +24,106 @@ print_planned(const struct promote *self, uint64_t uploads)
 static void
 print_loss(const struct promote *self, const struct conf_backend *backup)
 {
-    text_advice(stdout,
-        "The old primary at %s is given up. If its files are still there, it may have writes that "
-        "no backup has. To keep them, run instead: knarr recover",
-        self->conf->primary.place);
+    if (self->new_machine)
+        puts("The old primary is given up, with any writes that have not reached a backup.");
+    else
+        text_advice(stdout,
+            "The old primary at %s is given up. If its files are still there, it may have writes "
+            "that no backup has. To keep them, run instead: knarr recover",
+            self->conf->primary.place);
+    for (const char **name = self->without; name && *name; name++)
+        text_line(stdout, "'%s' is not read, so writes that only this backup has are left out.",
+            *name);
     text_line(stdout, "If the old server ever meets '%s' again, it will refuse all changes.%s",
         self->name, backup->bucket ? " To be sure of that, this command waits for 15 s." : "");
     if (self->directory)
         text_line(stdout, "The server gets a new catalog in %s.", self->conf->workspace);
 }
 
+/* ---- versions -------------------------------------------------------------------------------- */
+
+struct reach {
+    const char *promoted;
+    bool has_others; /* another backup has versions, or may have some */
+};
+
+/* We have asked about 1970, so the next recovery point is the oldest one that the backup keeps. */
+static void
+note_reach(void *context, const struct earlier_backup *backup)
+{
+    struct reach *self = context;
+    char time[TEXT_FIELD_BYTES];
+
+    if (strcmp(backup->name, self->promoted) == 0 ||
+        (!*backup->failure && (backup->keep_days == 0 || backup->next_ns == 0)))
+        return;
+    self->has_others = true;
+    if (*backup->failure)
+        text_line(stdout, "'%s' does not answer, so it is not known how far back it reaches.",
+            backup->name);
+    else
+        text_line(stdout, "'%s' can restore files as far back as %s.", backup->name,
+            text_time(backup->next_ns, time));
+}
+
+static bool
+skip_entry(void *context, const struct earlier_entry *entry)
+{
+    (void) context, (void) entry;
+    return true;
+}
+
+/* False: the server could not tell. */
+static bool
+ask_for_reach(struct knarr *knarr, struct reach *reach)
+{
+    struct earlier_listing listing = { { .at_ns = 1 }, "/", SCOPE_PATH, skip_entry, note_reach,
+        .context = reach };
+    struct knarr_result result;
+    const bool is_known = earlier_list(knarr, &listing, &result) == KNARR_DONE;
+
+    knarr_result_clear(&result);
+    return is_known;
+}
+
+/* Without a server we only have the settings, and a worker has its own. */
+static void
+estimate_reach(const struct promote *self, struct reach *reach)
+{
+    for (size_t b = 0; b < self->conf->backup_count; b++) {
+        const struct conf_backend *other = &self->conf->backups[b];
+
+        if (strcmp(other->name, self->name) == 0 || promote_goes_without(self, other->name) ||
+            (other->keep_days == 0 && !backup_has_worker(other)))
+            continue;
+        reach->has_others = true;
+        if (backup_has_worker(other))
+            text_line(stdout, "'%s' keeps versions for as long as its worker's settings say.",
+                other->name);
+        else
+            text_line(stdout, "'%s' reaches back %" PRIu64 " day%s, or to the day it was added.",
+                other->name, other->keep_days, other->keep_days == 1 ? "" : "s");
+    }
+}
+
 static void
 print_versions(const struct promote *self, const struct conf_backend *backup)
 {
-    const struct conf *conf = self->conf;
-    bool has_other = false;
+    struct reach reach = { self->name, .has_others = false };
 
-    if (backup->keep_days == 0)
-        return;
-    text_line(stdout, "A primary keeps no versions, so those on '%s' can no longer be restored.",
-        self->name);
-    for (const struct conf_backend *other = conf->backups;
-         other < conf->backups + conf->backup_count; other++) {
-        if (other != backup && other->keep_days > 0)
-            text_line(stdout, "'%s' keeps versions for %" PRIu64 " days.", other->name,
-                other->keep_days);
-        has_other |= other != backup && (other->keep_days > 0 || backup_has_worker(other));
-    }
-    if (!has_other)
+    if (backup->keep_days > 0)
+        text_line(stdout,
+            "A primary keeps no versions, so those on '%s' can no longer be restored.", self->name);
+    if (!self->old_name || !ask_for_reach(self->call->knarr, &reach))
+        estimate_reach(self, &reach);
+    if (backup->keep_days > 0 && !reach.has_others)
         puts("No other backup has versions from before now.");
 }
 
-bool
-preview_confirm(const struct promote *self, uint64_t uploads)
+/* ---- before and after ------------------------------------------------------------------------ */
+
+void
+preview_print(const struct promote *self, uint64_t uploads)
 {
     const struct conf_backend *backup = conf_find_backup(self->conf, self->name);
 
@@ -66,6 +134,11 @@ preview_confirm(const struct promote *self, uint64_t uploads)
     else
         print_loss(self, backup);
     print_versions(self, backup);
+}
+
+bool
+preview_confirm(void)
+{
     fflush(stdout);
     if (!options.yes)
         call_failed("nothing was changed. To go on, add --yes");
@@ -73,13 +146,24 @@ preview_confirm(const struct promote *self, uint64_t uploads)
 }
 
 void
-preview_print_result(const struct conf *next, const char *old_name)
+preview_print_result(const struct promote *self, const struct conf *next)
 {
+    uint64_t remaining = conf_durable_receivers(next);
+
     text_line(stdout, "The primary is now at %s.", next->primary.place);
-    text_advice(stdout, "To free the space of its old versions: knarr backup prune primary");
-    if (old_name)
+    if (suited_has_versions(next))
+        text_advice(stdout,
+            "It still has versions from its time as a backup. To see their size: knarr backup "
+            "prune primary");
+    if (self->old_name)
         text_advice(stdout, "If you want to retire the old primary: knarr backup remove %s",
-            shell_word(old_name).text);
-    if (conf_durable_receivers(next) == 0)
+            shell_word(self->old_name).text);
+    for (size_t b = 0; b < next->backup_count && !self->old_name; b++)
+        if (promote_goes_without(self, next->backups[b].name)) {
+            remaining &= ~(UINT64_C(1) << b);
+            text_advice(stdout, "If '%s' is lost for good: knarr backup remove %s --force",
+                next->backups[b].name, shell_word(next->backups[b].name).text);
+        }
+    if (remaining == 0)
         text_advice(stdout, "Your files now have no backup. Add one: knarr backup add NAME DIR");
 }

@@ -2,19 +2,21 @@
 
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/recover/recover_internal.h"
 #include "cli/line/options.h"
-#include "cli/output/text.h"
 #include "cli/setup/admin.h"
-#include "cli/setup/install.h"
 #include "conf/changes.h"
 #include "conf/promotion.h"
 
 #include <errno.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+enum { ANSWER_MS = 7000, POLL_MS = 50 }; /* for a server that holds its workspace */
 
 /* ---- the next ov.conf ------------------------------------------------------------------------ */
 
@@ -69,7 +71,9 @@ promote_draft(struct promote *self)
     if (outcome == DONE)
         outcome =
             conf_edit_promotion(&revision->text, self->conf, self->name, self->old_name, &report);
-    revision->code = admin_end(outcome, &report);
+    revision->code = outcome != DONE && report.cause == CAUSE_UNSUPPORTED
+        ? promote_refuse(self, report.text)
+        : admin_end(outcome, &report);
     return revision_check(revision);
 }
 
@@ -81,6 +85,48 @@ promote_drop_draft(struct promote *self)
 }
 
 /* ---- shared steps ---------------------------------------------------------------------------- */
+
+enum exit_code
+promote_refuse(const struct promote *self, const char *problem)
+{
+    const char *way = self->old_name ? "Add another backup, and promote that one"
+        : self->new_machine
+        ? "Promote another backup, or copy the files back with 'knarr recover --location'"
+        : "Promote another backup, or copy the files back: knarr recover";
+    struct report report;
+
+    return admin_end(report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
+                         "'%s' cannot be the primary: %.300s. %s", self->name, problem, way),
+        &report);
+}
+
+/*
+ * The workspace's lock does not prove that a server works. After a loss, systemd starts the service
+ * every two seconds, and each attempt holds the lock for a moment. A server whose primary hangs keeps
+ * the lock, and waits.
+ */
+bool
+promote_find_server(struct promote *self, const struct conf *conf, bool *is_served)
+{
+    const uint64_t until_ms = clock_ms() + ANSWER_MS;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    for (*is_served = false; call_workspace_is_locked(conf); usleep(POLL_MS * 1000)) {
+        if (clock_ms() >= until_ms) {
+            call_failed(
+                "the server is running, but does not answer. If it is still starting, repeat "
+                "the command later. If it waits for a primary that is lost, stop the server");
+            return false;
+        }
+        if (!call_open(self->call, &result))
+            return false;
+        knarr_result_clear(&result);
+        *is_served = self->call->knarr != NULL;
+        if (*is_served)
+            break;
+    }
+    return true;
+}
 
 enum exit_code
 promote_in_child(struct promote *self, enum exit_code (*work)(struct promote *))
@@ -122,15 +168,6 @@ promote_has_happened(const struct conf *conf, struct report *report)
         marker.id[0] && !marker.name[0];
 }
 
-void
-promote_start_server(const struct conf *conf)
-{
-    if (install_control_service(conf->file, "start"))
-        puts("The service is running.");
-    else
-        text_advice(stdout, "Start the server");
-}
-
 /* ---- the command ----------------------------------------------------------------------------- */
 
 static char *old_name, *directory;
@@ -155,11 +192,22 @@ static const struct poptOption loss_options[] = {
     POPT_TABLEEND,
 };
 
+static const struct poptOption new_machine_options[] = {
+    { "location", 0, POPT_ARG_STRING, &recovery_given.location, 0,
+        "where the backup is: its directory, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX",
+        "DIR|URL" },
+    { "unverified", 0, POPT_ARG_NONE, &recovery_given.is_unverified, 0,
+        "also take settings from the backup that allow unencrypted files", NULL },
+    INCLUDE_OPTIONS(location_options),
+    POPT_TABLEEND,
+};
+
 const struct poptOption promote_options[] = {
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "do it; otherwise only show what would change",
         NULL },
     OPTIONS_UNDER("While the server runs:", planned_options),
     OPTIONS_UNDER("After a loss:", loss_options),
+    OPTIONS_UNDER("On a new machine, or on a worker's machine:", new_machine_options),
     POPT_TABLEEND,
 };
 
@@ -174,8 +222,8 @@ lacks_only_report(const struct promote *self, const struct conf *conf, struct pr
         promote_has_happened(conf, &ignored);
 }
 
-static enum exit_code
-resume(struct promote *self, const struct conf *conf, const struct promotion *record)
+enum exit_code
+promote_resume(struct promote *self, const struct conf *conf, const struct promotion *record)
 {
     char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
     struct report report;
@@ -192,7 +240,11 @@ resume(struct promote *self, const struct conf *conf, const struct promotion *re
 static enum exit_code
 begin(struct promote *self, const struct conf *conf)
 {
-    if (!call_workspace_is_locked(conf))
+    bool is_served;
+
+    if (!promote_find_server(self, conf, &is_served))
+        return EXIT_FAILED;
+    if (!is_served)
         return old_name ? call_failed("--old-name needs a running server: a lost primary does not "
                                       "become a backup")
                         : loss_run(self);
@@ -203,23 +255,49 @@ begin(struct promote *self, const struct conf *conf)
     return planned_run(self);
 }
 
+static enum exit_code
+run_with_settings(struct promote *self)
+{
+    struct conf *conf = admin_conf(self->call, AS_SERVER_USER_OR_ROOT);
+    struct promotion record;
+    enum exit_code code = self->call->status;
+
+    if (conf)
+        code = promotion_is_recorded(conf, &record) || lacks_only_report(self, conf, &record)
+            ? promote_resume(self, conf, &record)
+            : begin(self, conf);
+    if (conf ? code != EXIT_DONE && conf->backup_count == 0 : code == EXIT_USAGE)
+        call_notice("this machine's settings name no backup. If the old ov.conf is lost, give the "
+                    "backup's directory or URL with --location; see knarr promote --help");
+    conf_free(&conf);
+    return code;
+}
+
+static const char *
+find_mistake(const struct promote *self)
+{
+    if (!self->name && !recovery_given.location)
+        return "give the NAME of a backup, or its directory or URL with --location";
+    if ((old_name && !*old_name) || (directory && !*directory))
+        return directory ? "--dir is empty" : "--old-name is empty";
+    if (old_name && recovery_given.location)
+        return "--location is for a lost server, whose primary does not become a backup. Leave out "
+               "--old-name";
+    return recovery_key_mistake(&recovery_given);
+}
+
 enum exit_code
 run_promote(struct call *call)
 {
     struct promote self = { call, call->arguments[0], .directory = directory, .without = without,
         .is_consistent = is_consistent };
-    struct promotion record;
-    struct conf *conf;
-    enum exit_code code;
+    const char *mistake = find_mistake(&self);
 
-    if ((old_name && !*old_name) || (directory && !*directory))
-        return call_usage(call, "%s is empty", directory ? "--dir" : "--old-name");
-    conf = admin_conf(call, AS_SERVER_USER_OR_ROOT);
-    if (!conf)
-        return call->status;
-    code = promotion_is_recorded(conf, &record) || lacks_only_report(&self, conf, &record)
-        ? resume(&self, conf, &record)
-        : begin(&self, conf);
-    conf_free(&conf);
-    return code;
+    if (mistake)
+        return call_usage(call, "%s", mistake);
+    if (recovery_given.location)
+        return location_run(&self);
+    return options_refuse(call, new_machine_options, "needs --location with a directory or a URL")
+        ? run_with_settings(&self)
+        : EXIT_USAGE;
 }

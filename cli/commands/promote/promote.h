@@ -7,6 +7,7 @@
  *     promote.c   the options, the next ov.conf, and the choice between the two ways
  *     planned.c   beside a running server
  *     loss.c      after the loss of the primary or its catalog
+ *     location.c  the same on a new machine, where the settings come from the backup's kit
  *     suited.c    checks the backup's disk or bucket
  *     preview.c   says what will change
  *
@@ -23,6 +24,8 @@ struct promote {
     const char *directory;       /* of a new workspace; or NULL */
     const char **without;        /* ends with NULL; or NULL */
     bool is_consistent;
+    struct recovery *new_machine; /* with --location; else NULL */
+    bool is_confirmed;            /* the checks and the preview are done */
 
     struct conf *conf;        /* before the promotion */
     struct revision revision; /* has the configuration after the promotion, and is not saved yet */
@@ -31,25 +34,39 @@ struct promote {
 /* promote.c. False: the reason is printed. promote_drop_draft() follows in any case. */
 bool promote_draft(struct promote *);
 void promote_drop_draft(struct promote *);
+/* Print why the backup can never be the primary, and what to do instead. */
+enum exit_code promote_refuse(const struct promote *, const char *problem);
+/* Find out whether a server answers. False: one runs but does not answer, as is printed. */
+bool promote_find_server(struct promote *, const struct conf *, bool *is_served);
+enum exit_code promote_resume(struct promote *, const struct conf *, const struct promotion *);
 /* Do the work in a child process, which may give up root. Returns its exit status. */
 enum exit_code promote_in_child(struct promote *, enum exit_code (*work)(struct promote *));
 bool promote_goes_without(const struct promote *, const char *name);
 /* Return true if the marker at the primary of this configuration says that it is a primary. */
 bool promote_has_happened(const struct conf *, struct report *);
-/* Start the package's service, or ask the operator to start the server. */
-void promote_start_server(const struct conf *);
 
 /* planned.c and loss.c. The second of each goes on after an interruption. */
 enum exit_code planned_run(struct promote *);
 enum exit_code planned_resume(struct promote *, const struct promotion *);
 enum exit_code loss_run(struct promote *);
 enum exit_code loss_resume(struct promote *, const struct promotion *);
+/* Check the backups and print the preview, without a change. False: the refusal is printed. */
+bool loss_check_and_preview(struct promote *);
+/* Take the last steps, once ov.conf is changed. `code` says whether all files are there. */
+enum exit_code loss_conclude(struct promote *, const struct conf *next, enum exit_code code);
+/* Return true if a server could start with these settings. Gives up root. */
+bool loss_is_intact(const struct conf *);
 
-/* suited.c: for a child process. */
-enum exit_code suited_check(struct promote *);
+/* location.c */
+enum exit_code location_run(struct promote *);
 
-/* preview.c. False: the operator has not said --yes, and was told so. */
-bool preview_confirm(const struct promote *, uint64_t uploads);
-void preview_print_result(const struct conf *, const char *old_name);
+/* suited.c */
+enum exit_code suited_check(struct promote *);     /* for a child; `revision.conf` may be NULL */
+bool suited_has_versions(const struct conf *next); /* on the new primary */
+
+/* preview.c */
+void preview_print(const struct promote *, uint64_t uploads);
+bool preview_confirm(void); /* false: the operator has not said --yes, and was told so */
+void preview_print_result(const struct promote *, const struct conf *next);
 
 #endif

@@ -2,7 +2,9 @@
 
 #include "cli/commands/promote/promote.h"
 
+#include "actors/backup/backup.h"
 #include "actors/backup/manifest.h"
+#include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
@@ -14,6 +16,11 @@
 #include "cli/setup/owner.h"
 #include "conf/changes.h"
 
+#include <errno.h>
+#include <unistd.h>
+
+enum { OTHER_TIMEOUT_MS = 10000 }; /* as long as a recovery waits for a backup's first answer */
+
 struct candidate {
     const struct promote *promote;
     const struct conf_backend *backup;
@@ -21,13 +28,11 @@ struct candidate {
     struct backend *backend; /* only reads */
 };
 
+/* The backup can never be the primary. */
 static enum outcome
-refuse(const struct candidate *self, const char *problem, struct report *report)
+refuse(const char *problem, struct report *report)
 {
-    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "'%s' cannot be the primary: %.300s. %s",
-        self->backup->name, problem,
-        self->promote->old_name ? "Add another backup, and promote that one"
-                                : "Promote another backup, or copy the files back: knarr recover");
+    return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s", problem);
 }
 
 static bool
@@ -63,7 +68,7 @@ check_marker(const struct candidate *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "%.200s is the primary of the server at %.200s already", place, marker.used_by);
     if (!self->backup->bucket && marker.escaped[0])
-        return refuse(self, "it is a download of a bucket, with escaped names", report);
+        return refuse("it is a download of a bucket, with escaped names", report);
     return DONE;
 }
 
@@ -79,13 +84,15 @@ check_disk(const struct candidate *self, struct report *report)
     if (backend_describe(self->kind, self->backend, PLACE_MARKER, &entry, &attributes, report) !=
         DONE)
         return REFUSED;
+    if (access(self->backup->place, W_OK) != 0)
+        return report_errno_at(report, errno, self->backup->place, "cannot write to %.200s",
+            self->backup->place);
     if (folds_case)
-        return refuse(self, "its disk does not tell upper from lower case", report);
+        return refuse("its disk does not tell upper from lower case", report);
     if (entry.has_no_mode)
-        return refuse(self, "its disk keeps no permissions", report);
-    return attributes.are_unsupported
-        ? refuse(self, "its disk keeps no extended attributes", report)
-        : DONE;
+        return refuse("its disk keeps no permissions", report);
+    return attributes.are_unsupported ? refuse("its disk keeps no extended attributes", report)
+                                      : DONE;
 }
 
 /* A backup needs no renames, so the service may never have been asked for one. */
@@ -104,7 +111,7 @@ try_rename(const struct candidate *self, struct report *report)
     if (outcome == DONE)
         outcome = probe_backend(self->kind, backend, true, &why);
     self->kind->close(&backend);
-    return outcome == DONE ? DONE : refuse(self, why.text, report);
+    return outcome == DONE ? DONE : refuse(why.text, report);
 }
 
 static enum outcome
@@ -114,10 +121,10 @@ check_bucket(const struct candidate *self, struct report *report)
 
     if (self->kind->lifecycle(self->backend, NULL, &rules, report) == DONE &&
         (rules.expiry[0] || rules.archiving[0]))
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+        return report_set(report, REFUSED, CAUSE_CONFIG,
             "'%s' cannot be the primary: %s. Remove that rule from the bucket first",
             self->backup->name, rules.expiry[0] ? rules.expiry : rules.archiving);
-    return options.yes ? try_rename(self, report) : DONE;
+    return options.yes && self->promote->revision.conf ? try_rename(self, report) : DONE;
 }
 
 /* ---- foreign files --------------------------------------------------------------------------- */
@@ -170,24 +177,62 @@ check_content(const struct candidate *self, struct report *report)
     bool has_run;
 
     if (!has_files_in(self, MANIFEST_DIRECTORY) && !self->promote->old_name)
-        return refuse(self, "it has no list of its files", report);
+        return refuse("it has no list of its files", report);
     if (has_files_in(self, REDIRECTED_DIRECTORY) && !self->promote->old_name)
-        return refuse(self, "it keeps redirected files under other names", report);
+        return refuse("it keeps redirected files under other names", report);
     if (openviking_has_run(&(struct metafile_home){ .kind = self->kind, .backend = self->backend },
             &has_run, report) != DONE)
         return REFUSED;
     if (has_run) /* a start would import all files */
-        return refuse(self, "it has OpenViking's state files in _system", report);
+        return refuse("it has OpenViking's state files in _system", report);
     return self->promote->old_name ? check_alone(self, report) : DONE;
 }
 
+/* ---- the other backups ----------------------------------------------------------------------- */
+
+static bool
+is_seen(const struct conf *conf, const struct conf_backend *backup)
+{
+    struct report ignored;
+    struct place place;
+
+    return !backup_has_worker(backup) &&
+        place_inspect_timed(conf, backup, OTHER_TIMEOUT_MS, &place, &ignored) == DONE &&
+        place.marker.id[0];
+}
+
+/*
+ * Refuse early if a disk is missing. Only the recovery itself can judge the other backups: a worker
+ * needs a server to connect to, and a bucket may need another address in a new ov.conf.
+ */
+static enum outcome
+check_others(const struct promote *promote, struct report *report)
+{
+    const struct conf *conf = promote->conf;
+    bool lacks_disk = false;
+    uint64_t unseen = 0;
+
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const struct conf_backend *other = &conf->backups[b];
+
+        if (!(conf_durable_receivers(conf) >> b & 1) || strcmp(other->name, promote->name) == 0 ||
+            promote_goes_without(promote, other->name) || is_seen(conf, other))
+            continue;
+        unseen |= UINT64_C(1) << b;
+        lacks_disk |= !other->bucket && !backup_has_worker(other);
+    }
+    return lacks_disk ? recovery_refuse_unseen(conf, unseen, report) : DONE;
+}
+
+/* On a new machine, root has not given the backup to the server's user yet. */
 enum exit_code
 suited_check(struct promote *promote)
 {
     const struct conf_backend *backup = conf_find_backup(promote->conf, promote->name);
     struct candidate self = { promote, backup, backend_kind_find(backup->kind), NULL };
     struct report report;
-    enum outcome outcome = owner_become(promote->conf, false, &report);
+    enum outcome outcome =
+        promote->new_machine ? DONE : owner_become(promote->conf, false, &report);
 
     if (outcome == DONE)
         outcome = place_open_reader(promote->conf, backup, self.kind, &self.backend, &report);
@@ -198,5 +243,22 @@ suited_check(struct promote *promote)
     if (outcome == DONE)
         outcome = (backup->bucket ? check_bucket : check_disk)(&self, &report);
     self.kind->close(&self.backend);
+    if (outcome != DONE && report.cause == CAUSE_UNSUPPORTED)
+        return promote_refuse(promote, report.text);
+    if (outcome == DONE && !promote->old_name)
+        outcome = check_others(promote, &report);
     return admin_end(outcome, &report);
+}
+
+bool
+suited_has_versions(const struct conf *next)
+{
+    struct candidate self = { .kind = backend_kind_find(next->primary.kind) };
+    struct report ignored;
+    const bool has_versions =
+        place_open_reader(next, &next->primary, self.kind, &self.backend, &ignored) == DONE &&
+        has_files_in(&self, PRIOR_DIRECTORY);
+
+    self.kind->close(&self.backend);
+    return has_versions;
 }

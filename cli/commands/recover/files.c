@@ -8,6 +8,7 @@
 #include "cli/commands/recover/recover_internal.h"
 
 #include "actors/backup/backup.h"
+#include "base/disk.h"
 #include "base/names/path.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
@@ -33,6 +34,23 @@ bool
 files_remove_tree(const char *path)
 {
     return !places_exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0;
+}
+
+/* A repeated command keeps every file that it finds, so it must never find half a file. */
+enum outcome
+files_create(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)
+{
+    char *draft = memory_print("%s.knarr-new", path);
+    enum outcome outcome;
+
+    disk->unlinkat(AT_FDCWD, draft, 0);
+    outcome = places_exists(path) ? report_errno(report, EEXIST, "cannot create %.200s", path)
+                                  : invitation_save(draft, text, mode, owner, report);
+    if (outcome == DONE &&
+        (disk->renameat(AT_FDCWD, draft, AT_FDCWD, path) != 0 || !disk_sync_parent(path)))
+        outcome = report_errno(report, errno, "cannot create %.200s", path);
+    free(draft);
+    return outcome;
 }
 
 /* ---- the paths ----------------------------------------------------------------------------- */
@@ -212,7 +230,7 @@ save_content(void *context, const char *entry, struct view content)
             &self->recovery->report);
         if (self->outcome == DONE) /* members of the group need the public keys */
             self->outcome =
-                invitation_save(path, text, entry && !strstr(entry, "_secret") ? 0640 : 0600,
+                files_create(path, text, entry && !strstr(entry, "_secret") ? 0640 : 0600,
                     self->recovery->owner, &self->recovery->report);
     }
     free(path);

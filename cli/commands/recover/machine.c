@@ -31,6 +31,12 @@ replaces_server(const struct recovery *self)
     return self->is_service && self->replaces_package;
 }
 
+static bool
+replaces_workspace(const struct recovery *self)
+{
+    return replaces_server(self) && strcmp(self->conf->workspace, SERVICE_WORKSPACE) == 0;
+}
+
 static int
 stop_at_file(const char *path, const struct stat *found, int type, struct FTW *position)
 {
@@ -90,6 +96,16 @@ may_be_workspace(const char *directory)
     return has_own || !has_others;
 }
 
+bool
+machine_keeps_catalog(const struct recovery *self)
+{
+    char *catalog = memory_print("%s/" INTERNAL_PREFIX "/catalog.db", self->conf->workspace);
+    const bool keeps = places_exists(catalog) && !replaces_workspace(self);
+
+    free(catalog);
+    return keeps;
+}
+
 /* Refuse to follow the kit into the workspace of a server that does not know this backup. */
 static enum outcome
 check_catalog(struct recovery *self)
@@ -100,7 +116,9 @@ check_catalog(struct recovery *self)
     struct report ignored;
     bool is_foreign;
 
-    if (self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
+    if (self->promotes
+            ? machine_keeps_catalog(self)
+            : self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
         catalog_open_read_only(&catalog, state, &ignored);
     is_foreign = catalog && !catalog_backup_by_place(catalog, self->place.marker.id, &known);
     catalog_close(&catalog);
@@ -120,7 +138,11 @@ check_primary(struct recovery *self)
     struct report ignored;
     struct place found;
 
-    if ((self->keeps_file && !self->replaces_worker) || (primary->bucket && !self->probe) ||
+    if (self->keeps_file && !self->replaces_worker)
+        return DONE;
+    if (self->promotes)
+        return check_catalog(self);
+    if ((primary->bucket && !self->probe) ||
         place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
         return DONE;
     if (!found.marker.workspace[0] ||
@@ -138,6 +160,15 @@ check_primary(struct recovery *self)
     return DONE;
 }
 
+/* Return what somebody may have meant who gives --location beside a running server. */
+static const char *
+hint_at_server(const struct recovery *self)
+{
+    if (self->promotes)
+        return ". To move the primary of a running server, leave out --location";
+    return self->probe ? ". To undo a mistake, see knarr restore --help" : "";
+}
+
 static enum outcome
 check_workspace(struct recovery *self)
 {
@@ -151,11 +182,9 @@ check_workspace(struct recovery *self)
     if (!self->keeps_file && !has_backup && !may_be_workspace(workspace))
         return recovery_refuse(self,
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
-    if (!(replaces_server(self) && strcmp(workspace, SERVICE_WORKSPACE) == 0) &&
-        install_server_runs(workspace))
+    if (!replaces_workspace(self) && install_server_runs(workspace))
         return recovery_refuse(self, "a server is running in %.200s%s%s", workspace,
-            recovery_hint(self),
-            self->probe ? ". To undo a mistake, see knarr restore --help" : "");
+            recovery_hint(self), hint_at_server(self));
     return check_primary(self);
 }
 
@@ -182,9 +211,8 @@ machine_check(struct recovery *self)
 
     if (place && install_is_locked(place, ""))
         return recovery_refuse(self,
-            "a server still writes to %.200s. Stop that server, and repeat the command. To get "
-            "only the files, add --to DIR. To undo a mistake, see knarr restore --help",
-            place);
+            "a server still writes to %.200s. Stop that server, and repeat the command%s%s", place,
+            recovery_hint(self), hint_at_server(self));
     if (replaces_server(self) && check_unused(self) != DONE)
         return REFUSED;
     return check_workspace(self) == DONE ? check_sockets(self) : REFUSED;

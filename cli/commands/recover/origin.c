@@ -100,7 +100,7 @@ open_draft(struct recovery *self)
         outcome = inspect(self);
     if (outcome != DONE)
         return outcome;
-    if (self->place.marker.id[0] && !self->place.marker.name[0])
+    if (self->place.marker.id[0] && !self->place.marker.name[0] && !self->promotes)
         return recovery_refuse(self, "%.200s is a primary, not a backup", backup_of(self)->place);
     if (!self->place.marker.id[0] && (self->place.is_empty || !(self->takes_unlisted || self->at)))
         return refuse_unmarked(self);
@@ -312,7 +312,7 @@ check_guard(struct recovery *self)
     return recovery_refuse(self, "%s",
         self->kit.settings
             ? "the server has changed its root key since. Give the newer key. If an intruder has "
-              "changed the key, add --at with a time before the attack"
+              "changed the key, recover with --at and a time before the attack"
             : "this is not the root key of the backup. A backup that has missed a rotation needs "
               "the earlier key");
 }

@@ -70,13 +70,13 @@ recover_files(const struct recovery *self)
 }
 
 /* The operator has just shown a copy of the key, so the new server needs no reminder. */
-static void
-note_key_copy(struct recovery *self)
+void
+recovery_note_key_copy(struct recovery *self)
 {
     const uid_t user = geteuid();
     struct conf *conf = self->key ? settings_load(self->file) : NULL;
 
-    if (conf && seteuid(self->owner) == 0) {
+    if (conf && seteuid(install_owner(conf)) == 0) {
         kit_note_key_copy(conf, &self->report);
         if (seteuid(user) != 0)
             abort();
@@ -86,10 +86,10 @@ note_key_copy(struct recovery *self)
 
 /* ---- the next steps ------------------------------------------------------------------------ */
 
-static void
-advise_start(const struct recovery *self)
+void
+recovery_advise_start(const struct recovery *self, const struct conf *conf)
 {
-    const char *openviking_config = self->conf->openviking_config;
+    const char *openviking_config = conf->openviking_config;
 
     if (openviking_config)
         recovery_say(self,
@@ -118,13 +118,13 @@ advise_backups(const struct recovery *self)
     }
 }
 
-static void
-advise_folders(const struct recovery *self)
+void
+recovery_advise_folders(const struct recovery *self, const struct conf *conf)
 {
-    if (self->conf->folder_count > 0)
+    if (conf->folder_count > 0)
         recovery_say(self, "Put the files back into the watched folders:");
-    for (size_t i = 0; i < self->conf->folder_count; i++) {
-        const struct conf_folder *folder = &self->conf->folders[i];
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        const struct conf_folder *folder = &conf->folders[i];
 
         recovery_say(self, "    knarr get -r %s %s --ignore-existing", shell_word(folder->uri).text,
             shell_word(folder->path).text);
@@ -156,7 +156,7 @@ conclude(struct recovery *self, int status, bool could_start)
 {
     if (!can_start(self))
         return;
-    note_key_copy(self);
+    recovery_note_key_copy(self);
     if (status != EXIT_DONE && could_start)
         return;
     fputc('\n', recovery_out(self));
@@ -170,19 +170,20 @@ conclude(struct recovery *self, int status, bool could_start)
         recovery_say(self, "The service is running, and writes to the backup '%s'.",
             self->draft.name);
     else
-        advise_start(self);
+        recovery_advise_start(self, self->conf);
     advise_backups(self);
-    advise_folders(self);
+    recovery_advise_folders(self, self->conf);
 }
 
 /* ---- with --location ----------------------------------------------------------------------- */
 
-static enum outcome
-open_backup(struct recovery *self)
+enum outcome
+recovery_open_backup(struct recovery *self)
 {
     enum outcome outcome = install_choose_file(self->config, &self->file, &self->report);
     struct conf *present = outcome == DONE ? settings_load(self->file) : NULL;
 
+    log_setup(LEVEL_ERROR, false);
     if (outcome == DONE)
         outcome = origin_open(self);
     if (outcome == DONE)
@@ -191,8 +192,8 @@ open_backup(struct recovery *self)
     return outcome;
 }
 
-static enum outcome
-set_up_server(struct recovery *self)
+enum outcome
+recovery_plan(struct recovery *self)
 {
     enum outcome outcome = settings_prepare(self);
 
@@ -200,10 +201,16 @@ set_up_server(struct recovery *self)
         outcome = machine_check(self);
     if (outcome == DONE)
         outcome = files_choose_paths(self);
-    if (outcome != DONE)
-        return outcome;
-    settings_show(self);
-    outcome = machine_prepare(self);
+    if (outcome == DONE)
+        settings_show(self);
+    return outcome;
+}
+
+enum outcome
+recovery_set_up(struct recovery *self)
+{
+    enum outcome outcome = machine_prepare(self);
+
     if (outcome == DONE)
         outcome = files_save(self);
     return outcome == DONE ? settings_save(self) : outcome;
@@ -232,10 +239,11 @@ recover_from_location(struct recovery *self)
     bool could_start;
     int status;
 
-    log_setup(LEVEL_ERROR, false);
-    outcome = open_backup(self);
+    outcome = recovery_open_backup(self);
     if (outcome == DONE)
-        outcome = self->to ? extract(self) : set_up_server(self);
+        outcome = self->to ? extract(self) : recovery_plan(self);
+    if (outcome == DONE && !self->to)
+        outcome = recovery_set_up(self);
     if (outcome != DONE || self->to)
         return admin_end(outcome, &self->report);
     could_start = can_start(self);
@@ -346,33 +354,40 @@ recover_with_settings(struct call *call, struct recovery *self)
 
 /* ---- the command --------------------------------------------------------------------------- */
 
-static struct recovery given = { .draft.port = -1 };
+struct recovery recovery_given = { .draft.port = -1 };
 
-static const struct poptOption with_location_options[] = {
-    { "key", 0, POPT_ARG_STRING, &given.key, 0,
+const struct poptOption location_options[] = {
+    { "key", 0, POPT_ARG_STRING, &recovery_given.key, 0,
         "your copy of the root key, which unlocks the old settings and encrypted files; '-' asks "
         "for it",
         "FILE" },
-    { "vault", 0, POPT_ARG_NONE, &given.uses_vault, 0,
+    { "vault", 0, POPT_ARG_NONE, &recovery_given.uses_vault, 0,
         "fetch the root key from Vault instead, with $VAULT_ADDR and $VAULT_TOKEN", NULL },
-    { "vault-settings", 0, POPT_ARG_STRING, &given.vault_settings, 0,
+    { "vault-settings", 0, POPT_ARG_STRING, &recovery_given.vault_settings, 0,
         "like --vault, with these settings of encryption.vault", "JSON" },
-    { "s3-endpoint", 0, POPT_ARG_STRING, &given.draft.endpoint, 0, HELP_S3_ENDPOINT, "URL" },
-    { "region", 0, POPT_ARG_STRING, &given.draft.region, 0, HELP_REGION, "REGION" },
-    { "access-key", 0, POPT_ARG_STRING, &given.draft.access_key, 0, HELP_ACCESS_KEY, "ID" },
-    { "dir", 0, POPT_ARG_STRING, &given.draft.directory, 0,
-        "where the new server stores its files (default: where the old one did)", "DIR" },
-    { "port", 0, POPT_ARG_INT, &given.draft.port, 0,
+    { "s3-endpoint", 0, POPT_ARG_STRING, &recovery_given.draft.endpoint, 0, HELP_S3_ENDPOINT,
+        "URL" },
+    { "region", 0, POPT_ARG_STRING, &recovery_given.draft.region, 0, HELP_REGION, "REGION" },
+    { "access-key", 0, POPT_ARG_STRING, &recovery_given.draft.access_key, 0, HELP_ACCESS_KEY,
+        "ID" },
+    { "port", 0, POPT_ARG_INT, &recovery_given.draft.port, 0,
         "the new server's HTTP port (default: that of the old one)", "PORT" },
-    { "trust-kit", 0, POPT_ARG_NONE, &given.trusts_kit, 0,
+    POPT_TABLEEND,
+};
+
+static const struct poptOption with_location_options[] = {
+    { "dir", 0, POPT_ARG_STRING, &recovery_given.draft.directory, 0,
+        "where the new server stores its files (default: where the old one did)", "DIR" },
+    { "trust-kit", 0, POPT_ARG_NONE, &recovery_given.trusts_kit, 0,
         "with --at: take the settings from the backup, too. Only if there was no intruder, who "
         "could have changed them",
         NULL },
+    INCLUDE_OPTIONS(location_options),
     POPT_TABLEEND,
 };
 
 static const struct poptOption new_machine_options[] = {
-    { "location", 0, POPT_ARG_STRING, &given.location, 0,
+    { "location", 0, POPT_ARG_STRING, &recovery_given.location, 0,
         "where one of the backups is: its directory, s3://BUCKET/PREFIX or "
         "https://HOST/BUCKET/PREFIX",
         "DIR|URL" },
@@ -381,24 +396,24 @@ static const struct poptOption new_machine_options[] = {
 };
 
 const struct poptOption recover_options[] = {
-    { "from", 0, POPT_ARG_STRING, &given.from, 0,
+    { "from", 0, POPT_ARG_STRING, &recovery_given.from, 0,
         "the name of a backup in ov.conf: read it first, and follow it if the backups disagree",
         "BACKUP" },
-    { "to", 0, POPT_ARG_STRING, &given.to, 0,
+    { "to", 0, POPT_ARG_STRING, &recovery_given.to, 0,
         "only copy the files of one backup, or those at PATH, into this new directory", "DIR" },
-    { "at", 0, POPT_ARG_STRING, &given.at, 0,
+    { "at", 0, POPT_ARG_STRING, &recovery_given.at, 0,
         "recover the files as they were at this time or age: " MOMENT_EXAMPLES, "TIME" },
-    { "overwrite", 0, POPT_ARG_NONE, &given.overwrites, 0,
+    { "overwrite", 0, POPT_ARG_NONE, &recovery_given.overwrites, 0,
         "with --at, if the primary still has files: set aside those that are newer", NULL },
-    { "consistent", 0, POPT_ARG_NONE, &given.is_consistent, 0,
+    { "consistent", 0, POPT_ARG_NONE, &recovery_given.is_consistent, 0,
         "recover exactly the last state that a backup had in full, without later changes. Use it "
         "for files that must fit together, such as a database",
         NULL },
-    { "unlisted", 0, POPT_ARG_NONE, &given.takes_unlisted, 0,
+    { "unlisted", 0, POPT_ARG_NONE, &recovery_given.takes_unlisted, 0,
         "also recover files that are in a backup, but not in its list of files", NULL },
-    { "unverified", 0, POPT_ARG_NONE, &given.is_unverified, 0,
+    { "unverified", 0, POPT_ARG_NONE, &recovery_given.is_unverified, 0,
         "with encryption: also recover files that are unsigned or unencrypted", NULL },
-    { "fence", 0, POPT_ARG_NONE, &given.fences, 0,
+    { "fence", 0, POPT_ARG_NONE, &recovery_given.fences, 0,
         "with --from: fence the old server and pause the other backups, as --location does", NULL },
     INCLUDE_OPTIONS(json_option),
     OPTIONS_UNDER("On a new machine:", new_machine_options),
@@ -428,18 +443,23 @@ form_mistake(const struct recovery *self)
     return NULL;
 }
 
+const char *
+recovery_key_mistake(const struct recovery *self)
+{
+    return self->key && (self->uses_vault || self->vault_settings) ? "give either --key or --vault"
+                                                                   : NULL;
+}
+
 static const char *
 option_mistake(struct recovery *self)
 {
-    if (self->key && (self->uses_vault || self->vault_settings))
-        return "give either --key or --vault";
     if (self->takes_unlisted && (self->is_consistent || self->at))
         return "--unlisted cannot be combined with --consistent or --at";
     if (!self->at && (self->overwrites || self->trusts_kit))
         return self->overwrites ? "--overwrite needs --at" : "--trust-kit needs --at";
     if (self->at && !moment_parse_at(self->at, clock_wall_ns(), &self->at_ns))
         return "--at needs a time in the past, such as " MOMENT_EXAMPLES;
-    return NULL;
+    return recovery_key_mistake(self);
 }
 
 enum exit_code
@@ -448,18 +468,19 @@ run_recover(struct call *call)
     const char *mistake;
     enum exit_code code;
 
-    given.only = call->arguments[0];
-    given.config = options.config ? memory_print("%s", options.config) : NULL;
-    given.wants_json = options.json;
-    mistake = form_mistake(&given);
+    recovery_given.only = call->arguments[0];
+    recovery_given.config = options.config ? memory_print("%s", options.config) : NULL;
+    recovery_given.wants_json = options.json;
+    mistake = form_mistake(&recovery_given);
     if (!mistake)
-        mistake = option_mistake(&given);
+        mistake = option_mistake(&recovery_given);
     if (mistake)
         return call_usage(call, "%s", mistake);
-    if (!given.location &&
+    if (!recovery_given.location &&
         !options_refuse(call, with_location_options, "needs --location with a directory or a URL"))
         return EXIT_USAGE;
-    code = given.location ? recover_from_location(&given) : recover_with_settings(call, &given);
-    recovery_fini(&given);
+    code = recovery_given.location ? recover_from_location(&recovery_given)
+                                   : recover_with_settings(call, &recovery_given);
+    recovery_fini(&recovery_given);
     return code;
 }

@@ -13,6 +13,8 @@
  *     extract.c    --to
  *     tree.c       the directory of --to
  *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
+ *
+ * `knarr promote --location` sets its machine up with the same steps (promote/location.c).
  */
 
 #include "actors/encryption/kit.h"
@@ -22,6 +24,7 @@
 #include "cli/setup/draft.h"
 #include "cli/setup/install.h"
 
+#include <popt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,6 +40,7 @@ struct recovery {
     int fences, wants_json;
     uint64_t at_ns;
     const char *only; /* the PATH of --to, as typed; or NULL */
+    bool promotes;    /* the backup will be the primary, so the old primary does not matter */
 
     /* origin.c */
     struct conf *probe;        /* has the place as its only backup; NULL in a join */
@@ -78,7 +82,7 @@ recovery_out(const struct recovery *self)
 static inline const char *
 recovery_hint(const struct recovery *self)
 {
-    return self->probe ? ". To get only the files, add --to DIR" : "";
+    return self->probe && !self->promotes ? ". To get only the files, add --to DIR" : "";
 }
 
 /* origin.c */
@@ -101,8 +105,11 @@ void suspect_advise(const struct recovery *);
 struct conf *settings_load(const char *file); /* NULL: missing or invalid */
 /* Return the kit's settings; without them, this machine's ov.conf if it has the backup; or NULL. */
 struct conf *settings_of_old_server(const struct recovery *);
+/* Return true if this primary or backup lies at the place of the recovery's backup. */
+bool settings_lead_here(const struct recovery *, const struct conf_backend *);
 /* Return the item of these settings that stands for the backup, or NULL. */
 const struct conf_backend *settings_find_backup(const struct recovery *, const struct conf *);
+enum outcome settings_choose_file(struct recovery *); /* the first step of settings_prepare() */
 enum outcome settings_prepare(struct recovery *);
 /* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
 enum outcome settings_set(struct recovery *, const char *key, const char *text);
@@ -114,13 +121,28 @@ enum outcome settings_save(struct recovery *);
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */
 enum outcome files_save(struct recovery *);
+enum outcome files_create(const char *path, const char *text, mode_t, uid_t owner, struct report *);
 bool files_remove_tree(const char *path); /* false: see errno */
 
 /* machine.c */
 enum outcome machine_check(struct recovery *);
+bool machine_keeps_catalog(const struct recovery *); /* the workspace has one, and it will stay */
 enum outcome machine_prepare(struct recovery *);
 
 /* recover.c */
+extern struct recovery recovery_given;             /* by the command line */
+extern const struct poptOption location_options[]; /* the key, the bucket's address, and --port */
+
+/* Return the mistake in these options, or NULL. */
+const char *recovery_key_mistake(const struct recovery *);
+/* The steps on a new machine, in this order. Only the last two change anything. */
+enum outcome recovery_open_backup(struct recovery *);
+enum outcome recovery_plan(struct recovery *);
+enum outcome recovery_set_up(struct recovery *);
+void recovery_note_key_copy(struct recovery *);
+/* Say what to do once the files are back. */
+void recovery_advise_start(const struct recovery *, const struct conf *);
+void recovery_advise_folders(const struct recovery *, const struct conf *);
 /* Print a line of explanation. A text of the backup may be hostile, so no control character passes. */
 void recovery_say(const struct recovery *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -21,9 +21,10 @@ enum exit_code
 recover_or_drill(struct conf *conf, struct recovery_options *how)
 {
     struct recovered recovered = { how->is_drill ? NULL : conf->workspace,
-        .wants_json = options.json };
+        .wants_json = options.json, .is_in_place = how->promoted != NULL };
     struct report report;
-    enum outcome outcome = owner_become(conf, !how->is_drill, &report);
+    enum outcome outcome =
+        owner_become(how->promoted ? how->promoted : conf, !how->is_drill, &report);
     enum exit_code code;
 
     how->show = recovered_show;

@@ -26,8 +26,10 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#define PRIMARY_DIR_SETTING "storage.agfs.knarr." PRIMARY_DIR
 #define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
 
 EMBED_FILE(package_conf, "packaging/ov.conf");
@@ -79,20 +81,23 @@ settings_of_kit(const struct recovery *self)
     return self->kit.settings ? parse_quietly(self->kit.settings, self->kit.file) : NULL;
 }
 
+bool
+settings_lead_here(const struct recovery *self, const struct conf_backend *backend)
+{
+    const struct conf_backend *wanted = self->probe->backups;
+
+    return strcmp(backend->kind, wanted->kind) == 0 &&
+        (backend->bucket ? strcmp(backend->place, wanted->place) == 0
+                         : resolved_path_compare(&backend->resolved, &wanted->resolved) == SAME);
+}
+
 /* Return the backup of a configuration that lies at the place; or NULL. */
 static const struct conf_backend *
 find_place(const struct recovery *self, const struct conf *conf)
 {
-    const struct conf_backend *wanted = self->probe->backups;
-
-    for (size_t b = 0; b < conf->backup_count; b++) {
-        const struct conf_backend *backup = &conf->backups[b];
-
-        if (strcmp(backup->kind, wanted->kind) == 0 &&
-            (backup->bucket ? strcmp(backup->place, wanted->place) == 0
-                            : resolved_path_compare(&backup->resolved, &wanted->resolved) == SAME))
-            return backup;
-    }
+    for (size_t b = 0; b < conf->backup_count; b++)
+        if (settings_lead_here(self, &conf->backups[b]))
+            return &conf->backups[b];
     return NULL;
 }
 
@@ -158,9 +163,9 @@ keep_file(struct recovery *self, const struct conf *present)
     if (!self->replaces_worker && kit_has_more(self, present))
         return recovery_refuse(self,
             "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
-            "that file away, and repeat the command. To keep the file, run: knarr recover --from "
-            "%s --fence",
-            self->file, backup->name);
+            "that file away, and repeat the command. To keep the file, run: knarr %s %s%s",
+            self->file, self->promotes ? "promote" : "recover --from", backup->name,
+            self->promotes ? "" : " --fence");
     self->keeps_file = true;
     self->text = memory_print("%s", present->text);
     free(self->draft.name);
@@ -334,9 +339,8 @@ move_backup(struct recovery *self)
     const struct conf_backend *backup = settings_find_backup(self, self->conf);
 
     if (!backup)
-        return recovery_refuse(self,
-            "the old settings have no backup '%s'. To get only the files, add --to DIR",
-            self->draft.name);
+        return recovery_refuse(self, "the old settings have no backup '%s'%s", self->draft.name,
+            recovery_hint(self));
     free(self->draft.name);
     self->draft.name = memory_print("%s", backup->name);
     if (backup == find_place(self, self->conf) && is_reachable(self, backup))
@@ -379,6 +383,56 @@ avoid_bad_key_file(struct recovery *self)
     return outcome;
 }
 
+/*
+ * Give up the kit's directory for the primary. The usual one may be taken, because the old primary
+ * has stayed there as a backup.
+ */
+static enum outcome
+move_primary_into(struct recovery *self, const char *workspace)
+{
+    char *second = places_below(workspace, "primary");
+    enum outcome outcome = DONE;
+    struct conf *usual;
+
+    remove_if_present(self, PRIMARY_DIR_SETTING);
+    usual = parse_quietly(self->text, self->file);
+    if (!usual)
+        outcome = settings_set(self, PRIMARY_DIR_SETTING, second);
+    conf_free(&usual);
+    free(second);
+    return outcome;
+}
+
+/*
+ * A promotion may have left the primary in a directory of its own. The files return there only if
+ * that directory still exists, because its disk is probably lost. It must belong to the server's
+ * user already: otherwise a kit could make root give any empty directory away.
+ */
+static enum outcome
+adapt_primary_dir(struct recovery *self, const char *workspace)
+{
+    const struct conf_backend *primary = &self->conf->primary;
+    char *given = edit_get(self->text, PRIMARY_DIR_SETTING);
+    const bool is_given = given && strcmp(primary->kind, "local") == 0;
+    struct stat found;
+
+    free(given);
+    if (!is_given)
+        return DONE;
+    if (!self->probe || strcmp(workspace, self->kit.workspace) != 0 ||
+        stat(primary->place, &found) != 0 ||
+        (self->draft.disk &&
+            resolved_path_compare(&primary->resolved, &self->probe->backups->resolved) != APART))
+        return move_primary_into(self, workspace);
+    if (self->promotes || found.st_uid == install_owner(self->conf))
+        return DONE;
+    return recovery_refuse(self,
+        "the old server had its files in %.150s, which does not belong to the server's user. "
+        "Change "
+        "its owner with chown -R, or name another directory with --dir",
+        primary->place);
+}
+
 static enum outcome
 adapt_kit(struct recovery *self, const char *workspace)
 {
@@ -399,7 +453,7 @@ adapt_kit(struct recovery *self, const char *workspace)
         outcome = settings_set(self, "storage.workspace", workspace);
     if (outcome == DONE && self->draft.port >= 0)
         outcome = set_json(self, "server.port", json_integer(self->draft.port));
-    return outcome;
+    return outcome == DONE ? adapt_primary_dir(self, workspace) : outcome;
 }
 
 static enum outcome
@@ -441,11 +495,10 @@ make_text(struct recovery *self)
 }
 
 enum outcome
-settings_prepare(struct recovery *self)
+settings_choose_file(struct recovery *self)
 {
     const bool is_openviking = self->probe && self->kit.settings &&
         view_is(path_name(view_of(self->kit.file)), OPENVIKING_NAME);
-    enum outcome outcome;
 
     if (is_openviking && geteuid() == 0 && install_is_service(self->file) &&
         !install_named_file(self->config))
@@ -460,7 +513,16 @@ settings_prepare(struct recovery *self)
             "this machine has the service knarr, so run the command with sudo. For a server of "
             "your own, add --config " USER_CONF "%s",
             recovery_hint(self));
-    outcome = examine_file(self);
+    return DONE;
+}
+
+enum outcome
+settings_prepare(struct recovery *self)
+{
+    enum outcome outcome = settings_choose_file(self);
+
+    if (outcome == DONE)
+        outcome = examine_file(self);
     if (outcome == DONE && !self->keeps_file)
         outcome = make_text(self);
     if (outcome == DONE)
@@ -480,8 +542,8 @@ settings_prepare(struct recovery *self)
 static void
 show_backup(const struct recovery *self, const struct conf_backend *backup)
 {
-    const bool is_paused =
-        backup->receives && !backup->is_volatile && strcmp(backup->name, self->draft.name) != 0;
+    const bool is_paused = !self->promotes && backup->receives && !backup->is_volatile &&
+        strcmp(backup->name, self->draft.name) != 0;
     char days[48] = "";
 
     if (backup->keep_days > 0)
@@ -507,13 +569,14 @@ void
 settings_show(const struct recovery *self)
 {
     const struct conf *conf = self->conf;
-    char time[TEXT_FIELD_BYTES];
+    char *usual = places_default_primary(conf->workspace), time[TEXT_FIELD_BYTES];
 
     if (self->replaces_worker)
         recovery_say(self, "In %s, the worker's backup '%s' becomes a local one:", self->file,
             self->draft.name);
     else if (self->keeps_file)
-        recovery_say(self, "%s has this backup, and stays as it is:", self->file);
+        recovery_say(self, "%s has this backup%s:", self->file,
+            self->promotes ? "" : ", and stays as it is");
     else if (self->kit.settings)
         recovery_say(self,
             "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
@@ -525,7 +588,7 @@ settings_show(const struct recovery *self)
         recovery_say(self,
             "Other backups, rules and folders do not come back. The new settings are:");
     recovery_say(self, "    workspace   %s", conf->workspace);
-    if (conf->primary.bucket)
+    if (!self->promotes && strcmp(conf->primary.place, usual) != 0)
         recovery_say(self, "    primary     %s", conf->primary.place);
     recovery_say(self, "    encryption  %s", conf->encrypts ? "on" : "off");
     for (size_t b = 0; b < conf->backup_count; b++)
@@ -534,6 +597,7 @@ settings_show(const struct recovery *self)
         recovery_say(self, "    redirects   %zu", conf->redirect_count);
     for (size_t i = 0; i < conf->folder_count; i++)
         recovery_say(self, "    folder      %s", conf->folders[i].path);
+    free(usual);
     fflush(recovery_out(self));
     settings_show_warnings(self);
 }
@@ -548,7 +612,7 @@ save_text(struct recovery *self, const char *text)
         return REFUSED;
     if (self->replaces_package)
         return conf_replace(self->file, text, &self->report);
-    return invitation_save(self->file, text, self->is_service ? 0640 : 0600,
+    return files_create(self->file, text, self->is_service ? 0640 : 0600,
         self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
 }
 

@@ -2,6 +2,7 @@
 """A promotion after a loss: a backup becomes the primary in place, and its manifest vouches for its files."""
 
 import contextlib
+import fcntl
 import os
 import shutil
 import signal
@@ -172,6 +173,18 @@ def old_server(old):
     same(content_of(stored(old, "new", "a")), b"from the new server")
 
 
+def locked_workspace(site):
+    """We hold the lock as a server would that waits for its primary, or that systemd has just started again."""
+    begin(site)
+    lose(site, "data/viking")
+    with open(site.path("data/.knarr/lock")) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        has(site.refused("promote", "new", "--yes"), "does not answer", "stop the server")
+        command = site.start_client("promote", "new", "--yes")
+        until(lambda: len(os.listdir("/proc/%d/task" % command.pid)) > 1, "the command tries to connect")
+    has(command.communicate()[0].decode(), "The primary is now at")
+
+
 def killed(site):
     begin(site)
     lose(site)
@@ -196,4 +209,5 @@ if __name__ == "__main__":
           ("sync mode needs a remaining backup, and --dir names a new workspace", sync_mode),
           ("a backup without a manifest is refused", no_manifest),
           ("the old server takes no write once it meets the new primary", old_server),
+          ("a server that does not answer must stop, and a failing start is no obstacle", locked_workspace),
           ("the same command goes on after a kill", killed)])

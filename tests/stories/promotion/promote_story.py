@@ -3,8 +3,10 @@
 
 import json
 import os
+import re
 import shutil
 import signal
+import time
 
 import paths  # noqa: F401
 import encryption_story
@@ -101,6 +103,23 @@ def preview(site):
     same((done.returncode, content_of(site.conf)), (1, before))
 
 
+def versions(site):
+    """The other backup keeps versions for a year, but is new."""
+    site.configure([backup("new", site.path("new"), keep_days=7)])
+    site.start()
+    site.write("a", "old", "--wait")
+    site.in_sync()
+    site.write("a", "new", "--wait")
+    has(site.knarr("promote", "new", code=1), "can no longer be restored", "No other backup has versions")
+    added = time.strftime("%F %T")
+    site.knarr("backup", "add", "usb", site.path("usb"), "--keep-days", "365")
+    site.in_sync()
+    reach = until(lambda: re.search(r"'usb' can restore files as far back as (.*)\.", site.knarr("promote", "new", code=1)), "usb has a point")
+    assert added <= reach[1] <= time.strftime("%F %T"), (added, reach[1])
+    has(site.knarr("promote", "new", "--yes"), "knarr backup prune primary")
+    assert "prune" not in site.knarr("promote", "usb", "--yes", "--old-name", "attic")
+
+
 def old_settings(site):
     begin(site)
     old = content_of(site.conf).decode()
@@ -110,6 +129,20 @@ def old_settings(site):
     done = site.run(name="knarrd")
     same(done.returncode, 1)
     has(done.stderr.decode(), "these are the files of backup 'attic'")
+
+
+def old_disk(site):
+    """The steps of docs/users/promotion.md."""
+    begin(site)
+    site.knarr("promote", "new", "--yes")
+    site.knarr("backup", "remove", "former-primary")
+    same(site.stop(), 0)
+    shutil.copytree(site.path("data/.knarr"), site.path("workspace/.knarr"), ignore=shutil.ignore_patterns("*.sock*"))
+    site.knarr("config", "set", "storage.workspace", site.path("workspace"))
+    shutil.rmtree(site.path("data"))
+    site.start()
+    serves_files(site)
+    is_healthy(site)
 
 
 def rot(path):
@@ -269,7 +302,9 @@ if __name__ == "__main__":
     main([("a backup becomes the primary, and the way back is the same command", plain),
           ("the same with encryption", encrypted),
           ("without --yes, the command only says what would change", preview),
+          ("the preview says how far back the other backups reach", versions),
           ("the old ov.conf does not start", old_settings),
+          ("the workspace can follow the primary", old_disk),
           ("a rotten copy is repaired first", rotten_copy),
           ("no write of a running client is lost", beside_clients),
           ("redirected files stay readable", redirects),

@@ -1,14 +1,17 @@
 #!/usr/bin/python3
 """`knarr recover --location` with a bucket of a real S3 service."""
 
+import contextlib
 import os
 import signal
 import time
 
 import paths  # noqa: F401
 from new_machine_story import RESOURCES, burn, configure, copy_key
+from promote_region_story import Region
+from promote_story import fill, serves_files
 from services import Ceph
-from support import content_of, has, main, same, tree
+from support import content_of, has, main, same, tree, until
 from versions_s3_story import VERSIONING, set_up
 from versions_story import moment
 
@@ -53,6 +56,25 @@ def from_a_bucket(site):
         site.knarr("verify", "--content")
 
 
+def promoted(old):
+    """The old server is only suspended, and wakes up after the promotion."""
+    with Ceph() as service:
+        configure(old, cloud(service, "three"), encrypts=True)
+        old.start()
+        fill(old)
+        with contextlib.closing(Region(old, "none")) as region:
+            with old.frozen():
+                region.knarr(*region.command, "--location", "%s/%s/three" % (service.url, service.bucket), "--access-key", service.key,
+                             "--yes", stdin=service.secret.encode() + b"\n")
+                region.start()
+                serves_files(region)
+                region.write("a", "new")
+            old.run("write", "a", "--content", "stale")
+            until(lambda: "server_replaced" in old.logged(), "the old server meets the bucket")
+            has(old.refused("write", "a", "--content", "stale"), "this server takes no changes")
+            same(region.knarr("cat", "a"), "new")
+
+
 def after_an_intruder(site):
     """The intruder has changed the files and the settings. The bucket's versions have the earlier kit."""
     with Ceph() as service:
@@ -81,4 +103,5 @@ def after_an_intruder(site):
 
 if __name__ == "__main__":
     main([("a bucket, its credentials and the key are enough", from_a_bucket),
+          ("a bucket becomes the primary of a new machine, and stops the old server", promoted),
           ("a versioned bucket gives the settings from before an attack", after_an_intruder)])
