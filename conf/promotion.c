@@ -78,24 +78,24 @@ check_planned(const struct conf *conf, const struct conf_backend *backup, struct
     return DONE;
 }
 
-/* After a loss there is one backup less, and writes must not become weaker without a word. */
+/* After a loss there are fewer backups, and writes must not fail or weaken without a word. */
 static enum outcome
-check_quorum(const struct conf *conf, struct report *report)
+check_quorum(const struct conf *conf, uint64_t leaving, struct report *report)
 {
-    const uint64_t left = (uint64_t) __builtin_popcountll(conf_receivers(conf)) - 1;
+    const uint64_t left = (uint64_t) __builtin_popcountll(conf_receivers(conf) & ~leaving);
 
     if (conf->write_ack_count != UINT64_MAX && conf->write_ack_count > left)
         return REFUSE("write_ack_count is more than the %" PRIu64 " backups that would remain. "
                       "First run: knarr config unset " AGFS ".backups.write_ack_count",
             left);
-    if (conf->sync_type == SYNC_SYNC && __builtin_popcountll(conf_durable_receivers(conf)) == 1)
+    if (conf->sync_type == SYNC_SYNC && !(conf_durable_receivers(conf) & ~leaving))
         return REFUSE("no backup would remain, so sync mode would acknowledge writes without a "
                       "copy. First run: knarr config set " AGFS ".backups.sync_type async");
     return DONE;
 }
 
 enum outcome
-conf_check_promotion(const struct conf *conf, const char *name, bool is_planned,
+conf_check_promotion(const struct conf *conf, const char *name, bool is_planned, uint64_t without,
     struct report *report)
 {
     const struct conf_backend *backup = conf_find_backup(conf, name);
@@ -114,7 +114,9 @@ conf_check_promotion(const struct conf *conf, const char *name, bool is_planned,
     if (backup->away_days > 0)
         return refuse_setting(backup, "is a disk that travels, and a primary must stay",
             "away_days", report);
-    return is_planned ? check_planned(conf, backup, report) : check_quorum(conf, report);
+    if (is_planned)
+        return check_planned(conf, backup, report);
+    return check_quorum(conf, without | UINT64_C(1) << (backup - conf->backups), report);
 }
 
 /* ---- the text -------------------------------------------------------------------------------- */

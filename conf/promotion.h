@@ -9,11 +9,12 @@
 
 /*
  * Check what the settings alone can tell. `is_planned`: the server runs, and keeps its catalog.
+ * `without`: the other backups that may be lost, as a set of indexes.
  * UNSUPPORTED: this backup can never be the primary, and the report only says why. After any other
  * refusal, the report names a way that works.
  */
 enum outcome conf_check_promotion(const struct conf *, const char *backup, bool is_planned,
-    struct report *);
+    uint64_t without, struct report *);
 
 /*
  * Change *text, from which the configuration was read, so that the backup is the primary. The old

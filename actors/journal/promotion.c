@@ -222,7 +222,7 @@ check_promotable(struct journal *self, const char *name, bool is_repaired, struc
 {
     unsigned b;
 
-    if (conf_check_promotion(self->conf, name, true, report) != DONE)
+    if (conf_check_promotion(self->conf, name, true, 0, report) != DONE)
         return REFUSED;
     b = (unsigned) (conf_find_backup(self->conf, name) - self->conf->backups);
     if (check_available(self, b, report) != DONE)

@@ -17,6 +17,7 @@
 #include "actors/journal/journal.h"
 #include "actors/recovery/decide.h"
 #include "base/names/moment.h"
+#include "base/names/shell.h"
 #include "transport/folder.h"
 
 #include <sys/param.h>
@@ -156,6 +157,32 @@ find_line(const struct recovery_run *self, bool *is_guess)
     return line;
 }
 
+/*
+ * A promotion cannot be repeated with another choice, so it does not guess. It only leaves out a
+ * backup that has missed a recovery.
+ */
+static enum outcome
+check_promoted_line(const struct recovery_run *self, const struct recovery_source *source,
+    struct report *report)
+{
+    const char *name = source->name;
+
+    if (source == self->named)
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "'%s' has changes that this server never made; the server at %.200s used it last. Is "
+            "the right disk mounted? To add its files: knarr recover --from %s",
+            name, source->marker.used_by, shell_word(name).text);
+    if (are_related(self->line, source) &&
+        verified_seq_of(self, source) >> EPOCH_SHIFT < verified_seq_of(self, self->line) >>
+            EPOCH_SHIFT)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "different servers wrote to '%s' (%.100s) and to '%s' (%.100s), which may be newer. Check "
+        "the disks, and promote the right one. To give up the changes of '%s', add --without %s",
+        self->named->name, self->named->marker.used_by, name, source->marker.used_by, name,
+        shell_word(name).text);
+}
+
 static enum outcome
 handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_guess,
     struct report *report)
@@ -170,6 +197,8 @@ handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_g
                     verified_seq_of(self, source) >> EPOCH_SHIFT &&
                 !source->has_forgery });
 
+    if (run_is_in_place(self) && check_promoted_line(self, source, report) != DONE)
+        return REFUSED;
     if (action == FORK_MERGE) {
         assert(self->fork_seq == UINT64_MAX); /* only one backup is named */
         self->fork_seq = shared_seq(&self->sources[SOURCE_PRIMARY], source);

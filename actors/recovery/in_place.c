@@ -15,7 +15,11 @@
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "backends/place/aside.h"
+#include "backends/request.h"
 #include "base/mtime.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
 
 enum { PAGE_FILES = 1024 };
 
@@ -51,30 +55,77 @@ in_place_check(struct recovery_run *self, struct report *report)
     return unseen_refuse(self, report);
 }
 
+/* The destination itself is only opened after the fence, and may change files when it opens. */
+static enum outcome
+open_reader(const struct recovery_run *self, struct fiber *fiber, struct blocking *stored,
+    struct report *report)
+{
+    struct backend_args args = self->destination->args;
+
+    *stored = (struct blocking){ place_kind(self->named->backup->kind), NULL, fiber };
+    args.pool = host_pool(self->host);
+    args.is_reader = true;
+    return stored->kind->open(&stored->backend, &args, report);
+}
+
 enum outcome
 in_place_walk(struct recovery_run *self, struct fiber *fiber, walk_callback *callback,
     struct report *report)
 {
-    struct blocking stored = { place_kind(self->named->backup->kind), NULL, fiber };
-    struct backend_args args = self->destination->args;
-    enum outcome outcome;
+    struct blocking stored;
+    enum outcome outcome = open_reader(self, fiber, &stored, report);
 
-    args.pool = host_pool(self->host);
-    args.is_reader = true;
-    outcome = stored.kind->open(&stored.backend, &args, report);
-    if (outcome != DONE)
-        return outcome;
-    outcome = destination_walk(self, stored, "/", callback, report);
+    if (outcome == DONE)
+        outcome = destination_walk(self, stored, "/", callback, report);
     stored.kind->close(&stored.backend);
     return outcome;
 }
 
-enum outcome
-in_place_note_entry(struct recovery_run *self, struct walk *walk, struct report *report)
+/* The owner's other files on the disk would be set aside, and a prune would then delete them. */
+static enum outcome
+note_entry(struct recovery_run *self, struct walk *walk, struct report *report)
 {
+    if (source_is_foreign(walk) && !inventory_lists(self->inventory, walk->path) &&
+        !inventory_wants_below(self->inventory, walk->path, 0))
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "%.200s also has files that are not the primary's, such as %s. Move them away first",
+            self->destination->args.place, path_excerpt(walk->path + 1).text);
+    self->stored_bytes += walk->entry.is_directory ? 0 : walk->entry.size;
     inventory_add_entry(self->inventory, walk->path, &walk->entry);
     *report = self->report;
     return self->outcome;
+}
+
+static enum outcome
+check_space(const struct recovery_run *self, struct blocking stored, uint64_t needed_bytes,
+    struct report *report)
+{
+    const uint64_t missing_bytes = needed_bytes - MIN(needed_bytes, self->stored_bytes);
+    struct space space;
+
+    if (!(stored.kind->traits & HAS_NO_NETWORK) ||
+        stored.kind->space(stored.backend, &space, report) != DONE ||
+        space.free_bytes >= missing_bytes)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NO_SPACE,
+        "'%s' lacks %" PRIu64 " MiB of files, and has room for %" PRIu64 " MiB. Promote another "
+        "backup, or copy the files back: knarr recover",
+        self->named->name, (missing_bytes >> 20) + 1, space.free_bytes >> 20);
+}
+
+enum outcome
+in_place_list(struct recovery_run *self, struct fiber *fiber, uint64_t needed_bytes,
+    struct report *report)
+{
+    struct blocking stored;
+    enum outcome outcome = open_reader(self, fiber, &stored, report);
+
+    if (outcome == DONE)
+        outcome = destination_walk(self, stored, "/", note_entry, report);
+    if (outcome == DONE)
+        outcome = check_space(self, stored, needed_bytes, report);
+    stored.kind->close(&stored.backend);
+    return outcome;
 }
 
 /* The name is the same in a repeated promotion, because the backup's last run does not change. */

@@ -224,10 +224,10 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
     if (!self->base && self->summary.planned.files == 0 &&
         (self->summary.counts[NOTE_FORGED] > 0 || !recovery_has_unknown_writes(self->destination)))
         run_check(self, refuse_empty(self, report), report);
+    if (run_is_in_place(self) && self->outcome == DONE)
+        run_check(self, in_place_list(self, fiber, needed_bytes, report), report);
     if (self->destination && self->outcome == DONE)
         run_check(self, destination_begin(self, needed_bytes, report), report);
-    if (run_is_in_place(self) && self->outcome == DONE)
-        run_check(self, in_place_walk(self, fiber, in_place_note_entry, report), report);
     if (!for_each_path(self, PATHS_ALL) || (self->stride > 1 && !read_sample(self)))
         return;
     self->summary.fetched_ms = clock_ms();

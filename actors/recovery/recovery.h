@@ -94,6 +94,12 @@ struct recovery_args {
 /* Return true if the DRILL needs its DISK_KEYs: to test a key, or to excuse a disk that is away. */
 bool drill_needs_catalog(const struct conf *, uint64_t key_copy);
 
+/* Return true if the log in this .knarr says that files may be missing or old. */
+bool recovery_has_logged_faults(const char *directory);
+
+/* Refuse a promotion, because this other backup has become a primary. */
+enum outcome recovery_refuse_second_primary(const char *backup, const struct marker *,
+    struct report *);
 /* Refuse a promotion if any of these backups was not seen, and say how to go on. */
 enum outcome recovery_refuse_unseen(const struct conf *, uint64_t unseen, struct report *);
 

@@ -204,6 +204,7 @@ struct recovery_run {
     uint64_t under_way;         /* missing or older files whose first transfer had not ended */
     bool has_missed_copy;       /* a backup may have a copy at the path of any other such file */
     uint64_t expected_count;    /* missing files that no further recovery needs to look for */
+    uint64_t stored_bytes;      /* of all files that a promoted backup has */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* the first kind starts the second */
@@ -306,6 +307,8 @@ bool run_check(struct recovery_run *, enum outcome, const struct report *);
 enum outcome sources_open(struct recovery_run *, struct view preferred, struct report *);
 void sources_close(struct recovery_run *);
 fiber_job source_load, source_find_unlisted;
+/* Return true if the entry cannot belong to a workspace. A backup may share its directory. */
+bool source_is_foreign(const struct walk *);
 enum outcome sources_load_catalog(struct recovery_run *, struct report *);
 void source_add_earlier(struct recovery_run *, struct recovery_source *,
     const struct message_item *);
@@ -412,7 +415,9 @@ enum outcome destination_walk(struct recovery_run *, struct blocking, const char
 enum outcome in_place_check(struct recovery_run *, struct report *); /* before any change */
 /* Walk the stored files, whose listing costs no request for each file. */
 enum outcome in_place_walk(struct recovery_run *, struct fiber *, walk_callback *, struct report *);
-walk_callback in_place_note_entry;
+/* Add the backup's files to the inventory. Refuse foreign files, and a disk that is too small. */
+enum outcome in_place_list(struct recovery_run *, struct fiber *, uint64_t needed_bytes,
+    struct report *);
 /* Return true if the manifest vouches for the path. The attempt's row is then complete. */
 bool in_place_vouches(struct attempt *);
 /* Return the name that a file of the promoted backup gets aside. The caller frees it. */

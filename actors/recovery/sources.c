@@ -615,12 +615,8 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
 
 /* ---- files without a row ------------------------------------------------------------------- */
 
-/*
- * Return true if the entry cannot belong to a workspace. A backup may share its directory with
- * other files, such as photos.
- */
-static bool
-is_foreign(const struct walk *walk)
+bool
+source_is_foreign(const struct walk *walk)
 {
     const char *second = strchr(walk->path + 1, '/');
 
@@ -674,7 +670,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     walk.fiber = fiber;
     walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
-        if (step == WALK_DENIED || is_foreign(&walk) || !run_covers(self, walk.path))
+        if (step == WALK_DENIED || source_is_foreign(&walk) || !run_covers(self, walk.path))
             walk_prune(&walk);
         else if (!walk.entry.is_directory)
             has_left_out |= handle_file(run, source, walk.path);

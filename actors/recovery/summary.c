@@ -71,6 +71,23 @@ summary_open_log(struct recovery_run *self)
     free(path);
 }
 
+bool
+recovery_has_logged_faults(const char *directory)
+{
+    char *path = memory_print("%s/" RECOVERY_LOG, directory), *line = NULL;
+    FILE *log = fopen(path, "re");
+    bool has_faults = false;
+
+    for (size_t capacity = 0; log && !has_faults && getline(&line, &capacity, log) > 0;)
+        for (size_t i = 0; i < NOTE_FAULTS; i++)
+            has_faults |= view_is((struct view){ line, strcspn(line, "\t") }, kinds[i].name);
+    if (log)
+        fclose(log);
+    free(line);
+    free(path);
+    return has_faults;
+}
+
 /* Return a short and printable JSON string. A path need not be UTF-8. */
 static json_t *
 json_name(char *text)

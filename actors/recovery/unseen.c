@@ -78,11 +78,26 @@ recovery_refuse_unseen(const struct conf *conf, uint64_t unseen, struct report *
 }
 
 enum outcome
+recovery_refuse_second_primary(const char *backup, const struct marker *marker,
+    struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "'%s' has already become the primary of the server at %.200s. Use that server. Only if it "
+        "is lost, too, and you give up its writes, add --without %s",
+        backup, marker->used_by, shell_word(backup).text);
+}
+
+enum outcome
 unseen_refuse(const struct recovery_run *self, struct report *report)
 {
     uint64_t unseen = 0;
 
-    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
-        unseen |= (uint64_t) !self->sources[i].answers << source_index(self, &self->sources[i]);
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
+        const struct recovery_source *source = &self->sources[i];
+
+        if (source->marker.workspace[0] && !source->marker.name[0])
+            return recovery_refuse_second_primary(source->name, &source->marker, report);
+        unseen |= (uint64_t) !source->answers << source_index(self, source);
+    }
     return recovery_refuse_unseen(self->conf, unseen & ~self->destination->without, report);
 }

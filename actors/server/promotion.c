@@ -78,6 +78,24 @@ promotion_is_configured(const struct promotion *self, const struct conf *conf)
     return strcmp(conf->primary.place, self->place) == 0;
 }
 
+bool
+promotion_must_finish(const struct conf *conf)
+{
+    const struct conf_backend *backup;
+    struct promotion record;
+    struct report ignored;
+    struct place place;
+
+    if (!promotion_is_recorded(conf, &record))
+        return false;
+    if (record.old_name[0] || promotion_is_configured(&record, conf))
+        return true;
+    backup = conf_find_backup(conf, record.backup);
+    return backup &&
+        place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, &ignored) == DONE &&
+        place.marker.id[0] && !place.marker.name[0];
+}
+
 enum outcome
 promotion_close_record(const struct conf *conf, struct report *report)
 {

@@ -24,7 +24,9 @@
  * stays under another name until a command has reported the result.
  *
  * After a loss, a recovery chooses the rows instead (recovery.c). Its fence is the number
- * `promoted` in the backup's marker, and the command changes ov.conf after the marker.
+ * `promoted` in the backup's marker, and the command changes ov.conf after the marker. That backup
+ * may turn out to be too small, or may die. So until its marker has the new role, a recovery or the
+ * promotion of another backup may replace the record.
  */
 
 #include "actors/server/places/workspace.h"
@@ -43,6 +45,8 @@ enum outcome promotion_record(const struct workspace *, const struct promotion *
 bool promotion_is_recorded(const struct conf *, struct promotion *);
 /* Return true if ov.conf has been changed for this promotion. */
 bool promotion_is_configured(const struct promotion *, const struct conf *);
+/* Return true if a promotion is recorded, and nothing else may take its place. */
+bool promotion_must_finish(const struct conf *);
 enum outcome promotion_close_record(const struct conf *, struct report *);
 /* Read the closed record. False: there is none. */
 bool promotion_is_unreported(const struct conf *, struct promotion *);

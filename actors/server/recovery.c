@@ -153,10 +153,9 @@ open_target(struct offline_recovery *self, struct report *report)
     struct recovery_destination *target = &self->target;
     struct server *s = &self->server;
     const struct conf_backend *primary = &s->conf->primary;
-    struct promotion promotion;
     enum outcome outcome;
 
-    if (promotion_is_recorded(s->conf, &promotion))
+    if (promotion_must_finish(s->conf))
         return workspace_check_recovered(s->workspace.directory, report);
     outcome = server_take_lease(s, true, report);
     if (!place_is_persistent(primary))

@@ -173,8 +173,12 @@ classify_marked(const struct candidate *self, struct report *report)
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
-    if (strcmp(found->id, self->known->primary.id) == 0 || !found->name[0])
+    if (strcmp(found->id, self->known->primary.id) == 0)
         return UNUSABLE("%.200s belongs to the primary", self->where);
+    if (!found->name[0])
+        return UNUSABLE("%.200s is a primary, last used by the server at %.200s. If no server uses "
+                        "it any more: knarr backup accept %s",
+            self->where, found->used_by, backup->name);
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
         return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);

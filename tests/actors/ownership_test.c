@@ -57,6 +57,7 @@ static const struct {
     { B, C, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x belongs to backup 'c'" },
     { "", OTHER, OURS, "c", "1@11", false, PLACE_UNUSABLE, "/x belongs to backup 'c'" },
     { "", PRIMARY, OURS, "", "1,2,3", false, PLACE_UNUSABLE, "/x belongs to the primary" },
+    { "", OTHER, OURS, "", "1,2,3", false, PLACE_UNUSABLE, "If no server uses it any more" },
     { B, B, OURS, "b", "1,2,3@64", false, PLACE_AHEAD, "it was set back" },
     { B, B, OURS, "b", "1,2,3,7@75", false, PLACE_AHEAD, "'b' has changes up to 75" },
     { B, B, OURS, "b", "1,2,7@75", false, PLACE_UNUSABLE, "another server wrote to 'b'" },

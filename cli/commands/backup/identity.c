@@ -5,6 +5,7 @@
 #include "actors/server/places/primary.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
+#include "actors/server/promotion.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -48,10 +49,14 @@ accept_in_workspace(struct conf *conf, const struct call *call, struct report *r
     struct bucket_lease *lease = NULL;
     enum outcome outcome = workspace_open(&workspace, conf, report);
 
+    if (outcome == DONE && promotion_must_finish(conf))
+        outcome = workspace_check_recovered(workspace.directory, report);
     if (outcome == DONE && is_primary)
         outcome = bucket_lease_force(&lease, conf, report);
     if (outcome == DONE && is_primary)
         outcome = primary_accept(conf, &workspace, report);
+    if (outcome == DONE && is_primary)
+        outcome = workspace_set_recovering(&workspace, NULL, report);
     if (outcome == DONE && !is_primary)
         outcome = workers_open_and_wait(&workers, conf, false, report);
     if (outcome == DONE && !is_primary)

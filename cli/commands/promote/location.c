@@ -120,7 +120,8 @@ static bool
 check_and_preview(struct promote *self)
 {
     struct report report;
-    const enum outcome outcome = conf_check_promotion(self->conf, self->name, false, &report);
+    const enum outcome outcome =
+        conf_check_promotion(self->conf, self->name, false, promote_left_out(self), &report);
     bool goes_on;
 
     if (outcome != DONE && report.cause == CAUSE_UNSUPPORTED) {

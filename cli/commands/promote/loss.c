@@ -2,12 +2,15 @@
 
 #include "cli/commands/promote/promote.h"
 
+#include "actors/recovery/recovery.h"
 #include "actors/server/keyring.h"
+#include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/commands/recover/run.h"
+#include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
@@ -28,6 +31,34 @@ loss_is_intact(const struct conf *conf)
     return is_intact;
 }
 
+static bool
+has_catalog(const struct conf *conf)
+{
+    char *catalog = memory_print("%s/" INTERNAL_PREFIX "/catalog.db", conf->workspace);
+    const bool has = places_exists(catalog);
+
+    free(catalog);
+    return has;
+}
+
+/* --dir must neither leave a journal behind, nor use the catalog of another server. */
+static enum exit_code
+check_new_workspace(const struct conf *old, const struct conf *next)
+{
+    struct promotion record;
+
+    if (strcmp(old->workspace, next->workspace) == 0 || promotion_is_recorded(next, &record))
+        return EXIT_DONE;
+    if (has_catalog(next))
+        return call_failed("%s has a catalog already. Name a new or empty directory with --dir",
+            next->workspace);
+    if (has_catalog(old))
+        return call_failed("the workspace %s is still there, and may have writes that no backup "
+                           "has. Leave out --dir. If its disk is failing, unmount it instead",
+            old->workspace);
+    return EXIT_DONE;
+}
+
 /* With --dir, too, it is the old workspace that counts. */
 static enum exit_code
 check_lost(struct promote *self)
@@ -37,7 +68,7 @@ check_lost(struct promote *self)
     if (!conf)
         return EXIT_FAILED;
     if (!loss_is_intact(conf))
-        return EXIT_DONE;
+        return check_new_workspace(conf, self->conf);
     return call_failed("the primary and its catalog are intact, and may have changes that '%s' "
                        "lacks. Start the server, and repeat the command",
         self->name);
@@ -68,15 +99,25 @@ recover_in_place(struct promote *self)
 {
     struct recovery_options how = { .backup = self->name,
         .is_consistent = self->is_consistent,
+        .without = promote_left_out(self),
         .promoted = self->revision.conf };
     struct report report;
 
     if (keyring_fetch(self->conf, &report) != DONE ||
         keyring_fetch(self->revision.conf, &report) != DONE)
         return admin_end(REFUSED, &report);
-    for (size_t b = 0; b < self->conf->backup_count; b++)
-        how.without |= (uint64_t) promote_goes_without(self, self->conf->backups[b].name) << b;
     return recover_or_drill(self->conf, &how);
+}
+
+/* The recovery may belong to an earlier run of the command, which was killed. */
+static bool
+has_faults(const struct conf *conf)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
+    const bool has = recovery_has_logged_faults(state);
+
+    free(state);
+    return has;
 }
 
 /* Start the server only if no file is missing, as after a recovery. */
@@ -85,6 +126,8 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
 {
     struct report report;
 
+    if (has_faults(next))
+        code = EXIT_FAILED;
     if (promotion_close_record(next, &report) != DONE)
         return admin_end(REFUSED, &report);
     fault_point("promotion_ended");
@@ -92,7 +135,10 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
         recovery_note_key_copy(self->new_machine);
     preview_print_result(self, next);
     if (code != EXIT_DONE)
-        puts("Some files may be missing or old, as listed above. If you accept that:");
+        text_line(stdout,
+            "Some files may be missing or old: see %s/" INTERNAL_PREFIX "/" RECOVERY_LOG
+            ". If you accept that:",
+            next->workspace);
     if (code == EXIT_DONE && install_control_service(next->file, "start"))
         puts("The service is running.");
     else if (self->new_machine)
@@ -138,10 +184,17 @@ enum exit_code
 loss_run(struct promote *self)
 {
     enum exit_code code = EXIT_FAILED;
+    struct promotion record;
 
     if (promote_draft(self) &&
         (self->is_confirmed || promote_in_child(self, check_lost) == EXIT_DONE))
         code = promote_drafted(self);
+    if (options.yes && self->conf && promotion_is_recorded(self->conf, &record) &&
+        !promotion_must_finish(self->conf))
+        call_failed("the promotion of '%s' is not finished. Remove the cause, and repeat the "
+                    "command. If that backup cannot be the primary, promote another one, or copy "
+                    "the files back: knarr recover",
+            record.backup);
     promote_drop_draft(self);
     return code;
 }

@@ -21,16 +21,27 @@ print_planned(const struct promote *self, uint64_t uploads)
             uploads == 1 ? "" : "s");
 }
 
+/* With --dir, our settings already have the new workspace. */
+static void
+print_old_primary(void)
+{
+    struct conf *old = call_conf(false);
+
+    if (old)
+        text_advice(stdout,
+            "The old primary at %s is given up. If its files are still there, it may have writes "
+            "that no backup has. To keep them, run instead: knarr recover",
+            old->primary.place);
+    conf_free(&old);
+}
+
 static void
 print_loss(const struct promote *self, const struct conf_backend *backup)
 {
     if (self->new_machine)
         puts("The old primary is given up, with any writes that have not reached a backup.");
     else
-        text_advice(stdout,
-            "The old primary at %s is given up. If its files are still there, it may have writes "
-            "that no backup has. To keep them, run instead: knarr recover",
-            self->conf->primary.place);
+        print_old_primary();
     for (const char **name = self->without; name && *name; name++)
         text_line(stdout, "'%s' is not read, so writes that only this backup has are left out.",
             *name);

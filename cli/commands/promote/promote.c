@@ -52,7 +52,8 @@ check_names(const struct promote *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "there is a backup '%s' already. Give the old primary another name with --old-name",
             self->old_name);
-    return conf_check_promotion(self->conf, self->name, self->old_name != NULL, report);
+    return conf_check_promotion(self->conf, self->name, self->old_name != NULL,
+        promote_left_out(self), report);
 }
 
 bool
@@ -155,6 +156,16 @@ promote_goes_without(const struct promote *self, const char *name)
     return false;
 }
 
+uint64_t
+promote_left_out(const struct promote *self)
+{
+    uint64_t set = 0;
+
+    for (size_t b = 0; b < self->conf->backup_count; b++)
+        set |= (uint64_t) promote_goes_without(self, self->conf->backups[b].name) << b;
+    return set;
+}
+
 bool
 promote_has_happened(const struct conf *conf, struct report *report)
 {
@@ -222,6 +233,15 @@ lacks_only_report(const struct promote *self, const struct conf *conf, struct pr
         promote_has_happened(conf, &ignored);
 }
 
+/* Return true if an earlier promotion comes first, and read its record. */
+static bool
+is_interrupted(const struct promote *self, const struct conf *conf, struct promotion *record)
+{
+    if (!promotion_is_recorded(conf, record))
+        return lacks_only_report(self, conf, record);
+    return strcmp(record->backup, self->name) == 0 || promotion_must_finish(conf);
+}
+
 enum exit_code
 promote_resume(struct promote *self, const struct conf *conf, const struct promotion *record)
 {
@@ -263,9 +283,8 @@ run_with_settings(struct promote *self)
     enum exit_code code = self->call->status;
 
     if (conf)
-        code = promotion_is_recorded(conf, &record) || lacks_only_report(self, conf, &record)
-            ? promote_resume(self, conf, &record)
-            : begin(self, conf);
+        code = is_interrupted(self, conf, &record) ? promote_resume(self, conf, &record)
+                                                   : begin(self, conf);
     if (conf ? code != EXIT_DONE && conf->backup_count == 0 : code == EXIT_USAGE)
         call_notice("this machine's settings name no backup. If the old ov.conf is lost, give the "
                     "backup's directory or URL with --location; see knarr promote --help");

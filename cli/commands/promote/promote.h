@@ -42,6 +42,7 @@ enum exit_code promote_resume(struct promote *, const struct conf *, const struc
 /* Do the work in a child process, which may give up root. Returns its exit status. */
 enum exit_code promote_in_child(struct promote *, enum exit_code (*work)(struct promote *));
 bool promote_goes_without(const struct promote *, const char *name);
+uint64_t promote_left_out(const struct promote *); /* all such backups, as a set of indexes */
 /* Return true if the marker at the primary of this configuration says that it is a primary. */
 bool promote_has_happened(const struct conf *, struct report *);
 

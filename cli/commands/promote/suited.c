@@ -191,14 +191,13 @@ check_content(const struct candidate *self, struct report *report)
 /* ---- the other backups ----------------------------------------------------------------------- */
 
 static bool
-is_seen(const struct conf *conf, const struct conf_backend *backup)
+is_seen(const struct conf *conf, const struct conf_backend *backup, struct place *place)
 {
     struct report ignored;
-    struct place place;
 
     return !backup_has_worker(backup) &&
-        place_inspect_timed(conf, backup, OTHER_TIMEOUT_MS, &place, &ignored) == DONE &&
-        place.marker.id[0];
+        place_inspect_timed(conf, backup, OTHER_TIMEOUT_MS, place, &ignored) == DONE &&
+        place->marker.id[0];
 }
 
 /*
@@ -214,12 +213,17 @@ check_others(const struct promote *promote, struct report *report)
 
     for (size_t b = 0; b < conf->backup_count; b++) {
         const struct conf_backend *other = &conf->backups[b];
+        struct place place;
 
         if (!(conf_durable_receivers(conf) >> b & 1) || strcmp(other->name, promote->name) == 0 ||
-            promote_goes_without(promote, other->name) || is_seen(conf, other))
+            promote_goes_without(promote, other->name))
             continue;
-        unseen |= UINT64_C(1) << b;
-        lacks_disk |= !other->bucket && !backup_has_worker(other);
+        if (!is_seen(conf, other, &place)) {
+            unseen |= UINT64_C(1) << b;
+            lacks_disk |= !other->bucket && !backup_has_worker(other);
+        } else if (!place.marker.name[0]) {
+            return recovery_refuse_second_primary(other->name, &place.marker, report);
+        }
     }
     return lacks_disk ? recovery_refuse_unseen(conf, unseen, report) : DONE;
 }

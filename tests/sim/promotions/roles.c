@@ -47,7 +47,7 @@ roles_draft(const char *backup, const char *old_name)
     struct conf *conf = run_read_conf(SIM_CONF);
     char *text = read_text(SIM_CONF);
     struct report report;
-    enum outcome outcome = conf_check_promotion(conf, backup, old_name != NULL, &report);
+    enum outcome outcome = conf_check_promotion(conf, backup, old_name != NULL, 0, &report);
 
     if (outcome == DONE)
         outcome = conf_edit_promotion(&text, conf, backup, old_name, &report);

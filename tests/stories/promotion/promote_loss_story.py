@@ -6,11 +6,12 @@ import fcntl
 import os
 import shutil
 import signal
+import subprocess
 
 import paths  # noqa: F401
 import encryption_story
 from promote_story import FILES, backups, begin, fill, inodes, is_healthy, serves_files, stored, two_backups
-from support import Site, backup, content_of, has, main, same, tree, until
+from support import Site, backup, content_of, has, main, needs_private_mounts, replace, same, tree, until
 
 
 def lose(site, what="data"):
@@ -22,6 +23,33 @@ def finish_manifests(site):
     """A clean stop brings the manifests up to date."""
     same(site.stop(), 0)
     site.start()
+
+
+def kill_at(site, step, *words):
+    done = site.run("promote", *words, "--yes", env={**site.environment(), "KNARR_FAULT": "call=point:%s do=kill" % step})
+    assert done.returncode in (1, -signal.SIGKILL), done
+
+
+def refuses(site, words, *parts):
+    """The command refuses, and changes neither the settings nor the backup."""
+    def state():
+        return content_of(site.conf), tree(site.path(words[0]))
+
+    before = state()
+    has(site.refused("promote", *words, "--yes"), *parts)
+    same(state(), before)
+
+
+@contextlib.contextmanager
+def stranger(site):
+    """Another server, which is stopped. Its backup is called "new", too."""
+    os.mkdir(site.path("stranger"))
+    with contextlib.closing(Site(site.programs, site.path("stranger"))) as other:
+        other.configure([backup("new", other.path("new"))])
+        other.start()
+        other.write("theirs", "their data", "--wait")
+        same(other.stop(), 0)
+        yield other
 
 
 def takes_over(site):
@@ -103,7 +131,7 @@ def planted(site):
     is_healthy(site)
 
 
-def no_good_copy(site):
+def no_good_copy(site, is_killed=False):
     site.configure([backup("new", site.path("new"))])
     site.start()
     fill(site)
@@ -111,7 +139,10 @@ def no_good_copy(site):
     lose(site)
     with open(stored(site, "new", "a"), "w") as file:
         file.write("other")
-    has(site.knarr("promote", "new", "--yes", code=1), "missing (1)", "The primary is now at")
+    if is_killed:
+        kill_at(site, "promotion_recovered", "new")
+    has(site.knarr("promote", "new", "--yes", code=1), "Some files may be missing", "The primary is now at")
+    has(content_of(site.path("data/.knarr/recovery.log")).decode(), "missing\tviking://resources/a\n")
     site.start()
     site.refused("cat", "a")
     same(site.knarr("cat", "dir/b"), "second")
@@ -131,16 +162,124 @@ def unseen(site):
 
 
 def sync_mode(site):
-    site.configure([backup("new", site.path("new"))], sync_type="sync")
+    site.configure(two_backups(site), sync_type="sync")
     site.start()
     fill(site)
     lose(site)
-    has(site.refused("promote", "new", "--yes"), "knarr config set storage.agfs.backups.sync_type async")
+    has(site.refused("promote", "new", "--yes", "--without", "usb"), "knarr config set storage.agfs.backups.sync_type async")
     site.knarr("config", "set", "storage.agfs.backups.sync_type", "async")
-    site.knarr("promote", "new", "--yes", "--dir", site.path("elsewhere"))
+    has(site.knarr("promote", "new", "--yes", "--without", "usb", "--dir", site.path("elsewhere")),
+        "The old primary at " + site.path("data/viking"))
     site.start()
     serves_files(site)
     assert os.path.exists(site.path("elsewhere/.knarr/catalog.db")) and not os.path.exists(site.path("data"))
+
+
+def wrong_directory(site):
+    begin(site)
+    lose(site, "data/viking")
+    refuses(site, ["new", "--dir", site.path("elsewhere")], "may have writes that no backup has", "Leave out --dir")
+    shutil.rmtree(site.path("data"))
+    with stranger(site) as other:
+        refuses(site, ["new", "--dir", other.path("data")], "has a catalog already")
+        other.start()
+
+
+def wrong_disk(site):
+    begin(site)
+    lose(site, "data/viking")
+    shutil.rmtree(site.path("new"))
+    with stranger(site) as other:
+        os.rename(other.path("new"), site.path("new"))
+    refuses(site, ["new"], "Is the right disk mounted?")
+    shutil.rmtree(site.path("data"))
+    refuses(site, ["new"], "different servers wrote to 'new'", "and to 'usb'")
+
+
+def stale_disk(site):
+    """A disk has been in a drawer since before an earlier promotion."""
+    site.configure([backup(name, site.path(name)) for name in ("new", "usb", "nas")])
+    site.start()
+    fill(site)
+    for name in "new", "nas":
+        site.knarr("backup", "pause", name)
+    site.write("late", "only on usb")
+    until(lambda: site.status("usb")["pending"] == 0, "usb has the file")
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data"))
+    os.rename(site.path("usb"), site.path("drawer"))
+    site.knarr("promote", "new", "--yes", "--without", "usb")
+    site.start()
+    site.write("a", "months of work")
+    until(lambda: site.status("nas")["pending"] == 0, "nas has the file")
+    lose(site)
+    shutil.rmtree(site.path("new"))
+    os.rename(site.path("drawer"), site.path("usb"))
+    refuses(site, ["usb"], "and to 'nas'", "which may be newer")
+    has(site.knarr("promote", "nas", "--yes", code=1), "'usb' has changes of another server")
+    site.start()
+    same(site.knarr("cat", "a"), "months of work")
+
+
+def second_takeover(old):
+    begin(old)
+    lose(old)
+    os.mkdir(old.path("region"))
+    with contextlib.closing(Site(old.programs, old.path("region"))) as site:
+        site.configure(two_backups(old))
+        site.knarr("promote", "new", "--yes", "--without", "usb")
+        refuses(old, ["usb"], "'new' has already become the primary", site.path("data"), "Use that server")
+
+
+def shared_disk(site):
+    begin(site)
+    finish_manifests(site)
+    lose(site)
+    for name in "taxes.pdf", "Photos/wedding.jpg":
+        os.makedirs(os.path.dirname(site.path("new", name)), exist_ok=True)
+        replace(site.path("new", name), "the only copy")
+        refuses(site, ["new"], name, "Move them away first")
+        os.unlink(site.path("new", name))
+    site.knarr("promote", "new", "--yes")
+
+
+def small_disk(site):
+    needs_private_mounts()
+    os.mkdir(site.path("new"))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=12m", "none", site.path("new")], check=True)
+    try:
+        begin(site)
+        site.knarr("put", "-", "big", stdin=os.urandom(14 << 20))
+        until(lambda: site.status("usb")["pending"] == 0, "usb has the file")
+        lose(site)
+        has(site.refused("promote", "new", "--yes"), "has room for", "knarr recover")
+        assert b"promoted" not in content_of(site.path("new/.knarr-place"))
+    finally:
+        subprocess.run(["umount", "-l", site.path("new")], check=True)
+
+
+def another_way(*words):
+    def story(site):
+        begin(site)
+        lose(site, "data/viking")
+        kill_at(site, "promotion_fenced", "new")
+        os.rename(site.path("new"), site.path("loose"))
+        has(site.refused("promote", "new", "--yes"), "is not finished", "promote another one", "knarr recover")
+        os.rename(site.path("loose"), site.path("new"))
+        site.knarr(*words)
+        site.start()
+        serves_files(site)
+        site.write("later", "x", "--wait")
+        is_healthy(site)
+    return story
+
+
+def no_other_way(site):
+    begin(site)
+    lose(site)
+    kill_at(site, "promotion_recovered", "new")
+    for words in ["recover"], ["promote", "usb", "--yes"], ["backup", "accept", "primary"]:
+        has(site.refused(*words), "To finish it: knarr promote new --yes")
 
 
 def no_manifest(site):
@@ -189,8 +328,7 @@ def killed(site):
     begin(site)
     lose(site)
     for step in "promotion_recorded", "promotion_fenced", "recovery_committed":
-        done = site.run("promote", "new", "--yes", env={**site.environment(), "KNARR_FAULT": "call=point:%s do=kill" % step})
-        same(done.returncode, 1, step)
+        kill_at(site, step, "new")
         has(site.run(name="knarrd").stderr.decode(), "a promotion was interrupted", "knarr promote new --yes")
     site.knarr("promote", "new", "--yes")
     site.start()
@@ -205,8 +343,18 @@ if __name__ == "__main__":
           ("a renamed file is found although its old name has new content", renamed),
           ("a file without a row is set aside, and wrong files are replaced", planted),
           ("a file without a good copy is reported, and not served", no_good_copy),
+          ("a repeated command still reports that file", lambda site: no_good_copy(site, is_killed=True)),
           ("an unseen backup needs --without", unseen),
           ("sync mode needs a remaining backup, and --dir names a new workspace", sync_mode),
+          ("--dir neither drops a journal nor takes another server's catalog", wrong_directory),
+          ("the disk of another server is refused", wrong_disk),
+          ("a stale disk is refused if another backup has a later history", stale_disk),
+          ("a backup that is a primary by now stops a second takeover", second_takeover),
+          ("the owner's other files on the disk are not moved", shared_disk),
+          ("a disk that is too small is refused before the fence", small_disk),
+          ("a recovery may replace an unfinished promotion", another_way("recover")),
+          ("so may the promotion of another backup", another_way("promote", "usb", "--yes")),
+          ("but not once the backup has its new role", no_other_way),
           ("a backup without a manifest is refused", no_manifest),
           ("the old server takes no write once it meets the new primary", old_server),
           ("a server that does not answer must stop, and a failing start is no obstacle", locked_workspace),
