@@ -295,6 +295,12 @@ lose(enum end end)
 
 /* ---- the recovery ---------------------------------------------------------------------------- */
 
+unsigned
+losses_promoted_backup(void)
+{
+    return self->pending ? self->pending->takeover.backup : 0;
+}
+
 bool
 losses_need_recovery(void)
 {

@@ -24,6 +24,7 @@ void losses_plan_unplug(unsigned backup);
 void losses_before_cut(void);    /* after each run, before a power cut changes the disks */
 void losses_after_run(enum end); /* may lose the primary */
 bool losses_need_recovery(void);
+unsigned losses_promoted_backup(void);       /* of the recovery that is needed; or 0 */
 noreturn void losses_recover(struct conf *); /* a run, instead of the server */
 void losses_plug_in(void);                   /* all disks */
 

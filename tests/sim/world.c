@@ -170,9 +170,13 @@ capture_backups(enum capture_kind kind, unsigned backups)
 void
 world_capture_points(unsigned backups)
 {
+    const unsigned promoted =
+        1U << losses_promoted_backup(); /* its files leave its manifest behind */
+
     capture_backups(CAPTURE_POINTS,
         backups &
-            ~(world->rotten | world->locked_out | world->unplugged | world->settings.in_memory));
+            ~(promoted | world->rotten | world->locked_out | world->unplugged |
+                world->settings.in_memory));
 }
 
 /*
@@ -192,7 +196,7 @@ world_capture_backups(bool is_busy)
     const bool must_be_busy =
         has_policies || world->settings.in_memory || world->settings.in_buckets;
 
-    if (world->is_damaged || (must_be_busy && !is_busy))
+    if (losses_promoted_backup() > 0 || world->is_damaged || (must_be_busy && !is_busy))
         world_capture_points(~0U);
     else
         capture_backups(is_busy ? CAPTURE_BUSY : CAPTURE_STILL, ~0U);

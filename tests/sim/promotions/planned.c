@@ -354,7 +354,8 @@ planned_check_change(const char *call, const char *path)
     const bool is_clients_file =
         strstr(path, SIM_PREFIX "/") && !strstr(path, "/.") && strrchr(path, '/')[1] != '\0';
 
-    if (self->is_at_rest && is_content && is_clients_file)
+    /* After a loss, a manifest may have unfinished rows, and a disk rewrites their files to be safe. */
+    if (self->is_at_rest && is_content && is_clients_file && world->promotions.after_loss == 0)
         world_fail("content moved", "no file has changed since the promotion, but: %s %s", call,
             path);
 }
