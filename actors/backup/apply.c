@@ -11,6 +11,8 @@
  */
 #include "actors/backup/backup_internal.h"
 
+#include "backends/openviking/redirectmap.h"
+#include "backends/openviking/state.h"
 #include "backends/request.h"
 
 #include <errno.h>
@@ -511,6 +513,29 @@ apply_by_kind(struct job *job, struct inspection *here, struct report *report)
     return apply_tombstone(job, here, report);
 }
 
+/*
+ * Remove the lists that a directory has only on a primary. They would keep the directory from being
+ * removed, and would be out of date if the place became the primary again.
+ */
+static enum outcome
+remove_primary_lists(struct job *job, struct report *report)
+{
+    static const char *const names[] = { MAP_NAME, SYNC_LOG_NAME };
+    enum outcome outcome = DONE;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names && outcome == DONE; i++) {
+        char *path = memory_print("%s/%s", job->item.path, names[i]);
+
+        outcome = blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
+        if (outcome == DONE)
+            outcome = job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+        else if (outcome == REFUSED)
+            outcome = DONE;
+        free(path);
+    }
+    return outcome;
+}
+
 static enum outcome
 inspect_and_apply(struct job *job, struct report *report)
 {
@@ -520,6 +545,9 @@ inspect_and_apply(struct job *job, struct report *report)
     if (job->old.copy.exists && !job->item.copy.exists)
         expiry_note_vanished(job->backup);
     job->assumes_no_file = here.occupant.kind == NOT_LOOKED_UP && !job->old.copy.exists;
+    if (outcome == DONE && here.occupant.kind == A_DIRECTORY &&
+        row_meets_former_primary(&job->facts))
+        outcome = remove_primary_lists(job, report);
     if (outcome == DONE)
         outcome = apply_by_kind(job, &here, report);
     verification_fini(&here.verification);

@@ -31,6 +31,6 @@ openviking_is_leftover(const char *path)
     const struct view name = path_name(view_of(path));
     const char *below_account = strchr(path + 1, '/');
 
-    return view_is(name, ".sync_log.json") || view_is(name, ".encrypt_stage") ||
+    return view_is(name, SYNC_LOG_NAME) || view_is(name, ".encrypt_stage") ||
         (below_account && strcmp(below_account, PARTITIONS) == 0);
 }

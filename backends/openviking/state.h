@@ -15,6 +15,8 @@
 
 #include "backends/openviking/metafile.h"
 
+#define SYNC_LOG_NAME ".sync_log.json"
+
 /* The paths in /_system, in the order of their removal; ends with NULL. */
 extern const char *const openviking_state_paths[];
 

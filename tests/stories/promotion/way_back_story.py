@@ -220,6 +220,18 @@ def unreleased(site):
     same(site.knarr("cat", "a.zip"), "one")
 
 
+def old_map(site):
+    site.configure([backup("new", site.path("new")), backup("cold", site.path("cold"))],
+                   knarr={"checkpoint_interval_ms": 100}, agfs={"redirects": [rule(extensions("zip"), "cold")]})
+    site.start()
+    site.write("d/a.zip", "one")
+    until(lambda: os.path.exists(stored(site, "data/viking", "d/.redirect.json")), "the directory has a map")
+    site.knarr("promote", "new", "--yes")
+    site.knarr("rm", "-r", "d")
+    site.write("d", "a file")
+    is_clean(site)
+
+
 if __name__ == "__main__":
     main([("an outdated manifest causes no alarm, and its history returns with a gap", plain),
           ("the same with encryption", encrypted),
@@ -227,4 +239,5 @@ if __name__ == "__main__":
           ("a file that has got a new key on the primary stays a version", new_key),
           ("a recovery does not believe an outdated manifest", early_loss),
           ("without the tombstones, the history does not claim the time as the primary", lost_tombstones),
-          ("a redirected file that was not released yet leaves the former primary", unreleased)])
+          ("a redirected file that was not released yet leaves the former primary", unreleased),
+          ("an old map of redirected files does not keep its directory alive", old_map)])
