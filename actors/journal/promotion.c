@@ -127,6 +127,27 @@ find_unsent(void *context, const struct catalog_redirected *file)
         strcpy(search->found, file->path);
 }
 
+static uint64_t
+working_backups(struct journal *self)
+{
+    uint64_t set = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        set |= (uint64_t) (!limits_is_paused(self, b) && !feed_down_reason(self, b)) << b;
+    return set;
+}
+
+static void
+find_stranded(void *context, const struct catalog_redirected *file)
+{
+    struct search *search = context;
+    struct journal *self = search->journal;
+
+    search->last_id = file->content_id;
+    if (!(rules_redirect_targets(self->conf, file->path, file->size) & working_backups(self)))
+        find_unsent(search, file);
+}
+
 static bool
 search_redirected(struct search *search, bool are_open,
     void (*each)(void *, const struct catalog_redirected *))
@@ -163,6 +184,21 @@ check_holds_nothing(struct journal *self, unsigned b, struct report *report)
     return REFUSE("'%s' still keeps redirected files, such as %s. First run: knarr config apply "
                   "--wait",
         self->backups[b].name, path_excerpt(search.found).text);
+}
+
+/* Only the old primary has such a file, and the clients would wait for it in vain. */
+static enum outcome
+check_targets_work(struct journal *self, struct report *report)
+{
+    struct search search = { self, .found = "" };
+
+    if (self->has_unknown_maps)
+        return REFUSE("some files that OpenViking has redirected are not found yet, and only the "
+                      "old primary lists them. See knarr status");
+    if (!search_redirected(&search, true, find_stranded))
+        return DONE;
+    return REFUSE("%s waits for a target of its redirect that is paused or down. See knarr status",
+        path_excerpt(search.found).text);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
@@ -230,7 +266,7 @@ check_promotable(struct journal *self, const char *name, bool is_repaired, struc
     if (!feed_of(self, b)->session.is_open || feed_is_filling(self, b))
         return RETRY;
     if (check_findings(self, b, is_repaired, report) != DONE ||
-        check_holds_nothing(self, b, report) != DONE)
+        check_holds_nothing(self, b, report) != DONE || check_targets_work(self, report) != DONE)
         return REFUSED;
     return check_rules_applied(self, b, 0, report);
 }

@@ -366,14 +366,28 @@ promotion_catch_up(struct server *s)
     fault_point("promotion_caught_up");
 }
 
-/* Check all that can fail while giving up is still possible. */
+void
+promotion_stop_backups(struct server *s)
+{
+    if (!replication_stop_for_restart(s, envelope_message(s->promotable)->promotable.backup))
+        give_up(s, &(struct report){ CAUSE_TIMEOUT, "the backup does not stop" });
+}
+
+/*
+ * Check all that can fail while giving up is still possible. The fence is the first write that must
+ * succeed, and a full or failing disk is a common reason to move, so try that write now.
+ */
 static enum outcome
 prepare(struct server *s, const struct conf_backend *backup, struct report *report)
 {
     const struct server_run *run = marker_last_run(&s->places.primary);
     struct place place;
     enum outcome outcome = inspect(s->conf, &s->conf->primary, &place, report);
+    struct marker unchanged = place.marker;
 
+    workspace_free_reserve(&s->workspace);
+    if (outcome == DONE)
+        outcome = place_mark_timed(s->conf, &s->conf->primary, &unchanged, &place, report);
     if (outcome == DONE)
         outcome = inspect(s->conf, backup, &place, report);
     if (outcome != DONE)

@@ -22,7 +22,8 @@
 #define PLAIN_INDEXES "/index"
 #define KEYED_INDEXES "/index-keyed"
 
-enum { HANG_MS = 1500 }; /* for the stop of all backups of a reload together */
+enum { HANG_MS = 1500 };   /* for the stop of all backups of a reload or a restart together */
+enum { NEEDED_MS = 6000 }; /* for the stop of the backup that becomes the primary */
 
 /*
  * Return the directory for a backup's index, or "". The index of a plain backup has plain hashes,
@@ -210,6 +211,23 @@ stop_one(struct server *s, struct actor **actor, const char *name, uint64_t by_m
     s->late = memory_resize(s->late, (s->late_count + 1) * sizeof *s->late);
     s->late[s->late_count++] = *actor;
     *actor = NULL;
+}
+
+bool
+replication_stop_for_restart(struct server *s, struct view needed)
+{
+    const uint64_t began_ms = clock_ms();
+    bool has_stopped = true;
+
+    for (size_t b = 0; b < s->conf->backup_count; b++) {
+        const struct conf_backend *backup = &s->conf->backups[b];
+        struct actor **actor = &s->backups[backup->serial % BACKUPS_MAX];
+
+        if (view_is(needed, backup->name))
+            has_stopped = actor_stop_by(actor, began_ms + NEEDED_MS);
+        stop_one(s, actor, backup->name, began_ms + HANG_MS);
+    }
+    return has_stopped;
 }
 
 enum outcome

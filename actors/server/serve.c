@@ -407,6 +407,10 @@ stop(struct server *s, struct report *report)
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
         actor_stop_by(&s->backups[i], 0);
     catalog_close(&s->catalog);
+    if (s->promotable)
+        promotion_stop_backups(s);
+    else if (s->is_restarting && !s->is_ending)
+        replication_stop_for_restart(s, view_of(""));
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         actor_stop(&s->backups[i]);
     if (s->promotable) {

@@ -140,9 +140,10 @@ _Noreturn void restart_execute(const struct server *); /* after the stop */
 /* recovery.c: pass a DRILL on. The first drill starts the actor. */
 void server_drill(struct server *, struct envelope *);
 
-/* promotion.c: the three steps of a planned promotion. A step that fails clears `promotable`. */
+/* promotion.c: the steps of a planned promotion. A step that fails clears `promotable`. */
 void promotion_begin(struct server *, struct envelope **take_promotable);
 void promotion_catch_up(struct server *); /* after the router's stop */
+void promotion_stop_backups(struct server *);
 /* After the stop of all backups. Not DONE: the promotion is half done, so the server must end. */
 enum outcome promotion_end(struct server *, struct report *);
 
@@ -155,6 +156,8 @@ enum outcome replication_start(struct server *, struct report *);
  * start its new actors. Actors that do not stop in time are left behind.
  */
 enum outcome replication_follow(struct server *, struct report *);
+/* Stop the backups before a restart. One that hangs is left behind. False: that is `needed`. */
+bool replication_stop_for_restart(struct server *, struct view needed);
 /* True if all late actors have ended. */
 bool replication_await_late(struct server *, uint64_t by_ms);
 

@@ -176,7 +176,7 @@ assess_primary(const struct health_facts *facts, struct health *health)
             "the primary's directory %s was unmounted, moved or removed", facts->detached_primary);
     else if (facts->is_full)
         add(health, HEALTH_PRIMARY_FULL, "primary", NULL,
-            "the primary is full: writes are refused for lack of space");
+            "the disk of the primary or of the workspace is full, so writes are refused");
     else if (facts->write_error)
         add(health, HEALTH_PRIMARY_UNWRITABLE, "primary", NULL, "the primary refuses writes: %s",
             facts->write_error);

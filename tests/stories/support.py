@@ -293,11 +293,11 @@ class Site:
         same(done.returncode, code, "%s: %s" % (" ".join(map(str, words)), done.stderr))
         return done.stderr.decode(errors="replace")
 
-    def start_client(self, *words):
+    def start_client(self, *words, **variables):
         client = subprocess.Popen(
             [os.path.join(self.programs, "knarr"), *words], cwd=self.directory,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            env=self.environment())
+            env={**self.environment(), **variables})
         self.clients.append(client)
         return client
 

@@ -96,9 +96,9 @@ await_record(const struct promote *self, uint64_t started_ns)
         if (promotion_is_recorded(self->conf, &record))
             return true;
         if (start_time_ns(self->conf) != started_ns) {
-            call_failed(
-                "'%s' has not caught up within 10 s, or has failed, so nothing was changed. "
-                "The server's log has the reason. Repeat the command when clients write less",
+            call_failed("the server has given up, and nothing was changed. Its log has the reason, "
+                        "in the line 'not_promoted'. If '%s' could not catch up within 10 s, "
+                        "repeat the command when clients write less",
                 self->name);
             return false;
         }

@@ -15,6 +15,8 @@ print_planned(const struct promote *self, uint64_t uploads)
 {
     text_line(stdout, "The old primary at %s becomes the backup '%s', and is read once.",
         self->conf->primary.place, self->old_name);
+    text_line(stdout, "The catalog and the journal stay in %s, which still needs free space.",
+        self->conf->workspace);
     puts("The server verifies the files first, and then restarts. Clients wait for a moment.");
     if (uploads > 0)
         printf("%" PRIu64 " unfinished S3 upload%s will end, and must be started again.\n", uploads,

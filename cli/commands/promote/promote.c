@@ -8,6 +8,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/line/options.h"
+#include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "conf/changes.h"
 #include "conf/promotion.h"
@@ -48,12 +49,14 @@ check_names(const struct promote *self, struct report *report)
     const bool is_taken = self->old_name && strcmp(self->old_name, self->name) != 0 &&
         conf_find_backup(self->conf, self->old_name);
 
+    if (conf_check_promotion(self->conf, self->name, self->old_name != NULL, promote_left_out(self),
+            report) != DONE)
+        return REFUSED;
     if (is_taken)
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "there is a backup '%s' already. Give the old primary another name with --old-name",
             self->old_name);
-    return conf_check_promotion(self->conf, self->name, self->old_name != NULL,
-        promote_left_out(self), report);
+    return DONE;
 }
 
 bool
@@ -222,7 +225,10 @@ const struct poptOption promote_options[] = {
     POPT_TABLEEND,
 };
 
-/* Return true if an earlier run of this command was killed after the promotion's last step. */
+/*
+ * Return true if an earlier run of this command was killed after the promotion's last step. That
+ * may be long ago, and another backup may have got the name since.
+ */
 static bool
 lacks_only_report(const struct promote *self, const struct conf *conf, struct promotion *record)
 {
@@ -230,6 +236,7 @@ lacks_only_report(const struct promote *self, const struct conf *conf, struct pr
 
     return options.yes && promotion_is_unreported(conf, record) &&
         strcmp(record->backup, self->name) == 0 && promotion_is_configured(record, conf) &&
+        (!conf_find_backup(conf, self->name) || strcmp(record->old_name, self->name) == 0) &&
         promote_has_happened(conf, &ignored);
 }
 
@@ -237,9 +244,13 @@ lacks_only_report(const struct promote *self, const struct conf *conf, struct pr
 static bool
 is_interrupted(const struct promote *self, const struct conf *conf, struct promotion *record)
 {
-    if (!promotion_is_recorded(conf, record))
-        return lacks_only_report(self, conf, record);
-    return strcmp(record->backup, self->name) == 0 || promotion_must_finish(conf);
+    if (promotion_is_recorded(conf, record))
+        return strcmp(record->backup, self->name) == 0 || promotion_must_finish(conf);
+    if (!lacks_only_report(self, conf, record))
+        return false;
+    text_line(stdout, "An earlier run of this command has promoted '%s', so nothing changes now.",
+        self->name);
+    return true;
 }
 
 enum exit_code

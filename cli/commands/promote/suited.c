@@ -95,23 +95,31 @@ check_disk(const struct candidate *self, struct report *report)
                                       : DONE;
 }
 
+static enum outcome
+probe_primary(const struct conf *conf, struct report *report)
+{
+    const struct backend_kind *kind = backend_kind_find(conf->primary.kind);
+    struct backend_args args;
+    struct backend *backend = NULL;
+    enum outcome outcome;
+
+    backend_args_of(conf, &conf->primary, &args);
+    args.is_trial = true;
+    outcome = kind->open(&backend, &args, report);
+    if (outcome == DONE)
+        outcome = probe_backend(kind, backend, true, report);
+    kind->close(&backend);
+    return outcome;
+}
+
 /* A backup needs no renames, so the service may never have been asked for one. */
 static enum outcome
 try_rename(const struct candidate *self, struct report *report)
 {
-    const struct conf *next = self->promote->revision.conf;
-    struct backend_args args;
-    struct backend *backend = NULL;
     struct report why;
-    enum outcome outcome;
 
-    backend_args_of(next, &next->primary, &args);
-    args.is_trial = true;
-    outcome = self->kind->open(&backend, &args, &why);
-    if (outcome == DONE)
-        outcome = probe_backend(self->kind, backend, true, &why);
-    self->kind->close(&backend);
-    return outcome == DONE ? DONE : refuse(why.text, report);
+    return probe_primary(self->promote->revision.conf, &why) == DONE ? DONE
+                                                                     : refuse(why.text, report);
 }
 
 static enum outcome
@@ -188,7 +196,22 @@ check_content(const struct candidate *self, struct report *report)
     return self->promote->old_name ? check_alone(self, report) : DONE;
 }
 
-/* ---- the other backups ----------------------------------------------------------------------- */
+/* ---- the old primary and the other backups --------------------------------------------------- */
+
+/* The fence is a write, and a full or failing disk is a common reason to move. */
+static enum outcome
+check_old_disk(const struct conf *conf, struct report *report)
+{
+    struct report why;
+
+    if (!options.yes || conf->primary.bucket || probe_primary(conf, &why) == DONE)
+        return DONE;
+    return report_set(report, REFUSED, why.cause,
+        "the old primary must take one last write, but: %.200s. If it is full, remove a file. If "
+        "it "
+        "has failed, run 'knarr wait', stop the server, unmount the disk, and repeat this command",
+        why.text);
+}
 
 static bool
 is_seen(const struct conf *conf, const struct conf_backend *backup, struct place *place)
@@ -249,8 +272,9 @@ suited_check(struct promote *promote)
     self.kind->close(&self.backend);
     if (outcome != DONE && report.cause == CAUSE_UNSUPPORTED)
         return promote_refuse(promote, report.text);
-    if (outcome == DONE && !promote->old_name)
-        outcome = check_others(promote, &report);
+    if (outcome == DONE)
+        outcome = promote->old_name ? check_old_disk(promote->conf, &report)
+                                    : check_others(promote, &report);
     return admin_end(outcome, &report);
 }
 

@@ -6,13 +6,15 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import time
 
 import paths  # noqa: F401
 import encryption_story
+from hung_story import Hanging
 from redirect_story import extensions, rule
 from s3_endpoint import Endpoint
-from support import backup, content_of, has, main, same, tree, until
+from support import backup, content_of, has, main, needs_private_mounts, replace, same, tree, until
 
 FILES = {"a": b"first", "dir/b": b"second", "dir/large": os.urandom(2 << 20), "empty": b""}
 
@@ -187,6 +189,7 @@ def redirects(site):
     has(site.refused("promote", "cold", "--yes"), "a rule redirects files to 'cold'")
     site.knarr("backup", "pause", "cold")
     site.write("unsent.zip", "two")
+    has(site.refused("promote", "new", "--yes"), "unsent.zip waits for a target")
     site.knarr("backup", "resume", "cold")
     site.knarr("promote", "new", "--yes")
     same([site.knarr("cat", name) for name in ("released.zip", "unsent.zip")], ["one", "two"])
@@ -251,6 +254,62 @@ def refusals(site):
     refused("are intact", "Start the server")
 
 
+def start_and_freeze(site):
+    """Return the command, stopped between its last check and the server's stop."""
+    command = site.start_client("promote", "new", "--yes", KNARR_FAULT="call=point:promotion_verified do=freeze")
+    os.waitid(os.P_PID, command.pid, os.WSTOPPED | os.WNOWAIT)
+    return command
+
+
+def hanging_neighbour(site):
+    needs_private_mounts()
+    with Hanging(site) as far:
+        site.configure([backup("new", site.path("new")), backup("far", site.path("disk/far"), keep_days=0)])
+        server = site.start()
+        fill(site)
+        command = start_and_freeze(site)
+        far.hang()
+        site.write("stuck", "x")
+        command.send_signal(signal.SIGCONT)
+        has(command.communicate()[0].decode(), "The primary is now at")
+        same((command.returncode, server.poll()), (0, None))
+        has(site.logged(), "left_behind backup=far")
+        far.answer()
+        is_healthy(site)
+        same(site.stop(), 0)
+
+
+def failing_primary(site):
+    needs_private_mounts()
+    os.mkdir(site.path("old"))
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "none", site.path("old")], check=True)
+    try:
+        begin(site, knarr={"primary_dir": site.path("old/files")})
+        subprocess.run("cat /dev/zero >old/filler", shell=True, cwd=site.directory, capture_output=True)
+        has(site.refused("promote", "new", "--yes"), "the old primary must take one last write", "remove a file")
+        os.unlink(site.path("old/filler"))
+
+        command = start_and_freeze(site)
+        subprocess.run("cat /dev/zero >old/filler", shell=True, cwd=site.directory, capture_output=True)
+        command.send_signal(signal.SIGCONT)
+        has(command.communicate()[1].decode(), "nothing was changed")
+        os.unlink(site.path("old/filler"))
+        has(site.logged(), "not_promoted")
+        same(backups(site), ["usb", "new"])
+    finally:
+        subprocess.run(["umount", "-l", site.path("old")], check=True)
+
+
+def name_used_again(site):
+    """Nobody has repeated the command that was killed, because the server has finished alone."""
+    begin(site)
+    site.knarr("promote", "new", "--yes")
+    has(site.refused("promote", "new", "--yes"), "there is no backup 'new', and the primary is at")
+    replace(site.path("data/.knarr/promoted"), "knarr promote new --yes\nnew\nformer-primary\n%s\n" % site.path("new"))
+    site.knarr("backup", "add", "new", site.path("third"))
+    has(site.knarr("promote", "new", "--yes", "--old-name", "second"), "The primary is now at " + site.path("third"))
+
+
 def absent_command(site):
     """The command dies after the server has stopped."""
     begin(site)
@@ -311,6 +370,9 @@ if __name__ == "__main__":
           ("a file that only the primary has prevents the promotion", unapplied_rule),
           ("unfinished S3 uploads are counted, and end", uploads),
           ("each refusal changes nothing, and names a way", refusals),
+          ("another backup that hangs is left behind", hanging_neighbour),
+          ("an old primary that takes no write is found before any change", failing_primary),
+          ("an old record does not stand in for the promotion of another disk", name_used_again),
           ("the server goes on as before if the command dies", absent_command),
           ("the command finishes for a server that dies after the fence", killed_at("fenced")),
           ("the same command finishes after both were killed", both_killed)])
