@@ -183,18 +183,24 @@ give_up_file(struct job *job, struct inspection *here, struct report *report)
 
 /* ---- the kinds of row ---------------------------------------------------------------------- */
 
-/* Return true if the file has the row's attributes. If the bytes cannot tell, the label decides. */
+/*
+ * Return true if the file has the row's attributes. If the bytes cannot tell, the label decides. A
+ * former primary has no labels, but it has made the earlier changes itself.
+ */
 static bool
 has_attributes(const struct job *job, const struct inspection *here)
 {
     const struct message_item *row = &job->item.row;
     const bool has_label = job->old.copy.exists && here->occupant.copy.label == row->label;
+    const bool is_own_change =
+        row_meets_former_primary(&job->facts) && row->seq < job->facts.demoted_seq;
     const bool may_differ_by_encryption = is_encrypting(&job->backup->args.backend.encrypted) &&
         here->attributes.length == row->attributes.length && !job->offer.checks;
 
     if (view_equal(attributes_view(&here->attributes), row->attributes))
         return true;
-    return has_label && (here->attributes.are_unsupported || may_differ_by_encryption);
+    return (has_label || is_own_change) &&
+        (here->attributes.are_unsupported || may_differ_by_encryption);
 }
 
 /*

@@ -9,6 +9,7 @@ import shutil
 import signal
 
 import paths  # noqa: F401
+import attributes_story
 import encryption_story
 import way_back_story as way_back
 from promote_story import FILES, backups, fill, is_healthy, serves_files
@@ -76,6 +77,10 @@ def planned(old, new, is_encrypted):
         configure(site, bucket, old, new, is_encrypted)
         site.start()
         fill(site)
+        for name in "typed", "renamed":
+            attributes_story.write(site, name, b"x", attributes_story.attributes_for(name))
+        site.knarr("mv", "renamed", "dir/renamed", "--wait")
+        site.in_sync()
         before = identities(site, bucket, old, "old"), identities(site, bucket, new, "new")
         bucket.requests.clear()
         for name, primary in ("new", "new"), ("former-primary", "old"):
