@@ -68,16 +68,18 @@ is_busy(struct journal *self, unsigned place)
 {
     const struct verifying *run = &self->scans->verifying;
     const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
+    const bool answers = feed && feed->session.is_open && !feed_down_reason(self, place - 1);
+    const bool is_pruning = answers && feed_count_prunes(self, place - 1) > 0;
 
-    if (run->work < VERIFY_REPAIR)
-        return scanning_of(self, place)->asked.is_open;
+    if (run->work < VERIFY_REPAIR) /* a scan removes empty directories */
+        return scanning_of(self, place)->asked.is_open || is_pruning;
     if (!feed)
         return remedies_are_busy(self) ||
             (run->work == VERIFY_ADOPT && inspection_backoff_ms(self) < DOWN_MS &&
                 catalog_has_uncertain(self->catalog));
-    if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_reason(self, place - 1))
+    if (run->work != VERIFY_REPAIR || !answers)
         return false;
-    return feed->suspects || feed_count_prunes(self, place - 1) > 0 ||
+    return feed->suspects || is_pruning ||
         (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
 
