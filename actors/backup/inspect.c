@@ -177,27 +177,39 @@ recognize_file(struct job *job, struct occupant *here, struct report *report)
     return outcome;
 }
 
+static void
+forget_record(struct job *job)
+{
+    job->item.copy = job->old.copy = (struct copy){ .exists = false };
+}
+
 /*
  * Correct the record of a former primary's file. Otherwise the file could become the prior of a
  * version that it has long replaced. Size and time prove nothing here, because a new key keeps both.
+ * But a record that may be right must be checked, not dropped: it may be from after the demotion.
  */
 static enum outcome
 correct_record(struct job *job, struct occupant *here, struct report *report)
 {
-    struct copy *record = &job->old.copy;
-    const bool is_recorded = copy_matches_object(record, &here->entry) ||
-        (here->copy.exists && copy_has_same_bytes(&here->copy, record));
+    const struct copy record = job->old.copy;
+    const bool is_recorded = copy_matches_object(&record, &here->entry) ||
+        (here->copy.exists && copy_has_same_bytes(&here->copy, &record));
+    const bool may_be_recorded = occupant_looks_like(here, &record);
     const bool ends_version = row_follows_demotion(&job->facts) && !stays_as_it_is(job, here);
+    const bool needs_hash = ends_version || (may_be_recorded && !here->copy.exists);
     enum outcome outcome;
 
     if (is_recorded)
         return DONE;
-    if (!ends_version || !occupant_looks_like(here, record))
-        job->item.copy = *record = (struct copy){ .exists = false };
-    if (!ends_version)
+    if (!needs_hash || !may_be_recorded)
+        forget_record(job);
+    if (!needs_hash)
         return DONE;
     outcome = moved_identify(job, &here->entry, report);
-    here->copy = *record;
+    if (ends_version)
+        here->copy = job->old.copy;
+    else if (!copy_has_same_bytes(&job->old.copy, &record))
+        forget_record(job);
     return outcome;
 }
 

@@ -99,7 +99,8 @@ record_offer(struct job *job)
     row->end_arrival = row->end_ns = row->end_use_ns = 0;
     job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
     /* A former primary may have had no time to release a redirected file. */
-    job->offer.evicts |= job->offer.released && row->excluded && job->facts.demoted_seq > 0;
+    job->offer.evicts |= row->excluded && job->facts.demoted_seq > 0 &&
+        (job->offer.released || row->seq >= job->facts.demoted_seq);
     row->previous_seq = job->offer.previous_seq;
     row->arrival = record_arrival(job->backup);
     /* A change that the point already had was not under way: a recovery has brought its row back. */
