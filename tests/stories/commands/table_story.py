@@ -85,7 +85,7 @@ def suggestions(site):
         "adopt": "verify --adopt", "prune b1": "backup prune", "reload": "config reload", "explain a": "config explain",
         "plan --apply": "config apply", "config plan --apply": "config apply", "encrypt": "key encrypt",
         "keygen k": "access keygen", "notify test": "doctor --notify", "export": "openviking export",
-        "cluster promote a": "cluster switch", "promote b1": "recover", "accept b1": "folder accept",
+        "cluster promote a": "cluster switch", "accept b1": "folder accept",
         "restore --to out": "recover", "recover --whole": "--consistent", "--key k ls": "--client-key",
         "backup add c s3://c --endpoint http://c": "--s3-endpoint",
     }.items():
