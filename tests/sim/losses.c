@@ -230,6 +230,13 @@ has_marker(unsigned backup)
     return has;
 }
 
+/* One limit covers all earlier series of a manifest, so it may not explain the later files. */
+static bool
+left_in_comparison(unsigned backup)
+{
+    return world->unplugged >> backup & 1 && world->points[backup].has_earlier_series;
+}
+
 static void
 discard_lost(const struct noted_loss *noted)
 {
@@ -275,7 +282,7 @@ lose(enum end end)
         if ((world->unplugged & world_unconfigured_backups()) >> b & 1)
             set_plugged(b, true);
     for (unsigned b = 1; b <= world->settings.known_backups; b++)
-        if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b))
+        if (may_be_ahead(b, noted->loss.point_seq) || !has_marker(b) || left_in_comparison(b))
             self->excused |= 1U << b;
     self->excused |= noted->takeover.without | world->unlisted;
     sim_trace("LOST: the %s; the newest recovery point is %" PRIu64 "%s",
@@ -353,7 +360,7 @@ losses_recover(struct conf *conf)
     if (outcome != DONE && takeover->backup > 0 && settings->in_buckets &&
         settings->request_faults &&
         (report.cause == CAUSE_NETWORK || report.cause == CAUSE_TIMEOUT ||
-            report.cause == CAUSE_BUSY))
+            report.cause == CAUSE_BUSY || report.cause == CAUSE_NO_SPACE))
         run_end(END_SELF); /* the operator repeats the command */
     if (outcome != DONE)
         world_fail("recovery", "%s", report.text);

@@ -63,7 +63,7 @@ struct simulation {
     unsigned locked_out;          /* a bit for each backup with files whose root key is deleted */
     unsigned unlisted;            /* a bit for each former primary that has no recovery point yet */
     struct {
-        bool exists;
+        bool exists, has_earlier_series;
         uint64_t seq;
     } points[1 + SCRIPT_BACKUPS_MAX]; /* the recovery point that each backup has saved last */
     bool has_clock_gone_back;

@@ -18,6 +18,7 @@ __wrap_point_note_saved(struct backup *owner)
     __real_point_note_saved(owner);
     world->points[backup].exists = owner->manifest.head.recovery_ns > 0;
     world->points[backup].seq = owner->manifest.head.recovery_seq;
+    world->points[backup].has_earlier_series = owner->manifest.head.series_arrival > 0;
     if (owner->point.is_reached) {
         world->may_be_contradicted &= ~(1U << backup);
         world->unlisted &= ~(1U << backup);
