@@ -415,6 +415,7 @@ end_recovery(void)
     if (self->pending->takeover.backup > 0)
         end_takeover(self->pending);
     read_named("returned\tviking:/", &loss->returned);
+    read_named("older\tviking:/", &loss->older);
     read_named("missing\tviking:/", &loss->missing);
     inspect_snapshot(0, &recovered);
     world_keep(&loss->recovered, &recovered);

@@ -29,6 +29,7 @@ struct loss {
     uint64_t next_seq;         /* of the recovered state; later changes are higher */
     size_t unseen;             /* the number of other backups */
     struct snapshot returned;  /* removed files that the recovery has brought back, and named */
+    struct snapshot older;     /* files of which it has found only an older version */
     struct snapshot missing;   /* files that it has named as missing */
     struct snapshot recovered; /* the primary after the recovery */
     enum coverage (*coverage)(const struct loss *, const char *path);
