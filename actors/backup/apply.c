@@ -476,6 +476,8 @@ apply_tombstone(struct job *job, struct inspection *here, struct report *report)
         job->result.orphaned = true;
         job->result.size = here->occupant.entry.size;
     }
+    if (job->item.row.kind == NO_ROW && here->occupant.kind == A_DIRECTORY)
+        return remove_path(job, false, report); /* only if it is empty */
     if (disposal == DISPOSAL_HOLD || disposal == DISPOSAL_NONE)
         return DONE;
     here->verification.entry = here->occupant.entry;

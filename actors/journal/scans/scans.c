@@ -416,7 +416,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
         finding_note(self, place, path, kind == FINDING_UNKNOWN ? FINDING_ASIDE : kind, m->size);
     } else if (kind == FINDING_UNKNOWN && place > 0) {
-        if (!self->has_unknown_maps)
+        if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
             extras_found(self, place - 1, path, m->size,
                 m->is_directory       ? EXTRA_DIRECTORY
                     : m->is_explained ? EXTRA_EXPLAINED_FILE

@@ -68,18 +68,16 @@ is_busy(struct journal *self, unsigned place)
 {
     const struct verifying *run = &self->scans->verifying;
     const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
-    const bool answers = feed && feed->session.is_open && !feed_down_reason(self, place - 1);
-    const bool is_pruning = answers && feed_count_prunes(self, place - 1) > 0;
 
-    if (run->work < VERIFY_REPAIR) /* a scan removes empty directories */
-        return scanning_of(self, place)->asked.is_open || is_pruning;
+    if (run->work < VERIFY_REPAIR)
+        return scanning_of(self, place)->asked.is_open;
     if (!feed)
         return remedies_are_busy(self) ||
             (run->work == VERIFY_ADOPT && inspection_backoff_ms(self) < DOWN_MS &&
                 catalog_has_uncertain(self->catalog));
-    if (run->work != VERIFY_REPAIR || !answers)
+    if (run->work != VERIFY_REPAIR || !feed->session.is_open || feed_down_reason(self, place - 1))
         return false;
-    return feed->suspects || is_pruning ||
+    return feed->suspects || feed_count_prunes(self, place - 1) > 0 ||
         (feed->failed > 0 && clock_ms() < run->worked_ms + DOWN_MS);
 }
 
