@@ -122,7 +122,8 @@ promotion_note_reported(const struct conf *conf)
 {
     char *closed = memory_print("%s/" CLOSED_RECORD, conf->workspace);
 
-    disk->unlinkat(AT_FDCWD, closed, 0);
+    if (disk->unlinkat(AT_FDCWD, closed, 0) == 0)
+        disk_sync_parent(closed); /* or a power cut could turn the next promotion into a report */
     free(closed);
 }
 
