@@ -192,14 +192,12 @@ has_attributes(const struct job *job, const struct inspection *here)
 {
     const struct message_item *row = &job->item.row;
     const bool has_label = job->old.copy.exists && here->occupant.copy.label == row->label;
-    const bool is_own_change =
-        row_meets_former_primary(&job->facts) && row->seq < job->facts.demoted_seq;
     const bool may_differ_by_encryption = is_encrypting(&job->backup->args.backend.encrypted) &&
         here->attributes.length == row->attributes.length && !job->offer.checks;
 
     if (view_equal(attributes_view(&here->attributes), row->attributes))
         return true;
-    return (has_label || is_own_change) &&
+    return (has_label || row_precedes_demotion(&job->facts)) &&
         (here->attributes.are_unsupported || may_differ_by_encryption);
 }
 

@@ -47,7 +47,8 @@ is_first_pass(const struct row_facts *f)
 bool
 row_is_comparison(const struct row_facts *f)
 {
-    return is_repair(f) || is_not_newer_than_copy(f) || is_config_apply(f) || is_first_pass(f);
+    return is_repair(f) || is_not_newer_than_copy(f) || is_config_apply(f) || is_first_pass(f) ||
+        row_precedes_demotion(f);
 }
 
 bool
@@ -60,6 +61,12 @@ bool
 row_meets_former_primary(const struct row_facts *f)
 {
     return f->demoted_seq > 0 && !row_has_applied_predecessor(f);
+}
+
+bool
+row_precedes_demotion(const struct row_facts *f)
+{
+    return row_meets_former_primary(f) && f->row->seq < f->demoted_seq;
 }
 
 /*

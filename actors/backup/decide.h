@@ -61,7 +61,9 @@ bool row_is_comparison(const struct row_facts *);
 bool row_has_applied_predecessor(const struct row_facts *);
 /* True if the place has been the primary, and the manifest has not caught up with this path. */
 bool row_meets_former_primary(const struct row_facts *);
-/* The same, and the row is a change that the place has not seen as the primary. */
+/* The same, and the place has made the row's change itself, as the primary. */
+bool row_precedes_demotion(const struct row_facts *);
+/* The same, but the row is a change that the place has not seen as the primary. */
 bool row_follows_demotion(const struct row_facts *);
 /* True if the backup has applied this very row before, and no work remains. */
 bool row_is_done(const struct row_facts *);

@@ -195,7 +195,8 @@ correct_record(struct job *job, struct occupant *here, struct report *report)
     const bool is_recorded = copy_matches_object(&record, &here->entry) ||
         (here->copy.exists && copy_has_same_bytes(&here->copy, &record));
     const bool may_be_recorded = occupant_looks_like(here, &record);
-    const bool ends_version = row_follows_demotion(&job->facts) && !stays_as_it_is(job, here);
+    const bool is_change = row_follows_demotion(&job->facts) || !row_is_comparison(&job->facts);
+    const bool ends_version = is_change && !stays_as_it_is(job, here);
     const bool needs_hash = ends_version || (may_be_recorded && !here->copy.exists);
     enum outcome outcome;
 

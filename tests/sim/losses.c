@@ -344,6 +344,17 @@ read_recovered_seq(void)
     return seq;
 }
 
+/* A disk reports an earlier failed sync once, also after its faults have ended. */
+static bool
+may_pass(enum cause cause)
+{
+    const bool has_request_faults = world->settings.in_buckets && world->settings.request_faults;
+    const bool is_from_request = cause == CAUSE_NETWORK || cause == CAUSE_TIMEOUT ||
+        cause == CAUSE_BUSY || cause == CAUSE_NO_SPACE;
+
+    return cause == CAUSE_IO || (has_request_faults && is_from_request);
+}
+
 void
 losses_recover(struct conf *conf)
 {
@@ -351,16 +362,12 @@ losses_recover(struct conf *conf)
         .is_consistent = self->pending->loss.is_consistent,
         .show = on_summary };
     struct takeover *takeover = &self->pending->takeover;
-    const struct settings *settings = &world->settings;
     struct report report;
     const enum outcome outcome = takeover->backup > 0
         ? takeover_run(takeover, conf, &options, &report)
         : serve_recovery(conf, &options, &report);
 
-    if (outcome != DONE && takeover->backup > 0 && settings->in_buckets &&
-        settings->request_faults &&
-        (report.cause == CAUSE_NETWORK || report.cause == CAUSE_TIMEOUT ||
-            report.cause == CAUSE_BUSY || report.cause == CAUSE_NO_SPACE))
+    if (outcome != DONE && takeover->backup > 0 && may_pass(report.cause))
         run_end(END_SELF); /* the operator repeats the command */
     if (outcome != DONE)
         world_fail("recovery", "%s", report.text);
