@@ -629,7 +629,7 @@ raise_id(void *next_id, const struct catalog_backup *row)
 void
 feeds_add_earlier_disk(struct catalog *catalog, const char *place_id)
 {
-    struct catalog_backup row = { .retired = true };
+    struct catalog_backup row = { .id = 1, .retired = true }; /* 0 is the primary */
 
     snprintf(row.place_id, sizeof row.place_id, "%s", place_id);
     catalog_backups(catalog, raise_id, &row.id);

@@ -50,6 +50,8 @@ REGRESSIONS = {
     "a plain backup returns after the encryption": "begin aw plain; write 1.txt 10; mark; remove_backup w; encrypt; add_backup w",
     "a new disk takes the name of a promoted backup after an earlier recovery":
         "begin ab plain; recover all settled; promote_after_loss a files settled",
+    "a disk that was promoted with a new catalog has its own findings as a backup":
+        "begin ab plain; write 1.txt 10; promote_after_loss b all settled; promote b settled; damage b 1.txt flip; repair",
     "a version with an unrecorded new key is not damaged":
         "begin ab encrypted; write 1.txt 5000; mark; new_key; interrupt_plan b 1.txt; write 1.txt 10",
 }
