@@ -325,6 +325,9 @@ on_summary(void *context, const char *text)
         sim_trace("the recovery says %s", text);
     if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
         self->excused |= ~self->pending->seen; /* an unread backup may have these files */
+    if (json_object_get(notes, "unlisted") &&
+        world->promotions.planned + world->promotions.after_loss > 0)
+        self->excused = ~0U; /* a recovery that leaves files out explains no other file */
     if (json_object_get(notes, "forged"))
         world_fail("forged", "the recovery says %s", text);
     json_decref(summary);

@@ -183,6 +183,10 @@ accept_backup(const struct message_lag *lag)
 
     if (!losses_excuse(backup) || (!is_ahead && lag->missing == 0))
         return false;
+    if (world->has_other_conf) { /* the server refuses, and asks for a restart */
+        world->has_other_conf = false;
+        run_end(END_KILL);
+    }
     if (sim_now_ns() >= next_ns) {
         sim_send(view_of("op"), &(struct message){ ACCEPT, .accept = { REMEDY_ID, lag->backup } },
             NULL);

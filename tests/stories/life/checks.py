@@ -101,6 +101,9 @@ def copies_follow_the_rules(life):
 
 def verify_finds_nothing(life):
     code, text = life.real.run("verify", "--content")
+    if code != 0 and life.has_done("pull") and "was replaced" in text:  # only the scan has noticed the disk's return
+        poll(lambda: set(life.real.states().values()) == {"idle"}, "the disk is open again")
+        code, text = life.real.run("verify", "--content")
     if code != 0:
         life.fail("verify fails", text)
 

@@ -599,6 +599,8 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete recovery fails", text)
+    if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
+        life.remedies.update(("backup", "accept", name) for name in life.model.backups)
     real.start()
     for name in sorted(set(life.model.backups) - {fenced}) if fenced else ():
         real.knarr("backup", "resume", name)
