@@ -199,10 +199,16 @@ static void
 choose_kind(struct noted_loss *noted, enum end end)
 {
     const bool is_disk_sound = end != END_CUT && !world->may_end_itself;
+    const bool has_rules =
+        world->settings.excludes || world->settings.has_redirected || world->needs_config_apply;
 
     noted->loss.keeps_files = self->chance % 3 == 0 && is_disk_sound;
     noted->keeps_catalog = self->chance % 3 == 1 && noted->takeover.backup > 0;
     noted->loss.is_consistent = self->chance / 3 % 3 == 0 && !(world->may_give_up & noted->seen);
+    /* If rules have kept a file from the newest point, a promotion takes the backup's own point. */
+    if (noted->takeover.backup > 0 &&
+        world->points[noted->takeover.backup].seq < noted->loss.point_seq)
+        noted->loss.is_consistent &= !has_rules;
     noted->loss.trusts_times = !world->has_clock_gone_back;
 }
 
@@ -274,7 +280,7 @@ lose(enum end end)
     if (noted->takeover.backup == 0 && settings_is_in_bucket(&world->settings, 0))
         return; /* worlds do not recover into a bucket */
     survey_backups(noted);
-    if (noted->loss.point_seq <= self->recovered_seq)
+    if (noted->loss.point_seq <= self->recovered_seq || (uint32_t) noted->loss.point_seq == 0)
         return; /* there is no backup to speak of */
     choose_kind(noted, end);
     /* A new catalog cannot know that the empty directory of a later backup is a mount point. */
@@ -347,7 +353,7 @@ read_recovered_seq(void)
     return seq;
 }
 
-/* A disk reports an earlier failed sync once, also after its faults have ended. */
+/* The faults of the disks end with a loss, unless the primary was in a bucket. */
 static bool
 may_pass(enum cause cause)
 {
@@ -355,7 +361,8 @@ may_pass(enum cause cause)
     const bool is_from_request = cause == CAUSE_NETWORK || cause == CAUSE_TIMEOUT ||
         cause == CAUSE_BUSY || cause == CAUSE_NO_SPACE;
 
-    return cause == CAUSE_IO || (has_request_faults && is_from_request);
+    return cause == CAUSE_IO || cause == CAUSE_PERMISSION_DENIED ||
+        (has_request_faults && is_from_request);
 }
 
 void

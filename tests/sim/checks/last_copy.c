@@ -1,5 +1,6 @@
 #include "tests/sim/checks/last_copy.h"
 
+#include "backends/place/aside.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/world.h"
@@ -75,6 +76,8 @@ void
 last_copy_check(const char *call, const char *path)
 {
     static const char zeros[UNIQUE_BYTES];
+    static unsigned
+        has_set_aside; /* a bit for each backup, in this run; no snapshot has such files */
     struct bytes content = { NULL, 0, 0 };
     const unsigned backup = settings_place_of(&world->settings, path);
     const char *root = settings_root(&world->settings, backup);
@@ -84,7 +87,9 @@ last_copy_check(const char *call, const char *path)
     if (backup == 0 || !view_begins(view_of(path), root) ||
         (strcmp(call, "remove") != 0 && strcmp(call, "rename") != 0))
         return;
-    if (!is_checked_world() || is_internal(path + strlen(root)))
+    has_set_aside |= (unsigned) view_begins(view_of(path + strlen(root)), ASIDE_DIRECTORY "/")
+        << backup;
+    if (!is_checked_world() || is_internal(path + strlen(root)) || has_set_aside >> backup & 1)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
         memcmp(content.at, zeros, UNIQUE_BYTES) != 0)
