@@ -4,6 +4,7 @@
 #include "actors/journal/core/op.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/place/place.h"
@@ -186,12 +187,22 @@ check_holds_nothing(struct journal *self, unsigned b, struct report *report)
         self->backups[b].name, path_excerpt(search.found).text);
 }
 
-/* Only the old primary has such a file, and the clients would wait for it in vain. */
+/*
+ * Refuse while a file may be only on the old primary because of a redirect. An earlier rule leaves
+ * no trace in the rows, and no scan finds its effect:
+ *
+ *     1. A rule redirects *.zip, so the backup records a.zip as excluded.
+ *     2. The rule is removed. Only a `config apply` or a write would send a.zip now.
+ *     3. The backup is idle and has no findings, but it lacks a.zip.
+ */
 static enum outcome
-check_targets_work(struct journal *self, struct report *report)
+check_redirects(struct journal *self, struct report *report)
 {
     struct search search = { self, .found = "" };
 
+    if (config_apply_may_undo_redirects(self->catalog))
+        return REFUSE("the redirect rules have changed, so some files may not be in their places. "
+                      "First run: knarr config apply --wait");
     if (self->has_unknown_maps)
         return REFUSE("some files that OpenViking has redirected are not found yet, and only the "
                       "old primary lists them. See knarr status");
@@ -266,7 +277,7 @@ check_promotable(struct journal *self, const char *name, bool is_repaired, struc
     if (!feed_of(self, b)->session.is_open || feed_is_filling(self, b))
         return RETRY;
     if (check_findings(self, b, is_repaired, report) != DONE ||
-        check_holds_nothing(self, b, report) != DONE || check_targets_work(self, report) != DONE)
+        check_holds_nothing(self, b, report) != DONE || check_redirects(self, report) != DONE)
         return REFUSED;
     return check_rules_applied(self, b, 0, report);
 }

@@ -34,6 +34,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "conf/policy.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -48,6 +49,9 @@ enum {
 };
 
 #define REQUESTED "config_apply" /* a number in the catalog: 1 until the work is complete */
+#define REDIRECTS "redirects"    /* the digest of the present rules; 0: there are none */
+#define HAD_REDIRECTS \
+    "redirects/earlier" /* 1: other rules were in force since the work last ended */
 
 /* The progress of the work. Its phase is in struct journal. */
 struct config_apply {
@@ -98,9 +102,29 @@ config_apply_is_requested(struct catalog *catalog)
     return catalog_number(catalog, REQUESTED) > 0;
 }
 
+bool
+config_apply_may_undo_redirects(struct catalog *catalog)
+{
+    return catalog_number(catalog, HAD_REDIRECTS) > 0;
+}
+
+static void
+note_redirects(struct journal *self)
+{
+    const uint64_t before = catalog_number(self->catalog, REDIRECTS);
+    const uint64_t digest = policies_digest(self->conf->redirects) >> 1; /* a number has 63 bits */
+
+    if (digest == before)
+        return;
+    catalog_note_number(self->catalog, REDIRECTS, digest);
+    if (before != 0)
+        catalog_note_number(self->catalog, HAD_REDIRECTS, 1);
+}
+
 void
 config_apply_open(struct journal *self)
 {
+    note_redirects(self);
     reset(self);
     self->config_apply_phase =
         config_apply_is_requested(self->catalog) ? CONFIG_APPLY_RUNS : CONFIG_APPLY_IDLE;
@@ -185,8 +209,10 @@ config_apply_save(struct journal *self)
     struct report report;
 
     if (self->config_apply->is_over && self->config_apply->is_right &&
-        self->config_apply->denied == 0)
+        self->config_apply->denied == 0) {
         catalog_set_number(self->catalog, REQUESTED, 0, &report);
+        catalog_note_number(self->catalog, HAD_REDIRECTS, 0);
+    }
 }
 
 void

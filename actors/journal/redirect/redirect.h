@@ -79,7 +79,9 @@ void remainder_note_refused(struct journal *, const char *path);
 void config_apply_open(struct journal *); /* at a start, and after a reload */
 void config_apply_close(struct journal *);
 bool config_apply_is_requested(struct catalog *); /* and is not complete */
-void config_apply_count_moved(struct journal *);  /* a backup has changed a copy */
+/* True if files may still lie where an earlier redirect rule wanted them. */
+bool config_apply_may_undo_redirects(struct catalog *);
+void config_apply_count_moved(struct journal *); /* a backup has changed a copy */
 bool config_apply_awaits_checkpoint(const struct journal *);
 void config_apply_save(struct journal *); /* before a checkpoint commits */
 void config_apply_committed(struct journal *);

@@ -209,6 +209,25 @@ def unapplied_rule(site):
     same(site.knarr("cat", "old.zip"), "only on the primary")
 
 
+def removed_rule(site):
+    """The backup is filled while a rule keeps the file from it."""
+    def reload(*items, **more):
+        site.configure([backup("cold", site.path("cold")), *items], **more)
+        site.knarr("config", "reload")
+        site.in_sync()
+
+    site.configure([backup("cold", site.path("cold"))])
+    site.start()
+    site.write("a.zip", "one")
+    reload(*two_backups(site), agfs={"redirects": [rule(extensions("zip"), "cold")]})
+    reload(*two_backups(site))
+    has(site.refused("promote", "new", "--yes"), "knarr config apply --wait")
+    site.knarr("config", "apply", "--wait")
+    site.knarr("promote", "new", "--yes")
+    same(site.knarr("cat", "a.zip"), "one")
+    is_healthy(site)
+
+
 def uploads(site):
     service = Endpoint(site)
     same(service.ask("PUT", "/films")[0], 200)
@@ -368,6 +387,7 @@ if __name__ == "__main__":
           ("no write of a running client is lost", beside_clients),
           ("redirected files stay readable", redirects),
           ("a file that only the primary has prevents the promotion", unapplied_rule),
+          ("so does a rule that has been removed, until a config apply", removed_rule),
           ("unfinished S3 uploads are counted, and end", uploads),
           ("each refusal changes nothing, and names a way", refusals),
           ("another backup that hangs is left behind", hanging_neighbour),
