@@ -57,7 +57,7 @@ mkdir s3://pictures; cp a s3://pictures/a
 sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; share s3://pictures/a
 sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; doctor --notify; sudo config unset knarr.notify_url
 sudo backup add second /mnt/second; wait; sudo promote second --yes; sudo promote former-primary --yes --old-name second
-sudo backup remove second
+sudo backup remove second; sudo backup prune primary --yes
 sudo backup add cloud s3://my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
 sudo backup remove cloud; sudo backup add eu --worker; sudo backup invite eu; sudo backup allow eu laptop; sudo backup list --workers
 sudo backup revoke eu; sudo backup remove eu; backup list; config get server.port; sudo folder add photos watched; folder list; wait
@@ -224,9 +224,11 @@ def promotion_at_a_worker(machine, shell):
     has(shell.run(command)[1], "sudo")
     has(shell.run("sudo " + command)[1], "--without disk")
     run_ok(shell, "sudo cmp /usr/share/knarr/ov.conf /etc/openviking/ov.conf && knarr health")
-    has(run_ok(shell, "sudo %s --without disk" % command), "The service is running")
+    advice = "sudo knarr config set storage.agfs.backups.sync_type async"
+    has(shell.run("sudo %s --without disk" % command)[1], advice)
+    has(run_ok(shell, "%s && sudo %s --without disk" % (advice, command)), "The service is running")
     run_ok(shell, "sudo knarr backup remove disk --force; knarr cat photos/1.jpg | cmp - photos/1.jpg && knarr write later --content x")
-    run_ok(shell, "systemctl is-active knarr-worker@eu")
+    run_ok(shell, "sudo systemctl is-active knarr-worker@eu")
 
 
 def transcript_story(name, text, before=""):
