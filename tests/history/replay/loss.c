@@ -56,12 +56,12 @@ allow(struct possibilities *set, const struct value *value)
         possibilities_add(set, &(struct possibility){ .value = value });
 }
 
-/* If the recovery point has no file here, any earlier one may stand in for a lost write. */
+/* If the path last had no file for certain, any earlier one may stand in for a lost write. */
 static bool
-has_stand_in(const struct node *node, const struct loss *loss)
+has_stand_in(const struct node *node, const struct loss *loss, size_t oldest)
 {
     return snapshot_find(&loss->older, node->path) &&
-        node->versions[node_version_at(node, loss->point_seq)].value->kind != VALUE_FILE;
+        node->versions[oldest].value->kind != VALUE_FILE;
 }
 
 /* Allow the versions that the backups may give. A removed directory returns without a word. */
@@ -70,11 +70,12 @@ allow_recovered(const struct replay *self, const struct node *node, const struct
     struct possibilities *set)
 {
     const bool is_covered = loss->coverage(loss, node->path) == COVERED_BY_ALL;
-    const size_t at_point =
-        is_covered && !has_stand_in(node, loss) ? node_version_at(node, loss->point_seq) : 0;
+    const size_t at_point = is_covered ? node_version_at(node, loss->point_seq) : 0;
     const size_t oldest =
         loss->is_consistent ? at_point : oldest_version(self, node, loss, at_point);
 
+    for (size_t i = 0; i < oldest && has_stand_in(node, loss, oldest); i++)
+        allow(set, node->versions[i].value);
     for (size_t i = at_point; i < node->version_count; i++) {
         const struct version *version = &node->versions[i];
 
