@@ -327,6 +327,10 @@ check_released(struct journal *self, struct catalog_redirected *file)
         map_changes(self, file->path); /* rewrite the map, so it needs no retired key */
     if (targets != 0 && targets == journal_set_of_ids(self, file->holders))
         return;
+    /* A client's change may have overtaken the answer to the only search for holders. */
+    for (unsigned b = 0; b < self->backup_count && file->holders.length == 0; b++)
+        if (holders_may_ask(self, b))
+            feed_check(self, b, file->path);
     note_wrong(self);
     file->is_open = file->is_moved = true;
     redirected_put(self, file);
