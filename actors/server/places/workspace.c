@@ -21,6 +21,16 @@ enum { OWN_MODE = 0710 };
 enum { LOCK_TRIES = 500, LOCK_AGAIN_MS = 2 };
 enum { RESERVE_FILES = 8, RESERVE_FILE_BYTES = 256 << 10 };
 
+/*
+ * Create a directory durably. If the primary is on another disk, no other sync would do that, and a
+ * power cut could take the whole catalog along. False: errno says why, and may be EEXIST.
+ */
+static bool
+make_directory(const char *path, mode_t mode)
+{
+    return disk->mkdirat(AT_FDCWD, path, mode) == 0 && disk_sync_parent(path);
+}
+
 /* Like mkdir -p; existing directories stay unchanged. */
 static enum outcome
 make_directories(const char *path, const char *workspace, bool *is_new, struct report *report)
@@ -32,11 +42,11 @@ make_directories(const char *path, const char *workspace, bool *is_new, struct r
         if (*slash != '/')
             continue;
         *slash = '\0';
-        if (disk->mkdirat(AT_FDCWD, copy, 0755) != 0 && errno != EEXIST)
+        if (!make_directory(copy, 0755) && errno != EEXIST)
             outcome = report_errno_at(report, errno, above, "cannot make the directory %s", copy);
         *slash = '/';
     }
-    *is_new = outcome == DONE && disk->mkdirat(AT_FDCWD, copy, OWN_MODE) == 0;
+    *is_new = outcome == DONE && make_directory(copy, OWN_MODE);
     if (outcome == DONE && !*is_new && errno != EEXIST)
         outcome = report_errno_at(report, errno, above, "cannot make the directory %s", copy);
     free(above);
