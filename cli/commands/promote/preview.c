@@ -2,6 +2,7 @@
 
 #include "cli/commands/promote/promote.h"
 
+#include "base/names/path.h"
 #include "base/names/shell.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -161,6 +162,7 @@ preview_confirm(void)
 void
 preview_print_result(const struct promote *self, const struct conf *next)
 {
+    const struct conf_backend *old = self->old_name ? conf_find_backup(next, self->old_name) : NULL;
     uint64_t remaining = conf_durable_receivers(next);
 
     text_line(stdout, "The primary is now at %s.", next->primary.place);
@@ -171,6 +173,10 @@ preview_print_result(const struct promote *self, const struct conf *next)
     if (self->old_name)
         text_advice(stdout, "If you want to retire the old primary: knarr backup remove %s",
             shell_word(self->old_name).text);
+    if (old && path_is_under(view_of(old->place), view_of(next->workspace)))
+        text_line(stdout,
+            "Keep its disk, though: the server's own files are still in %s/" INTERNAL_PREFIX ".",
+            next->workspace);
     for (size_t b = 0; b < next->backup_count && !self->old_name; b++)
         if (promote_goes_without(self, next->backups[b].name)) {
             remaining &= ~(UINT64_C(1) << b);
