@@ -52,6 +52,7 @@ struct simulation {
     bool has_old_key;         /* files may be encrypted with a replaced root key */
     bool is_interrupted;      /* the server was killed while moving files to the new key */
     bool is_damaged;          /* backups may have content that never should exist */
+    bool lacks_attributes;    /* a recovery may have had only excluded rows of a redirected file */
     unsigned rotten;          /* a bit for each backup that rot has struck */
     unsigned filled;          /* a bit for each disk that has been full */
     unsigned away;            /* a bit for each backup that this run has seen unconfigured */

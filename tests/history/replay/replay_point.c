@@ -56,7 +56,7 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
 {
     const char *flaw = row ? "the primary had no such file then" : "the primary had a file then";
 
-    if (row && row->mode == 0 && node->was_missing)
+    if ((!row || row->mode == 0) && node->was_missing)
         return NULL;
     for (size_t first = node_version_at(node, seq), i = first; i < node->version_count; i++) {
         const struct value *value = node->versions[i].value;

@@ -60,7 +60,7 @@ attributes_check_file(const char *who, const struct snapshot_entry *file, struct
 {
     uint64_t writer = 0;
 
-    if (file->size < UNIQUE_BYTES)
+    if (file->size < UNIQUE_BYTES || (attributes.length == 0 && world->lacks_attributes))
         return;
     for (uint64_t id = 1; id <= world->script.count; id++) {
         const struct action *action = &world->script.actions[id - 1];

@@ -18,7 +18,7 @@
 
 enum {
     TRIES = 4,
-    PATIENCE_S = 60,    /* for one try, until the server stops */
+    PATIENCE_S = 60,    /* for one stage, until the server stops */
     SWAP_CHANGES = 60,  /* of disks, from the record to its removal; roughly */
     FIRST_ID = 1 << 20, /* above those of operator.c */
 };
@@ -32,6 +32,7 @@ static struct {
     bool renames, is_at_rest, is_waiting, has_work_begun;
     uint64_t id;               /* of the last request */
     uint64_t began_ns, due_ns; /* of this try; and of its next step */
+    uint64_t entered_ns;       /* of this stage */
     char refusal[REPORT_TEXT_BYTES];
 } * self;
 
@@ -83,6 +84,7 @@ static void
 enter(enum stage stage)
 {
     self->stage = stage;
+    self->entered_ns = sim_now_ns();
     self->has_work_begun = self->is_waiting = false;
 }
 
@@ -234,7 +236,7 @@ planned_poll(void)
 {
     if (must_refuse)
         world_fail("half promoted", "a server has started in the middle of a promotion");
-    else if (self->stage <= ASKING && sim_now_ns() > self->began_ns + PATIENCE_S * SECOND_NS)
+    else if (self->stage <= ASKING && sim_now_ns() > self->entered_ns + PATIENCE_S * SECOND_NS)
         world_fail("no answer", "a promotion has got nowhere in %d s", PATIENCE_S);
     else if (self->stage == AWAITING)
         look_for_record();
