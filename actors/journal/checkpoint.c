@@ -9,6 +9,7 @@
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/scans/scans.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
@@ -116,6 +117,7 @@ complete(struct journal *self, struct report *report)
 
     assert(self->checkpoint_seq <= self->pending_seq && self->pending_seq < self->next_seq);
     assert(self->replay || self->pending_seq <= journal_done_seq(self)); /* all applied */
+    extras_give_up_missing(self);
     feeds_save(self);
     node_save(self);
     holders_save(self);

@@ -23,7 +23,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
-#include "actors/journal/scans/scans.h"
+#include "actors/journal/scans/scans_internal.h"
 #include "backends/place/aside.h"
 #include "base/memory.h"
 
@@ -133,12 +133,18 @@ may_have_lost_file(struct journal *self, unsigned backup)
 /*
  * A hidden row cannot be sent again, because a new position would show it. So it must not stay for
  * ever: it would keep the MAC of a retired key, and look forged once that key is gone.
+ *
+ * No backup may see the tombstone before it is durable. A crash would bring the hidden row back, but
+ * not to that backup, whose recovery points would then no longer fit their MACs.
  */
 void
 extras_give_up_missing(struct journal *self)
 {
     struct hidden_rows hidden = { .until = self->lost_position };
 
+    if (!self->scans->may_give_up)
+        return;
+    self->scans->may_give_up = false;
     for (unsigned b = 0; b < self->backup_count; b++)
         if (may_have_lost_file(self, b))
             return;
@@ -149,7 +155,6 @@ extras_give_up_missing(struct journal *self)
             catalog_redirected_forget(self->catalog, hidden.paths.at + at);
             catalog_row_put(self->catalog,
                 &(struct catalog_row){ .path = hidden.paths.at + at, .kind = REMOVE });
-            journal_touch(self);
         }
     } while (hidden.paths.length >= HIDDEN_PAGE_BYTES);
     bytes_free(&hidden.paths);

@@ -496,8 +496,10 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         feed_note_audit(self, place - 1, scan->has_other_keys ? 0 : scan->key_set);
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
-    if (place > 0)
-        extras_give_up_missing(self);
+    if (place > 0 && self->lost_position > 0) {
+        self->scans->may_give_up = true;
+        journal_commit_soon(self);
+    }
     if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {
         save_progress(self, place, NULL);
         LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);

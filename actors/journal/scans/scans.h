@@ -30,7 +30,7 @@ void extras_found(struct journal *, unsigned backup, const char *path, uint64_t 
 /* Record that the backup keeps a file which the primary lacks. */
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
 /* Drop the rows of the files that a recovery has missed, once no backup can have these files. */
-void extras_give_up_missing(struct journal *);
+void extras_give_up_missing(struct journal *); /* before a checkpoint commits */
 void on_prune_files(void *, struct envelope *);
 
 /* former_history.c */

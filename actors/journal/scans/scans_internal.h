@@ -57,6 +57,7 @@ struct scans {
     uint64_t count; /* for the tickets */
     struct remedies remedies;
     struct verifying verifying;
+    bool may_give_up; /* the missing files, in the next checkpoint */
 };
 
 static inline struct scanning *

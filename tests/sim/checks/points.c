@@ -30,11 +30,8 @@ check_kept(unsigned backup, bool has_point, const char *how)
 {
     const bool may_be_half_done =
         world->had_bucket_primary && (world->may_end_itself || world->settings.request_faults);
-    /* Until a change follows a recovery, a crash can bring a missing file's row back. */
-    const bool is_recovered_state =
-        world->points[backup].seq > 0 && (uint32_t) world->points[backup].seq == 0;
-    const bool is_excused = (world->may_give_up | world->may_be_contradicted) >> backup & 1 ||
-        may_be_half_done || is_recovered_state;
+    const bool is_excused =
+        (world->may_give_up | world->may_be_contradicted) >> backup & 1 || may_be_half_done;
 
     if (!has_point && world->points[backup].exists && !is_excused)
         world_fail("I14 given up", "b%u had a recovery point at seq %" PRIu64 ", and %s", backup,
