@@ -159,14 +159,19 @@ identify(struct job *job, struct item *file, struct report *report)
     return DONE;
 }
 
-/* Return true if the item is not enough. The file may soon be the place's last copy. */
+/*
+ * Return true if the item is not enough. The file may soon be the place's last copy, and the last
+ * attempt may have recorded a file whose sync then failed.
+ */
 static bool
 needs_hash(const struct job *job, const struct copy *copy, const struct entry *entry)
 {
     const bool has_second_copy = job->old.copy.exists && !job->old.row.holds;
+    const bool has_failed_sync =
+        job->old.row.state != ITEM_APPLIED && view_is(job->old.row.cause, cause_name(CAUSE_IO));
 
-    return job->offer.checks || has_second_copy || entry->size != copy->stored.size ||
-        (copy->etag != 0 && !copy_matches_object(copy, entry));
+    return job->offer.checks || has_second_copy || has_failed_sync ||
+        entry->size != copy->stored.size || (copy->etag != 0 && !copy_matches_object(copy, entry));
 }
 
 /* Examine a file that exists. DAMAGED: the file does not have the row's content. */
