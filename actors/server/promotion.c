@@ -72,6 +72,21 @@ promotion_is_recorded(const struct conf *conf, struct promotion *self)
     return read_record(conf, OPEN_RECORD, self);
 }
 
+enum outcome
+promotion_sync_record(const struct conf *conf, struct report *report)
+{
+    char *path = memory_print("%s/" OPEN_RECORD, conf->workspace);
+    const int fd = disk->openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    const enum outcome outcome = fd >= 0 && disk->sync(fd) == 0 && disk_sync_parent(path)
+        ? DONE
+        : report_errno(report, errno, "cannot sync %s", path);
+
+    if (fd >= 0)
+        disk->close(fd);
+    free(path);
+    return outcome;
+}
+
 bool
 promotion_is_configured(const struct promotion *self, const struct conf *conf)
 {

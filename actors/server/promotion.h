@@ -43,6 +43,8 @@ enum outcome promotion_record(const struct workspace *, const struct promotion *
     const char *options, struct report *);
 /* Read the record of the workspace of this configuration. False: there is none. */
 bool promotion_is_recorded(const struct conf *, struct promotion *);
+/* Call before ov.conf changes: the server may not have synced the record, which a restart needs. */
+enum outcome promotion_sync_record(const struct conf *, struct report *);
 /* Return true if ov.conf has been changed for this promotion. */
 bool promotion_is_configured(const struct promotion *, const struct conf *);
 /* Return true if a promotion is recorded, and nothing else may take its place. */

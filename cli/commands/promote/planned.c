@@ -110,6 +110,15 @@ await_record(const struct promote *self, uint64_t started_ns)
     return false;
 }
 
+static bool
+save_settings(struct promote *self)
+{
+    struct report report;
+
+    return admin_end(promotion_sync_record(self->conf, &report), &report) == EXIT_DONE &&
+        revision_save(&self->revision);
+}
+
 static enum exit_code
 finish_alone(struct promote *self)
 {
@@ -203,7 +212,7 @@ switch_over(struct promote *self)
         return EXIT_FAILED;
     if (result.is_busy)
         return call_failed("'%s' is being compared again. Repeat the command", self->name);
-    if (!await_record(self, started_ns) || !revision_save(&self->revision))
+    if (!await_record(self, started_ns) || !save_settings(self))
         return EXIT_FAILED;
     return conclude(self, started_ns);
 }
@@ -228,7 +237,7 @@ planned_resume(struct promote *self, const struct promotion *record)
     struct conf *conf = call_conf(false);
     const bool is_saved = conf && promotion_is_configured(record, conf)
         ? revision_open(&self->revision)
-        : promote_draft(self) && revision_save(&self->revision);
+        : promote_draft(self) && save_settings(self);
     const enum exit_code code = is_saved ? conclude(self, 0) : EXIT_FAILED;
 
     conf_free(&conf);

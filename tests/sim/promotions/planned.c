@@ -208,8 +208,14 @@ save_settings(void)
 {
     struct conf *next =
         roles_draft(settings_name(&world->settings, self->backup).text, old_name().text);
+    struct report report;
+    const enum outcome outcome = promotion_sync_record(next, &report);
 
     conf_free(&next);
+    if (outcome != DONE) { /* the command fails, so the server gives up */
+        self->due_ns = NEVER;
+        return;
+    }
     roles_save_draft();
     enter(SAVED);
 }

@@ -342,7 +342,7 @@ def too_slow(site):
     run.command.send_signal(signal.SIGCONT)
     while run.command.poll() is None:  # one of these writes waits through the pause
         run.write({"meanwhile": 10})
-    has(site.logged(), "has not caught up within 10 s")
+    has(site.logged(), "could not catch up within 10 s")
     same((run.command.returncode, content_of(site.conf), backups(site)), (1, before, ["usb", "new"]))
     site.knarr("backup", "limit", "new", "off")
     run.finish()
