@@ -147,7 +147,7 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
         text_advice(stdout, "Start the server");
     if (self->new_machine)
         recovery_advise_folders(self->new_machine, next);
-    promotion_note_reported(next);
+    preview_note_reported(next);
     return code;
 }
 

@@ -197,7 +197,7 @@ conclude(struct promote *self, uint64_t started_ns)
         start_server(next);
     else if (!await_server(self))
         return EXIT_FAILED;
-    promotion_note_reported(next);
+    preview_note_reported(next);
     return EXIT_DONE;
 }
 

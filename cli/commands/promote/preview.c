@@ -186,3 +186,10 @@ preview_print_result(const struct promote *self, const struct conf *next)
     if (remaining == 0)
         text_advice(stdout, "Your files now have no backup. Add one: knarr backup add NAME DIR");
 }
+
+void
+preview_note_reported(const struct conf *next)
+{
+    fflush(stdout); /* or a kill could lose the result, which no repetition would print again */
+    promotion_note_reported(next);
+}

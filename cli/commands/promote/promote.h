@@ -69,5 +69,6 @@ bool suited_has_versions(const struct conf *next); /* on the new primary */
 void preview_print(const struct promote *, uint64_t uploads);
 bool preview_confirm(void); /* false: the operator has not said --yes, and was told so */
 void preview_print_result(const struct promote *, const struct conf *next);
+void preview_note_reported(const struct conf *next); /* from now on, a repetition is refused */
 
 #endif

@@ -34,6 +34,13 @@ def state_of(pid):
     return "Z"
 
 
+def has_ended(pid):
+    """The first thread of a process can be a zombie while the others still have its files open."""
+    with contextlib.suppress(OSError):
+        return state_of(pid) == "Z" and len(os.listdir("/proc/%d/task" % pid)) == 1
+    return True
+
+
 def children_of(pid):
     with contextlib.suppress(OSError):
         return [int(word) for word in content_of("/proc/%d/task/%d/children" % (pid, pid)).split()]
@@ -121,9 +128,11 @@ class Run:
         """Send the sweep's signal at the first freeze, and let the command end. Return False if no fault has struck."""
         has_frozen = self.await_freeze()
         if has_frozen:
-            everybody = self.pids()
-            send(sweep.signal, self.pids(sweep.victims))
+            everybody, victims = self.pids(), self.pids(sweep.victims)
+            send(sweep.signal, victims)
             send(signal.SIGCONT, everybody)
+            if sweep.signal == signal.SIGKILL:
+                until(lambda: all(map(has_ended, victims)), "the killed processes release their locks")
         while self.await_freeze():  # the command counts its steps apart from its child
             send(signal.SIGCONT, self.pids())
         return has_frozen or "fault: E" in self.site.logged()
@@ -153,7 +162,7 @@ class Run:
         if self.serves():
             self.has_every_write()
             self.write({"between": LARGE_BYTES})
-        if self.command.returncode != 0:
+        if self.command.returncode != 0 and "The primary is now at " + self.primary not in site.logged():
             if self.faulty_server in self.pids("server"):  # its rule would strike again
                 same(site.stop(), 0)
                 site.start()
