@@ -159,7 +159,7 @@ def mistake_in(site, name, *words):
     output = done.stderr.decode()
     if done.returncode in (0, 1) or (done.returncode == 2 and not re.search(r"[Uu]sage:|unknown|no command|not a command|unexpected", output)):
         return None
-    is_short = re.search(r"missing argument|say where|say what|COMMAND|need a terminal", output)
+    is_short = re.search(r"missing argument|say where|say what|give the NAME|COMMAND|need a terminal", output)
     return None if is_short else output
 
 
