@@ -251,6 +251,7 @@ def small_disk(site):
         begin(site)
         site.knarr("put", "-", "big", stdin=os.urandom(14 << 20))
         until(lambda: site.status("usb")["pending"] == 0, "usb has the file")
+        finish_manifests(site)
         lose(site)
         has(site.refused("promote", "new", "--yes"), "has room for", "knarr recover")
         assert b"promoted" not in content_of(site.path("new/.knarr-place"))
