@@ -130,13 +130,13 @@ class Client:
 
     def _receipt(self, answer):
         """Return the Receipt of a change.  If a restart has cut its wait for backups short, first wait at the next server."""
-        receipt = Receipt(*answer[4:9])
-        if answer[1] == 0:
+        receipt = Receipt(answer.seq, answer.size, answer.hash, answer.required, answer.acked)
+        if answer.outcome == 0:
             return receipt
         try:
-            self._read(lambda connection: connection.call("ANSWER", "WAIT_SYNC", receipt.seq, "", "", answer[9]))
+            self._read(lambda connection: connection.call("ANSWER", "WAIT_SYNC", receipt.seq, "", "", answer.count))
         except OSError as error:
-            raise refusal(*answer[2:4], True, receipt.seq) from error
+            raise refusal(answer.cause, answer.reason, True, receipt.seq) from error
         return receipt._replace(acked=receipt.required)
 
     def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **options):

@@ -1,5 +1,6 @@
 """A connection to the server, as docs/reference/protocol.md describes it.  For a single thread at a time."""
 
+import collections
 import errno
 import itertools
 import os
@@ -21,6 +22,9 @@ CAUSES = {
     "invalid_path": errno.EINVAL, "invalid_argument": errno.EINVAL, "no_space": errno.ENOSPC,
     "too_large": errno.EFBIG, "timeout": errno.ETIMEDOUT, "conflict": errno.ESTALE,
 }
+
+Answer = collections.namedtuple("Answer", "id outcome cause reason seq size hash required acked count is_busy",
+                                defaults=(0, False))
 
 
 class Error(OSError):
@@ -132,13 +136,15 @@ class Connection:
             tag, *fields = unpack(header)[0]
             if tag == "LEAVING" and fields[0] < max(self.last_id, 1):
                 raise NotReceived(errno.ECONNRESET, "the server stops")
-            if tag == "ANSWER" and fields[1] != 0:
+            if tag == "ANSWER":
+                fields = Answer(*fields[:len(Answer._fields)])
+            if tag == "ANSWER" and fields.outcome != 0:
                 number, outcome, cause, reason, seq = fields[:5]
                 if cause == "not_leader" and not number:
                     continue
                 if cause == "not_leader" and self.has_peers:
                     raise NotReceived(errno.ECONNRESET, reason)
-                if seq and any(fields[10:11]):  # is_busy: the caller goes on waiting at the next server
+                if seq and fields.is_busy:  # the caller goes on waiting at the next server
                     return tag, fields, b""
                 if reason != NOT_GREETED:
                     raise refusal(cause, reason, outcome == 1, seq)
