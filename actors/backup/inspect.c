@@ -69,6 +69,19 @@ inspect_look_up(struct job *job, struct inspection *here, struct report *report)
     return DONE;
 }
 
+/*
+ * Return true if a comparison has held the file. It has then left the record of the copy unchecked:
+ *
+ *     1. We replace the copy, and the disk is unplugged before the manifest knows.
+ *     2. A recovery misses that change. When the disk returns, we hold the file, and end the row.
+ *     3. A client writes to the path. We take the file for the recorded copy, and keep no version.
+ */
+static bool
+was_held(const struct job *job)
+{
+    return job->old.row.kind == NO_ROW && job->old.copy.exists;
+}
+
 /* Return false if the index can safely replace the lookup. That saves a bucket a request. */
 static bool
 needs_lookup(const struct job *job)
@@ -76,7 +89,7 @@ needs_lookup(const struct job *job)
     const struct message_item *row = &job->item.row;
 
     if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
-        may_be_changed(job))
+        may_be_changed(job) || was_held(job))
         return true;
     if (row->holds && row_holds_in_place(&job->old.row))
         return true;
@@ -163,7 +176,7 @@ is_unrecorded(const struct job *job, const struct occupant *here)
         return false;
     if (row_is_comparison(&job->facts))
         return was_unfinished && record_resembles_old_row(job, &here->entry);
-    return was_unfinished || job->offer.moved;
+    return was_unfinished || was_held(job) || job->offer.moved;
 }
 
 /* Make the file the path's recorded copy, so that it ends like any other version. */

@@ -238,6 +238,26 @@ a_comparison_keeps_a_version_whose_item_a_crash_has_lost(void)
     end_backup();
 }
 
+/* As above, but a recovery has missed the change, so the backup holds the file. */
+static void
+a_held_file_becomes_a_version_when_a_client_replaces_it(void)
+{
+    struct message_item unknown = row_at(3, "/a", NO_ROW);
+
+    begin();
+    check(offer_pulls(++position, "/a", "second"));
+    stop_backup();
+    check(in_place("mkdir -p .knarr-prior && rm a && printf second >a && touch -d @1 a && "
+                   "printf old >.knarr-prior/$(printf old | sha256sum | cut -c -64)"));
+    start_backup();
+    unknown.seq = 0;
+    offer_row(unknown, NULL, (struct message_offer){ .checks = true });
+    check(result_of(++position) == DONE && reported.rows[position].is_orphaned);
+    change("/a", "new");
+    check(keeps("old second"));
+    end_backup();
+}
+
 static void
 a_repeated_seq_and_forged_fields_do_not_rewrite_the_past(void)
 {
@@ -518,6 +538,8 @@ static const struct test tests[] = {
         the_last_point_before_a_term_is_set_stays_for_that_term },
     { "a comparison keeps a version whose item a crash has lost",
         a_comparison_keeps_a_version_whose_item_a_crash_has_lost },
+    { "a held file becomes a version when a client replaces it",
+        a_held_file_becomes_a_version_when_a_client_replaces_it },
     { "after a lost catalog, the predecessor of a row is unknown",
         after_a_lost_catalog_the_predecessor_of_a_row_is_unknown },
     { "a lone row costs one sync", a_lone_row_costs_one_sync },
