@@ -202,8 +202,8 @@ note_file(const struct choice *self)
     }
 }
 
-/* Bring back a wanted path, or put the path into the sample of a drill. */
-static void
+/* Bring back a wanted path, or put it into the sample of a drill. True: the path has come back. */
+static bool
 choose(struct choice *self)
 {
     struct recovery_run *run = self->attempt.run;
@@ -212,7 +212,7 @@ choose(struct choice *self)
     assert(self->all < self->end);
     if (run->stride > 1 && self->all->row.kind == PUT && run->turn++ % run->stride == 0) {
         inventory_add_later(run->inventory, self->attempt.path);
-        return;
+        return false;
     }
     self->was_removed = self->all->row.kind == REMOVE;
     taken = bring_newest(self);
@@ -223,6 +223,7 @@ choose(struct choice *self)
         note_file(self);
     if (self->lacking && run->outcome == DONE)
         note_lack(self, taken);
+    return taken != NULL;
 }
 
 enum outcome
@@ -231,6 +232,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     struct recovery_run *run = owner;
     struct choice self = { .attempt = { .run = run, .fiber = fiber, .path = path } };
     struct bytes found = { NULL, 0, 0 };
+    bool has_come_back = false;
 
     (void) report;
     inventory_candidates(run->inventory, path, &found);
@@ -238,9 +240,12 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     self.all = (void *) found.at;
     if (recovery_wants_path(self.all, (size_t) (self.end - self.all)) &&
         (!run->is_recheck || inventory_has_suspect(run->inventory, path, self.all->row.seq)))
-        choose(&self);
+        has_come_back = choose(&self);
     else if (run->destination)
         destination_remove_row(run, path);
+    /* Otherwise a stale backup would keep a removed directory for the sake of this path. */
+    if (!has_come_back && run_is_in_place(run))
+        inventory_drop(run->inventory, path);
     while (self.end > self.all)
         free((--self.end)->packed);
     bytes_free(&found);

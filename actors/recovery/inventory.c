@@ -45,6 +45,7 @@ enum query {
     CANDIDATES,
     WANTS,
     WANTS_BELOW,
+    DROP,
     DROP_BELOW,
     ADD_LATER,
     ADD_SUSPECT,
@@ -72,6 +73,7 @@ static const char *const queries[QUERIES] = {
                    "> 0, kind = 2, presence DESC, source LIMIT 16384",
     [WANTS] = "SELECT 1 FROM version WHERE path = ?1 AND " IS_WANTED,
     [WANTS_BELOW] = "SELECT 1 FROM version WHERE " BELOW " AND seq >= ?2 AND " IS_WANTED,
+    [DROP] = "UPDATE version SET role = 0 WHERE path = ?1",
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
     [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
@@ -290,6 +292,12 @@ bool
 inventory_wants_below(struct inventory *self, const char *path, uint64_t least_seq)
 {
     return execute(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
+}
+
+void
+inventory_drop(struct inventory *self, const char *path)
+{
+    execute(self, begin(self, DROP, view_of(path), 0));
 }
 
 void

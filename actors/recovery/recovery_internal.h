@@ -376,6 +376,7 @@ size_t inventory_copies(struct inventory *, enum search_scope, const struct atte
     struct copy_address found[COPIES_MAX]);
 bool inventory_wants(struct inventory *, const char *path);
 bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_seq);
+void inventory_drop(struct inventory *, const char *path);
 void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
 void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
