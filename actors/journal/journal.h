@@ -152,9 +152,12 @@ bool journal_may_have_missing(struct catalog *, const char *backup);
 /* The catalog has every change up to this one. A standby's may lack later ones. */
 uint64_t journal_complete_seq(struct catalog *);
 
-/* As of the last checkpoint: a client has changed the path, and the backup lacks that row. */
+/*
+ * As of the last checkpoint: a client has changed the path, and the backup lacks that row. `copy`
+ * is the backup's file at the path, or NULL.
+ */
 bool journal_is_pending(struct catalog *, const char *backup, const char *path,
-    struct catalog_row *);
+    const struct entry *copy);
 uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unknown backup */
 /* Append a DISK_KEY for each known disk of the configured backups. */
 void journal_pack_disk_keys(struct catalog *, const struct conf *, struct bytes *);

@@ -23,6 +23,7 @@
 #include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mtime.h"
 #include "conf/policy.h"
 
 #include <assert.h>
@@ -37,7 +38,6 @@ enum {
     NAME_BYTES = 48,
     PASS_STEP_MAX = 256,      /* a random step keeps the series of two clones of a place apart */
     DISK_AWAY_S = 90 * 86400, /* the catalog keeps tombstones this long for a disk that has left */
-    SINCE = offsetof(struct place_record, since) / sizeof(uint64_t),
     CURSOR = offsetof(struct place_record, cursor) / sizeof(uint64_t),
     RECOVERY_NS = offsetof(struct place_record, recovery_ns) / sizeof(uint64_t),
     SEEN_S = offsetof(struct place_record, seen_s) / sizeof(uint64_t),
@@ -136,26 +136,37 @@ feeds_lowest_cursor(struct journal *self)
         const uint64_t cursor =
             catalog_number(self->catalog, number_name(self->ids[b], CURSOR, name));
 
-        if (self->backups[b].receives && !self->backups[b].is_fresh && cursor > 0 &&
-            cursor < lowest)
+        if (self->backups[b].receives && !self->backups[b].is_fresh && cursor < lowest)
             lowest = cursor;
     }
     return lowest;
 }
 
+/*
+ * A comparison offers every row again, so the cursor cannot tell which of the rows from before it
+ * the backup really lacks. There, the time of the backup's file decides. Without that test:
+ *
+ *     1. A client replaces a redirected file, and its target lags behind.
+ *     2. OpenViking runs, so the next start begins a comparison. The server stops before its end.
+ *     3. OpenViking runs again. We take the target's outdated file for a write of OpenViking.
+ */
 bool
 journal_is_pending(struct catalog *catalog, const char *name, const char *path,
-    struct catalog_row *row)
+    const struct entry *copy)
 {
     struct catalog_backup backup;
     struct catalog_failed failed;
-    char number[NAME_BYTES];
+    struct place_record record;
+    struct catalog_row row;
 
-    catalog_row_get(catalog, path, row);
-    return row->seq > 0 && catalog_backup_find(catalog, name, &backup) &&
-        ((row->position > catalog_number(catalog, number_name(backup.id, CURSOR, number)) &&
-             row->position > catalog_number(catalog, number_name(backup.id, SINCE, number))) ||
-            catalog_failed_get(catalog, backup.id, path, &failed));
+    catalog_row_get(catalog, path, &row);
+    if (row.seq == 0 || !catalog_backup_find(catalog, name, &backup))
+        return false;
+    if (catalog_failed_get(catalog, backup.id, path, &failed))
+        return true;
+    record = load_record(catalog, backup.id);
+    return row.position > record.cursor &&
+        (row.position > record.since || (copy && mtime_is_before(copy->mtime_ns, row.changed_ns)));
 }
 
 static bool

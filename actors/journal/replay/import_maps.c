@@ -138,16 +138,17 @@ static struct found_file
 find_on_backup(struct map_import *self, unsigned b, const char *path)
 {
     const struct journal_backup *backup = &self->journal->backups[b];
-    const struct backend_kind *kind = backup->kind;
-    struct catalog_row row;
+    struct found_file found;
 
     if (!self->backups[b] && !self->is_down[b])
         self->is_down[b] = !open_backup(backup, &self->backups[b]);
     if (self->is_down[b])
         return (struct found_file){ .outcome = RETRY };
-    if (journal_is_pending(self->journal->catalog, backup->name, path, &row))
+    found = find_file(backup->kind, self->backups[b], path);
+    if (journal_is_pending(self->journal->catalog, backup->name, path,
+            found.outcome == DONE ? &found.entry : NULL))
         return (struct found_file){ .outcome = REFUSED, .is_missing = true };
-    return find_file(kind, self->backups[b], path);
+    return found;
 }
 
 /*

@@ -4,6 +4,7 @@
 
 #include "actors/catalog/catalog.h"
 
+#include "actors/journal/journal.h"
 #include "tests/check.h"
 
 #include <inttypes.h>
@@ -122,11 +123,29 @@ a_crash_brings_back_the_row(void)
     remove_all();
 }
 
+static void
+during_a_comparison_only_an_older_copy_is_outdated(void)
+{
+    open_new();
+    check(catalog_backup_add(catalog, &(struct catalog_backup){ .name = "b" }, &report) == DONE);
+    catalog_row_put(catalog,
+        &(struct catalog_row){ .path = "/a", .kind = PUT, .seq = 1, .changed_ns = 1000 });
+    check(journal_is_pending(catalog, "b", "/a", &(struct entry){ .mtime_ns = 1001 }));
+    catalog_note_number(catalog, "place/1/since", catalog_head(catalog));
+    check(!journal_is_pending(catalog, "b", "/a", &(struct entry){ .mtime_ns = 1001 }));
+    check(journal_is_pending(catalog, "b", "/a", &(struct entry){ .mtime_ns = 999 }));
+    catalog_note_number(catalog, "place/1/cursor", catalog_head(catalog));
+    check(!journal_is_pending(catalog, "b", "/a", &(struct entry){ .mtime_ns = 999 }));
+    remove_all();
+}
+
 static const struct test tests[] = {
     { "a row is found by its path and by its content",
         a_row_is_found_by_its_path_and_by_its_content },
     { "rows go and move with their directory", rows_go_and_move_with_their_directory },
     { "a crash brings back the row", a_crash_brings_back_the_row },
+    { "during a comparison, only an older copy is outdated",
+        during_a_comparison_only_an_older_copy_is_outdated },
 };
 
 TEST_MAIN(tests)
