@@ -177,7 +177,9 @@ def outdated_manifest(is_versioned, is_encrypted):
         bucket.requests.clear()
         bucket.choose_fault = bucket.note
         way_back.is_clean(site)
-        same({request.split("/")[-1] for request in bucket.changes_of_files()}, {"busy", "late", "added", "doomed"})
+        changes = {(request.split()[0], request.split("/resources/")[1]) for request in bucket.changes_of_files()}
+        removed_as_primary = {("DELETE", name) for name in ("brief", "d", "d/removed", "renamed")}  # the tombstones come again
+        same(changes - removed_as_primary, {("PUT", "busy"), ("PUT", "late"), ("PUT", "added"), ("DELETE", "doomed")})
         way_back.has_honest_history(site, before, during)
         same(site.stop(), 0)
         shutil.rmtree(site.path("data"))
