@@ -235,6 +235,8 @@ struct pruning {
 
 /* Of the running scan. */
 struct scan_options {
+    uint64_t ticket;
+    uint64_t seq, arrival; /* the highest ones at its start */
     bool reads_manifest, reads_object_versions;
     bool awaits_leftovers; /* before its first path */
 };

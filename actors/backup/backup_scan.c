@@ -117,6 +117,16 @@ skips_object_version(const struct backup *self, const struct item *item)
         (!self->scan.reads_object_versions || expiry_ns <= clock_wall_ns());
 }
 
+/*
+ * Return true for a version that was both written and replaced during this scan. The next scan reads
+ * it. Clients may make versions faster than we can read them, and this scan would then never end.
+ */
+static bool
+is_newer_than_scan(const struct backup *self, const struct item *item)
+{
+    return item->copy.seq > self->scan.seq && item->row.end_arrival > self->scan.arrival;
+}
+
 /* Describe the content of a version. A file without an item gets its item from the next expiry. */
 static void
 expect_prior(struct backup *self, struct view path, const struct item *item,
@@ -126,7 +136,8 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
         expected->kind = EXPECT_ANYTHING;
     else if (!item->path && view_is(path_parent(path), PRIOR_DIRECTORY))
         self->expiry.is_due = self->expiry.may_have_unlisted = true;
-    if (!item->copy.exists || skips_object_version(self, item) || is_held_by_job(self, item->path))
+    if (!item->copy.exists || is_newer_than_scan(self, item) || skips_object_version(self, item) ||
+        is_held_by_job(self, item->path))
         return;
     if (expiry_is_needed_by_row(&self->manifest, item))
         expected->kind = EXPECT_VERSION;
@@ -282,6 +293,10 @@ on_scan(void *arg, struct envelope *envelope)
 
     if (self->phase != FOLLOWING || m->session != self->session)
         return;
+    if (m->ticket != self->scan.ticket)
+        self->scan = (struct scan_options){ .ticket = m->ticket,
+            .seq = self->claim->highest,
+            .arrival = self->manifest.head.arrival };
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scan.reads_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&

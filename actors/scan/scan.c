@@ -104,6 +104,7 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
         &body);
 }
 
+/* Let the actor do its other work. That time is no part of our turn, however long it takes. */
 static void
 yield_if_due(struct scanner *self, struct fiber *fiber)
 {
@@ -120,6 +121,7 @@ yield_if_due(struct scanner *self, struct fiber *fiber)
         return;
     }
     sleep_until(self, fiber, self->turn_ms);
+    self->turn_ms = MAX(self->turn_ms, clock_ms());
 }
 
 /* ---- one path ------------------------------------------------------------------------------ */

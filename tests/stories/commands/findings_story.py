@@ -8,7 +8,6 @@ import os
 import re
 import shutil
 import signal
-import threading
 
 import paths  # noqa: F401
 import encryption_story
@@ -350,18 +349,12 @@ def drilled(site):
 
 
 def under_load(site):
-    """Each write adds a version to all later scans. So the clients write only in the first second of a scan."""
     site.configure([backup("b1", site.path("b1"), keep_days=1)])
     site.start()
     clients = site.workload()
     until(lambda: site.status()["applied"] > 50, "the clients write")
     for options in [[], ["--content"]] * max(1, 5 // SAMPLE_STEP):
-        pause = threading.Timer(1, clients.send_signal, [signal.SIGSTOP])
-        pause.start()
         same(json.loads(site.run("verify", "--json", *options).stdout)["found"], [])
-        pause.cancel()
-        pause.join()
-        clients.send_signal(signal.SIGCONT)
     site.check_history(clients)
     assert " finding " not in site.logged()
 
