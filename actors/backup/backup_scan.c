@@ -6,6 +6,7 @@
 #include "actors/scan/scan.h"
 
 #include "actors/backup/backup_internal.h"
+#include "backends/place/aside.h"
 #include "backends/place/place.h"
 #include "base/bucket/bucket.h"
 #include "base/clock.h"
@@ -217,6 +218,13 @@ expect_row(const struct backup *self, const struct item *item, struct expected *
     attributes_fill(&expected->attributes, item->row.attributes);
 }
 
+/* Return true for a file that we have set aside. A crash may have kept us from recording that. */
+static bool
+is_own_aside(const char *path, const struct item *item)
+{
+    return !item->path && strstr(strrchr(path, '/'), ASIDE_INFIX);
+}
+
 /*
  * Describe what the scan should find at the path. Names at the top that are no accounts belong to
  * other programs.
@@ -236,7 +244,8 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
     expected->etag = backup_is_bucket(self) ? item.copy.etag : 0; /* the disk may be a download */
-    expected->is_explained = item_is_explained(&item, &self->manifest.head);
+    expected->is_explained =
+        item_is_explained(&item, &self->manifest.head) || is_own_aside(path, &item);
     if (path_is_internal(view_of(path)))
         expect_internal(self, fiber, view_of(path), &item, expected);
     else if (item.row.state != ITEM_APPLIED || job_of_path(self, path))
