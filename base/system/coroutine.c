@@ -1,7 +1,15 @@
+/*
+ * Only the first entry into a coroutine uses setcontext(). Every later switch is a siglongjmp(),
+ * because the functions of ucontext.h save and set the signal mask, with a system call each time.
+ * So a coroutine shares the mask of its thread. The fortified siglongjmp() would refuse a jump to another stack.
+ */
+#undef _FORTIFY_SOURCE
+
 #include "base/system/coroutine.h"
 
 #include "base/memory.h"
 
+#include <setjmp.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -22,35 +30,43 @@ OPTIONAL void __tsan_destroy_fiber(void *);
 enum { STACK_BYTES = 2 << 20, GUARD_BYTES = 128 << 10 };
 
 struct side {
-    ucontext_t context;
-    const void *stack; /* for the sanitizers, like the next two */
+    sigjmp_buf resume;
+    const ucontext_t *entry; /* until the side has begun */
+    const void *stack;       /* for the sanitizers, like the next two */
     size_t stack_bytes;
     void *tsan;
 };
 
 struct coroutine {
     struct side own, caller;
+    ucontext_t entry;
     char *mapping; /* the guard, and then the stack */
     void (*run)(void *);
     void *arg;
 };
 
-/* Switch stacks like swapcontext(), of which the address sanitizer warns. */
+static _Noreturn void
+jump_to(struct side *to)
+{
+    const ucontext_t *entry = to->entry;
+
+    to->entry = NULL;
+    if (__tsan_switch_to_fiber)
+        __tsan_switch_to_fiber(to->tsan, 0);
+    if (entry)
+        setcontext(entry);
+    siglongjmp(to->resume, 1);
+}
+
 static void
 switch_stacks(struct side *from, struct side *to)
 {
-    volatile bool is_back = false;
     void *fake_stack = NULL;
 
     if (__sanitizer_start_switch_fiber)
         __sanitizer_start_switch_fiber(&fake_stack, to->stack, to->stack_bytes);
-    getcontext(&from->context);
-    if (!is_back) {
-        is_back = true;
-        if (__tsan_switch_to_fiber)
-            __tsan_switch_to_fiber(to->tsan, 0);
-        setcontext(&to->context);
-    }
+    if (sigsetjmp(from->resume, 0) == 0)
+        jump_to(to);
     if (__sanitizer_finish_switch_fiber)
         __sanitizer_finish_switch_fiber(fake_stack, &to->stack, &to->stack_bytes);
 }
@@ -83,10 +99,11 @@ coroutine_new(void (*run)(void *), void *arg)
     self->own.stack = self->mapping + GUARD_BYTES;
     self->own.stack_bytes = STACK_BYTES;
     self->own.tsan = __tsan_create_fiber ? __tsan_create_fiber(0) : NULL;
-    getcontext(&self->own.context);
-    self->own.context.uc_stack.ss_sp = self->mapping + GUARD_BYTES;
-    self->own.context.uc_stack.ss_size = STACK_BYTES;
-    makecontext(&self->own.context, (void (*)(void)) begin, 2, (unsigned) (address >> 32),
+    self->own.entry = &self->entry;
+    getcontext(&self->entry);
+    self->entry.uc_stack.ss_sp = self->mapping + GUARD_BYTES;
+    self->entry.uc_stack.ss_size = STACK_BYTES;
+    makecontext(&self->entry, (void (*)(void)) begin, 2, (unsigned) (address >> 32),
         (unsigned) address);
     return self;
 }
