@@ -283,6 +283,8 @@ local_change(struct backend *self, struct fiber *fiber, const struct change *cha
         outcome = changes[change->kind](self, change, report);
         if (outcome == DONE)
             outcome = attributes_follow(self, change, report);
+        if (change->kind == REMOVE || change->kind == REMOVE_TREE || change->kind == RENAME)
+            notes_drop_removed(self);
         notes_add_change(self, change);
     }
     if (change->kind == REMOVE && outcome == DONE)

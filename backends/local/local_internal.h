@@ -245,6 +245,8 @@ int local_remove_empty(struct backend *, int dir, const char *name);
 void notes_add(struct backend *, struct view path);
 /* Note the paths of a change and their parents. Call after the change, also after a failure. */
 void notes_add_change(struct backend *, const struct change *);
+/* Call when a file may have lost its last name. It needs no sync, and its note would keep its space. */
+void notes_drop_removed(struct backend *);
 void notes_give_up(struct backend *); /* until the next flush */
 
 enum outcome local_flush(struct backend *, struct fiber *, struct report *);

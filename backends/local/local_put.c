@@ -330,6 +330,7 @@ local_drop(struct backend *self, struct draft *draft)
     if (draft->temporary.parent) {
         notes_add(self, view_of(draft->temporary.parent->path));
         temporary_drop(&draft->temporary);
+        notes_drop_removed(self);
     }
     slots_close(&draft->slots);
     summing_fini(&draft->summing);

@@ -146,9 +146,8 @@ notes_add(struct backend *self, struct view path)
     free(relative);
 }
 
-/* Close the files without a name. These need no sync, and an open file keeps its space. */
-static void
-drop_removed(struct backend *self)
+void
+notes_drop_removed(struct backend *self)
 {
     struct stat found;
 
@@ -164,7 +163,6 @@ notes_add_change(struct backend *self, const struct change *change)
 {
     const char *const paths[] = { change->path, change->to, change->partial };
 
-    drop_removed(self);
     if (self->has_attribute_files)
         notes_give_up(self);
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)

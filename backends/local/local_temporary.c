@@ -254,6 +254,7 @@ temporary_publish(struct backend *self, struct temporary *temporary, const char 
         return outcome;
     }
     outcome = place(self, temporary, path, report);
+    notes_drop_removed(self);
     if (outcome != DONE)
         temporary_drop(temporary);
     else
