@@ -290,15 +290,19 @@ struct fence {
 };
 
 struct backend_args {
-    const char *name;   /* for reports: the backup's name or "primary" */
-    const char *place;  /* local: directory, which a writer creates; memory: a name for the store */
-    struct pool *pool;  /* serves the waiting jobs; NULL: every call blocks the thread */
-    bool is_reader;     /* only lookup, read and list will be called */
-    bool is_trial;      /* open() leaves no files and removes no files */
-    bool must_exist;    /* open() takes no missing or empty directory: the disk may be unmounted */
-    bool is_primary;    /* backups copy this place: a failed change must not take effect later */
-    bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
-    bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
+    const char *name;  /* for reports: the backup's name or "primary" */
+    const char *place; /* local: directory, which a writer creates; memory: a name for the store */
+    struct pool *pool; /* serves the waiting jobs; NULL: every call blocks the thread */
+    bool is_reader;    /* only lookup, read and list will be called */
+    bool is_trial;     /* open() leaves no files and removes no files */
+    bool must_exist;   /* open() takes no missing or empty directory: the disk may be unmounted */
+    bool is_primary;   /* backups copy this place: a failed change must not take effect later */
+    bool renews_lease; /* only a removal needs a valid lease (base/system/lease.h) */
+    /*
+     * A power cut leaves a replaced file old or new, never torn. A job's PUT achieves that with a
+     * flush, so all earlier changes are durable, too, before it replaces a file.
+     */
+    bool never_tears;
     uint64_t keep_days; /* the term of a backup's history; or 0 */
 
     /* The settings of single kinds. */

@@ -86,15 +86,16 @@ struct job {
     struct read_position floor; /* the cursor stays here until the job is durable */
     uint64_t reserved;          /* bytes of memory */
     struct fiber *fiber;
-    const char *source;     /* a path that no other job may change; or NULL */
-    bool is_awaited_source; /* another job waits to change that path */
-    bool is_replacing;      /* the old file at the path may go at any moment */
-    bool is_verifying;      /* the verifier reads a file for this job */
-    bool is_repair;         /* the old file does not become a kept version */
-    bool assumes_no_file;   /* only the index says that the path is free */
-    bool has_succession;    /* the history has the old row */
-    struct bytes prior;     /* for the intake log: the item of the old content, and the content */
-    char *content_path;     /* owns that field of the row; or NULL */
+    const char *source;       /* a path that no other job may change; or NULL */
+    bool is_awaited_source;   /* another job waits to change that path */
+    bool is_replacing;        /* the old file at the path may go at any moment */
+    bool has_unflushed_prior; /* of that file */
+    bool is_verifying;        /* the verifier reads a file for this job */
+    bool is_repair;           /* the old file does not become a kept version */
+    bool assumes_no_file;     /* only the index says that the path is free */
+    bool has_succession;      /* the history has the old row */
+    struct bytes prior;       /* for the intake log: the item of the old content, and the content */
+    char *content_path;       /* owns that field of the row; or NULL */
     bool is_woken;
     struct written written;
     struct message_result result;

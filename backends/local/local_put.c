@@ -52,21 +52,6 @@ set_time(const struct upload *upload, const struct change *change)
     return local_set_time(upload->draft->temporary.fd, mtime_timespec(mtime_ns));
 }
 
-/*
- * Sync the new file of a durable PUT before it replaces a file. No log has the content of a durable
- * PUT, so a power cut must leave the old or the new file.
- */
-static int
-sync_replacement(const struct temporary *temporary, const struct change *change)
-{
-    struct stat old;
-
-    if (!change->is_durable ||
-        (disk->statat(temporary->parent->fd, name_of(change->path), &old) != 0 && errno == ENOENT))
-        return 0;
-    return disk->sync(temporary->fd);
-}
-
 /* Return true if the PUT may replace a file. */
 static bool
 has_target(const struct backend *self, const struct change *change)
@@ -79,27 +64,41 @@ has_target(const struct backend *self, const struct change *change)
     return true;
 }
 
-/* Give the written file its metadata, and sync it if necessary. Returns 0, or -1 with errno. */
-static int
-finish_temporary(const struct backend *self, const struct upload *upload)
+/*
+ * Return true if the new file must be synced before it gets its name. No log has the content of a
+ * durable PUT, so a power cut must leave the old or the new file there, too.
+ */
+static bool
+needs_sync(const struct backend *self, const struct upload *upload)
 {
     const struct change *change = &upload->change;
     const struct temporary *temporary = &upload->draft->temporary;
-    const bool has_attributes = change->attributes.length > 0;
+
+    if (temporary->is_elsewhere || change->is_durable)
+        return has_target(self, change);
+    return !temporary->is_unnamed &&
+        temporary_needs_sync(self, temporary->parent->fd, name_of(change->path));
+}
+
+/* Give the written file its metadata, and sync it if necessary. */
+static enum outcome
+finish_temporary(struct backend *self, const struct upload *upload, struct report *report)
+{
+    const struct change *change = &upload->change;
+    const struct temporary *temporary = &upload->draft->temporary;
 
     summing_fini(&upload->draft->summing);
     if (set_time(upload, change) != 0 ||
         attributes_write_new(self, temporary->fd, change->attributes,
             &upload->draft->summing.sums) != 0)
-        return -1;
-    if (temporary->is_elsewhere)
-        return has_target(self, change) ? disk->sync(temporary->fd) : 0;
-    if (sync_replacement(temporary, change) != 0)
-        return -1;
-    if (temporary->is_unnamed ||
-        !temporary_needs_sync(self, temporary->parent->fd, name_of(change->path)))
-        return 0;
-    return has_attributes ? disk->sync(temporary->fd) : disk->datasync(temporary->fd);
+        return local_failed(self, errno, "finish", change->path, report);
+    if (!needs_sync(self, upload))
+        return DONE;
+    if (self->never_tears && upload->place.fiber && self->pool)
+        return local_flush_temporary(self, upload->place.fiber, temporary, report);
+    return disk->sync(temporary->fd) == 0
+        ? DONE
+        : local_failed(self, errno, "finish", change->path, report);
 }
 
 static enum outcome
@@ -118,9 +117,9 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
         return local_failed(self, errno, "finish", change->path, report);
     if (change->whole > 0)
         return local_extend(self, temporary->parent->fd, temporary->name, change, report);
-    if (finish_temporary(self, upload) != 0)
-        return local_failed(self, errno, "finish", change->path, report);
-    outcome = attributes_forget(self, change->path, report);
+    outcome = finish_temporary(self, upload, report);
+    if (outcome == DONE)
+        outcome = attributes_forget(self, change->path, report);
     if (outcome != DONE)
         return outcome;
     outcome = temporary->is_unnamed ? temporary_publish_unnamed(self, temporary, change, report)

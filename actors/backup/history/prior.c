@@ -236,7 +236,8 @@ make_prior(struct job *job, struct keeping *keeping, struct report *report)
 
 /*
  * Make the copy a durable prior. Only a renamed file must also wait for the item. A removed version
- * just moves, which needs neither a flush nor, without hard links, space for a copy.
+ * just moves, which needs neither a flush nor, without hard links, space for a copy. The PUT of an
+ * overwrite has a flush of its own before it replaces the file, and that covers the prior, too.
  */
 static enum outcome
 keep_as_file(struct job *job, const struct item *old, bool is_moved, struct report *report)
@@ -244,6 +245,8 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
     struct backup *self = job->backup;
     const bool is_removal = job->run == apply_row &&
         (job->item.row.kind == REMOVE || job->item.row.kind == NO_ROW) && !is_moved;
+    const bool is_overwrite = job->run == apply_row && job->item.row.kind == PUT &&
+        !job->item.row.excluded && !job->item.row.holds && !job->offer.appended;
     const bool moves = is_removal && backup_has(self, RENAMES_ATOMICALLY);
     struct keeping keeping = { old, is_moved, .way = moves ? RENAME : LINK };
     const enum outcome outcome = make_prior(job, &keeping, report);
@@ -255,8 +258,10 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
         self->rounds.emptied = self->rounds.sealed + 1;
     if (is_moved)
         return job_await_flush(job, true, report);
-    return backup_is_bucket(self) || (moves && keeping.is_new) ? DONE
-                                                               : job_await_round(job, report);
+    if (backup_is_bucket(self) || (moves && keeping.is_new))
+        return DONE;
+    job->has_unflushed_prior = is_overwrite;
+    return is_overwrite ? DONE : job_await_round(job, report);
 }
 
 static bool
