@@ -85,6 +85,11 @@ struct change {
      * NOT_FOUND if the file lacks the head. A crash or DAMAGED may leave a part of the tail.
      */
     uint64_t whole;
+    /*
+     * LINK in a bucket: with `sets_attributes`, the copy gets the mode, the time and the attributes.
+     * A source with another entry.version than this is a CONFLICT; 0: any version.
+     */
+    uint64_t if_version;
 
     /* The content of a PUT. */
     uint64_t size;     /* or SIZE_UNKNOWN */
@@ -183,7 +188,25 @@ struct entry {
     bool has_no_mode;
     bool may_be_archived;       /* in a listing: only a read tells */
     uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
+    uint64_t uploaded_s;        /* if is_dated_late: that time by our clock; UINT64_MAX: unknown */
 };
+
+/*
+ * An object in a bucket that is known to have been right. A listing shows neither the time nor the
+ * mode of a file. But nobody can change them without a new upload time, so a listed object with the
+ * same ETag and no later upload needs no lookup.
+ */
+struct checked_object {
+    uint64_t etag;      /* as entry.version; 0: unknown */
+    uint64_t checked_s; /* since the epoch */
+};
+
+static inline bool
+object_is_unchanged(struct checked_object known, const struct entry *listed)
+{
+    return known.etag != 0 && known.etag == listed->version &&
+        listed->uploaded_s <= known.checked_s;
+}
 
 /*
  * Return the first difference within the limits of both places: "kind", "size", "time", "mode" or

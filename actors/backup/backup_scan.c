@@ -243,7 +243,9 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     }
     manifest_get(&self->manifest, path, &item);
     expected->position = item.row.position;
-    expected->etag = backup_is_bucket(self) ? item.copy.etag : 0; /* the disk may be a download */
+    expected->object.etag =
+        backup_is_bucket(self) ? item.copy.etag : 0; /* a disk may be a download */
+    expected->object.checked_s = self->scan.checked_s;
     expected->is_explained =
         item_is_explained(&item, &self->manifest.head) || is_own_aside(path, &item);
     if (path_is_internal(view_of(path)))
@@ -296,7 +298,7 @@ on_scan(void *arg, struct envelope *envelope)
     struct backup *self = arg;
     const struct bucket *bucket = self->args.backend.bucket;
     const struct scan_source source = { self->host, backup_place(self, NULL),
-        !bucket || bucket->marker != MARKER_NONE, WIDTH, self, find_paths, expect, post,
+        !bucket || bucket->marker != MARKER_NONE, false, WIDTH, self, find_paths, expect, post,
         miss_version };
     struct report report;
 
@@ -305,7 +307,8 @@ on_scan(void *arg, struct envelope *envelope)
     if (m->ticket != self->scan.ticket)
         self->scan = (struct scan_options){ .ticket = m->ticket,
             .seq = self->claim->highest,
-            .arrival = self->manifest.head.arrival };
+            .arrival = self->manifest.head.arrival,
+            .checked_s = m->failover_s > 0 ? m->failover_s : UINT64_MAX };
     /* In a bucket, each segment costs a request. But a drill may have seen damage. */
     self->scan.reads_manifest = m->depth == SCAN_CONTENT ||
         (m->depth > SCAN_EXTRAS &&
@@ -315,7 +318,7 @@ on_scan(void *arg, struct envelope *envelope)
         m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
     self->scan.awaits_leftovers = self->manifest.head.compares && m->after.length == 0;
     self->expiry.is_due = true;
-    self->manifest.may_be_replaced |= m->after_failover && m->after.length == 0;
+    self->manifest.may_be_replaced |= m->failover_s > 0 && m->after.length == 0;
     if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
         claim_want_read(self);
         self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;

@@ -65,6 +65,8 @@ struct catalog_row {
     struct view attributes;           /* plain; valid until the next row is read */
     bool is_append;                   /* the change has only added bytes */
     bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
+    struct checked_object
+        object; /* if the primary is a bucket; only catalog_row_note_etag() sets it */
 };
 
 /* A path that a backup could not apply. The strings are valid until the next such row is read. */
@@ -218,7 +220,9 @@ uint64_t catalog_digest(const struct catalog *);
 /* For a standby, whose rows have the leader's positions. The next position follows the counter. */
 uint64_t catalog_counter(const struct catalog *);
 void catalog_set_counter(struct catalog *, uint64_t);
-void catalog_reach(struct catalog *, uint64_t position);     /* raises the head and the counter */
+void catalog_reach(struct catalog *, uint64_t position); /* raises the head and the counter */
+/* Record that the row's object has this ETag, and is right now. Each catalog_row_put() forgets that. */
+void catalog_row_note_etag(struct catalog *, const char *path, uint64_t etag);
 void catalog_row_delete(struct catalog *, const char *path); /* without a tombstone */
 /* Visit rows and tombstones after a position, in order, until `each` returns false. */
 typedef bool catalog_follow(void *context, const struct catalog_row *);

@@ -65,7 +65,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
     STATEMENT(FILE_PUT,                                                                            \
         "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
-        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1))")                   \
+        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL)")       \
+    STATEMENT(FILE_NOTE_ETAG, "UPDATE file SET etag = ?2, checked_s = ?3 WHERE path = ?1")         \
     STATEMENT(FILE_DELETE, "DELETE FROM file WHERE path = ?1")                                     \
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
@@ -81,8 +82,8 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "SELECT 1 FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE                   \
         " AND (NOT is_uncertain OR " IS_RELEASED ")")                                              \
     STATEMENT(SHOWN_GET,                                                                           \
-        SHOWN ", (SELECT content_id * is_released FROM redirected WHERE path = ?1)"                \
-              " FROM file WHERE path = ?1")                                                        \
+        SHOWN ", (SELECT content_id * is_released FROM redirected WHERE path = ?1),"               \
+              " etag, checked_s FROM file WHERE path = ?1")                                        \
     STATEMENT(SHOWN_RANGE, SHOWN " FROM file WHERE path >= ?1 AND path < ?2 ORDER BY path")        \
     STATEMENT(BATCH_END,                                                                           \
         "SELECT max(path) FROM"                                                                    \
@@ -91,15 +92,16 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
         " is_uncertain, hash, attributes, step(1), 0,"                                             \
         " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
-        " WHERE target.path = " MOVED_PATH ") FROM file" IN_BATCH " AND " MAY_BE_SHOWN)            \
+        " WHERE target.path = " MOVED_PATH "), NULL, NULL FROM file" IN_BATCH                      \
+        " AND " MAY_BE_SHOWN)                                                                      \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL,"                             \
         " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
     STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_uncertain = 1" IN_BATCH)                        \
     STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \
-        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0"   \
-        " FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")                       \
+        "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0,"  \
+        " NULL, NULL FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")            \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
     STATEMENT(SECRETS_REKEY, "UPDATE bytes SET value = rekey(value) WHERE name GLOB 'secret:*'")   \

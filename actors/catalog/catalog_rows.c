@@ -194,6 +194,7 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .position = catalog_column_number(statement, 10),
         .is_append = catalog_column_number(statement, 11),
         .previous_seq = catalog_column_number(statement, 12),
+        .object = { catalog_column_number(statement, 13), catalog_column_number(statement, 14) },
     };
     content_hash_from(row->hash, attributes_view(&hash));
 }
@@ -225,6 +226,17 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
     catalog_bind_number(statement, 12, row->is_append);
+    catalog_run_or_break(self, statement);
+}
+
+void
+catalog_row_note_etag(struct catalog *self, const char *path, uint64_t etag)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_NOTE_ETAG);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, etag);
+    catalog_bind_number(statement, 3, clock_wall_ns() / 1000000000);
     catalog_run_or_break(self, statement);
 }
 

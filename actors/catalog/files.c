@@ -32,7 +32,9 @@ enum {
     UNCERTAIN,
     HASH,
     ATTRIBUTES,
-    CONTENT_ID
+    CONTENT_ID,
+    ETAG,
+    CHECKED
 };
 
 /* ---- the owner ------------------------------------------------------------------------------ */
@@ -180,6 +182,8 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
     version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
     content_hash_from(version.hash, file->is_uncertain ? view_of("") : attributes_view(&hash));
     file->recorded = version;
+    file->object = (struct checked_object){ catalog_column_number(row, ETAG),
+        catalog_column_number(row, CHECKED) };
     file->is_unverified =
         self->sharing.is_unverified && file->content_id == 0 && fingerprint_is_known(&version);
     file->entry.version = fingerprint_is_known(&version)

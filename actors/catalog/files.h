@@ -20,8 +20,9 @@ struct catalog;
 /* A file or a directory. */
 struct file {
     struct entry entry; /* equal content with an equal time has an equal version; never 0 */
-    struct fingerprint recorded; /* unknown if the row is incomplete */
-    uint64_t position;           /* changes with every change of the path */
+    struct fingerprint recorded;  /* unknown if the row is incomplete */
+    struct checked_object object; /* if the primary is a bucket */
+    uint64_t position;            /* changes with every change of the path */
     uint64_t content_id; /* not 0: the primary has released the content, and backups keep it */
     bool is_redirected;  /* the content is released, or will be */
     bool is_uncertain;

@@ -41,6 +41,7 @@ expect(void *sources, struct fiber *fiber, const char *path, struct expected *ex
         expected->kind = file.entry.is_directory ? EXPECT_DIRECTORY : EXPECT_FILE;
     expected->position = file.position;
     expected->content = file.recorded;
+    expected->object = file.object;
     expected->compares = SAME_ATTRIBUTES;
     return outcome == RETRY ? RETRY : DONE;
 }
@@ -73,8 +74,8 @@ sources_scan(struct sources *self, const struct message_scan *m)
 {
     const bool is_audit = m->depth == SCAN_KEYS && !m->throttled;
     const struct scan_source source = { self->host, source_primary(self, NULL), false,
-        m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths,
-        is_audit ? expect_for_audit : expect, post, NULL };
+        !(self->kind->traits & HAS_NO_NETWORK), m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH,
+        self, find_paths, is_audit ? expect_for_audit : expect, post, NULL };
 
     scanner_control(&self->scanner, &source, m);
 }

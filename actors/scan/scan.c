@@ -258,30 +258,33 @@ read_header(struct comparison *self)
 static bool
 has_other_etag(const struct comparison *self)
 {
-    return self->expected.kind == EXPECT_FILE && self->expected.etag != 0 &&
-        self->expected.etag != self->entry.version;
+    const uint64_t etag = self->expected.object.etag;
+
+    return self->expected.kind == EXPECT_FILE && etag != 0 && etag != self->entry.version;
 }
 
-/*
- * Return true if the listing shows that the path is right. A bucket lists neither the time nor the
- * mode of a file. A late request of the last leader may have changed only these.
- */
+static bool
+is_listed_unchanged(const struct comparison *self)
+{
+    return self->is_listed && self->expected.kind == EXPECT_FILE &&
+        object_is_unchanged(self->expected.object, &self->entry);
+}
+
+/* Return true if the listing shows that the path is right. */
 static bool
 is_right_as_listed(const struct comparison *self)
 {
-    const struct message_scan *order = &self->scanner->order;
-    const bool needs_metadata = order->after_failover || order->depth == SCAN_CONTENT;
-
     if (!self->is_listed || has_other_etag(self))
         return false;
-    if (self->expected.kind == EXPECT_FILE && self->expected.etag != 0 && !needs_metadata)
+    if (is_listed_unchanged(self) && self->scanner->order.depth != SCAN_CONTENT)
         return self->entry.size == self->expected.content.size;
     return classify_entry(self) == NO_DIFFERENCE;
 }
 
 /*
  * Compare one path to the depth of the scan. The listing may be old, so only a lookup shows a
- * difference. Another ETag is a difference even with the right bytes: the repair records that ETag.
+ * difference. On a backup, another ETag is a difference even with the right bytes: the repair
+ * records that ETag.
  */
 static enum finding_kind
 classify(struct comparison *self)
@@ -305,7 +308,9 @@ classify(struct comparison *self)
     kind = order->depth == SCAN_CONTENT && self->expected.kind >= EXPECT_FILE
         ? classify_content(self)
         : unread;
-    return kind == NO_DIFFERENCE && has_other_etag(self) ? FINDING_DIFFERENT : kind;
+    if (kind == NO_DIFFERENCE && has_other_etag(self) && !self->scanner->source.learns_etags)
+        return FINDING_DIFFERENT;
+    return kind;
 }
 
 static bool
@@ -337,7 +342,7 @@ is_row_unchanged(struct comparison *self)
     if (!expect(self->scanner, self->place.fiber, self->path, &now))
         return false;
     return now.kind == before->kind && now.position == before->position &&
-        now.etag == before->etag &&
+        now.object.etag == before->object.etag &&
         memcmp(now.content.hash, before->content.hash, CONTENT_HASH_BYTES) == 0;
 }
 
@@ -366,10 +371,16 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
     struct scanner *self = scanner;
     struct comparison *comparison = take_comparison;
     struct message_seen *seen = &comparison->seen;
+    const bool learns_etag = self->source.learns_etags && !is_listed_unchanged(comparison) &&
+        comparison->expected.kind == EXPECT_FILE &&
+        fingerprint_is_known(&comparison->expected.content);
+    enum finding_kind kind;
 
     (void) unused;
     comparison->place.fiber = fiber;
-    seen->kind = confirm(comparison, classify(comparison));
+    kind = classify(comparison);
+    seen->kind = confirm(comparison, kind);
+    seen->etag = learns_etag && kind == NO_DIFFERENCE ? comparison->entry.version : 0;
     seen->path = view_of(comparison->path);
     seen->position = comparison->expected.position;
     seen->size =
@@ -377,7 +388,7 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
     seen->is_directory = comparison->entry.is_directory;
     seen->origin = view_of(comparison->expected.origin);
     seen->is_explained = comparison->expected.is_explained;
-    if (seen->kind != NO_DIFFERENCE || seen->has_header)
+    if (seen->kind != NO_DIFFERENCE || seen->has_header || seen->etag != 0)
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
     if (comparison->expected.kind == EXPECT_FILE && !comparison->expected.is_uncounted) {
         self->files++;

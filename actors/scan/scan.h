@@ -15,7 +15,7 @@
  * The listing of a disk also removes the temporary files that a crash has left.
  *
  * In a bucket, all directories come from one flat listing.  An object with the expected ETag and
- * size needs no request of its own.
+ * size needs no request of its own, unless it was uploaded after its last check.
  */
 #include "actors/catalog/catalog.h"
 #include "actors/runtime/actor.h"
@@ -40,9 +40,9 @@ struct expected {
         EXPECT_VERSION, /* the content of a kept version */
     } kind;
     uint64_t position;
-    struct fingerprint content; /* without a hash, any readable file is right; time 0: any time */
-    uint64_t etag;              /* the entry.version of an object with that content; 0: unknown */
-    uint32_t mode;              /* 0: any mode */
+    struct fingerprint content;   /* without a hash, any readable file is right; time 0: any time */
+    struct checked_object object; /* with that content */
+    uint32_t mode;                /* 0: any mode */
     enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
     struct attributes attributes;
     bool is_uncounted;  /* redirected content that no file needs, or that its own path has, too */
@@ -56,7 +56,8 @@ struct scan_source {
     struct host *host;
     struct blocking place; /* without a fiber */
     bool has_directories;  /* a missing directory is a difference */
-    size_t width;          /* files at once, in a bucket */
+    bool learns_etags; /* another ETag is no difference; the report has those of right objects */
+    size_t width;      /* files at once, in a bucket */
     void *owner;
     /* Append some paths that have rows, each with a NUL.  No path: the end. */
     enum outcome (

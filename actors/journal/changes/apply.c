@@ -87,7 +87,7 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
  * repeat.
  */
 static enum outcome
-apply_to_stored(struct journal *self, struct step *step, const struct op *op)
+apply_to_stored(struct journal *self, struct step *step, struct op *op)
 {
     const bool publishes = op->kind == PUT && op->stage;
     const bool is_path_known = !publishes && is_new_in_known_directory(self, op);
@@ -108,14 +108,15 @@ apply_to_stored(struct journal *self, struct step *step, const struct op *op)
             .has_parents = is_path_known,
             .is_path_clear = is_path_known,
             .attributes = op->sets_attributes ? attributes_view(&plain) : op_attributes(op),
-            .sets_attributes = op->kind == CHMOD && op->sets_attributes },
+            .sets_attributes = op->kind == CHMOD && op->sets_attributes,
+            .etag = &op->etag },
         body_view(&op->body).at);
 }
 
 enum outcome
 op_apply(struct journal *self, struct step *step)
 {
-    const struct op *op = step->op;
+    struct op *op = step->op;
     enum outcome outcome;
 
     pins_keep(self, step);

@@ -55,6 +55,7 @@ struct op {
     struct stamp stamp;   /* at a standby; else only the time of a replayed change */
     struct report report; /* the reason for an abort */
     enum outcome outcome;
+    uint64_t etag; /* of the object that the change has made in a bucket; or 0 */
 };
 
 struct op *op_of_commit(const struct message_commit *, struct body *take_body);

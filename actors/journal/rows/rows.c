@@ -231,6 +231,8 @@ rows_note(struct journal *self, const struct op *op)
         row.path = op->to ? op->to : op->path;
         put_with_parents(self, op, row);
     }
+    if (op->kind == PUT && op->etag != 0)
+        catalog_row_note_etag(self->catalog, op->path, op->etag);
     if (takes_tree(op))
         catalog_tree_remove(self->catalog,
             &(struct catalog_tree){ op->path, op->to, op->seq, op_changed_ns(op) });

@@ -17,6 +17,7 @@
 #include "actors/journal/scans/scans_internal.h"
 
 #include "actors/encryption/file_header.h"
+#include "actors/journal/changes/changes.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
@@ -40,13 +41,15 @@ enum {
     SILENT_MS = 30000,
     AGAIN_MS = 60000, /* after a failure; the wall clock may also be set meanwhile */
     FIRST_AGAIN_MS = 1000,
-    ABANDONED_MS = 60000, /* then the client of an asked scan is gone */
+    ABANDONED_MS = 60000,    /* then the client of an asked scan is gone */
+    UPLOAD_TIME_ERROR_S = 4, /* in a listing, with the rounding of both clocks */
 };
 
 void
 scans_open(struct journal *self)
 {
     self->scans = memory_new(sizeof *self->scans);
+    self->scans->opened_s = clock_wall_ns() / 1000000000;
 }
 
 void
@@ -207,7 +210,8 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .depth = depth,
             .keys = self->conf->keys && depth >= SCAN_KEYS,
             .throttled = purpose == SCHEDULED_SCAN,
-            .after_failover = purpose == FAILOVER_SCAN };
+            .failover_s =
+                purpose == FAILOVER_SCAN ? self->scans->opened_s - UPLOAD_TIME_ERROR_S : 0 };
     scan->key_set = scan->order.keys && !after[0] ? root_keys_set_id(self->conf->keys) : 0;
     scan->has_other_keys = false;
     findings_set_ticket(self, place, scan->order.ticket);
@@ -392,6 +396,19 @@ note_on_primary(struct journal *self, const char *path, enum finding_kind kind,
         m->size);
 }
 
+/* Record the ETag of a right object, so that the next scan finds it right in the listing. */
+static void
+learn_etag(struct journal *self, const char *path, const struct message_seen *m)
+{
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, path, &row) && row.position == m->position &&
+        !is_in_flux(self, 0, &row) && !changes_log_is_full(self)) {
+        catalog_row_note_etag(self->catalog, path, m->etag);
+        journal_touch(self);
+    }
+}
+
 /*
  * Turn one entry of a report into a finding. A difference counts only if the row is still the same.
  */
@@ -407,6 +424,8 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         kind == FINDING_KINDS)
         kind = FINDING_NO_KEY;
     scan->has_other_keys |= kind == FINDING_UNREAD;
+    if (kind == FINDING_KINDS && place == 0 && m->etag != 0)
+        learn_etag(self, path, m);
     if (kind == FINDING_KINDS)
         return;
     catalog_row_get(self->catalog, path, &row);

@@ -54,7 +54,8 @@ struct verifying {
 
 struct scans {
     struct scanning places[1 + BACKUPS_MAX];
-    uint64_t count; /* for the tickets */
+    uint64_t count;    /* for the tickets */
+    uint64_t opened_s; /* since the epoch; for a leader, the time of its election */
     struct remedies remedies;
     struct verifying verifying;
     bool may_give_up; /* the missing files, in the next checkpoint */

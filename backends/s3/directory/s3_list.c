@@ -19,7 +19,8 @@
 
 enum {
     NAMES_MAX = 10000000,
-    PAGES_MAX = 1000 /* consecutive empty pages */
+    PAGES_MAX = 1000, /* consecutive empty pages */
+    DATE_ERROR_S = 2, /* of a response: it counts whole seconds, and takes time to arrive */
 };
 
 /* ---- parsing a listing ---------------------------------------------------------------------- */
@@ -71,11 +72,26 @@ on_element(void *context, const char *path, char *text)
         snprintf(page->token, sizeof page->token, "%s", text);
 }
 
+/* Return how far the service's clock is ahead of ours, as far as the response can tell. */
+static int64_t
+clock_lead_s(const struct s3_request *request)
+{
+    const char *date = http_header(&request->http, "Date");
+    const int64_t there_s = date ? http_date(date) : -1;
+    const int64_t lead_s = there_s - (int64_t) (clock_wall_ns() / 1000000000);
+
+    return there_s > 0 && llabs(lead_s) > DATE_ERROR_S ? lead_s : 0;
+}
+
 static bool
 parse(const struct s3_request *request, const char *prefix, struct listed_page *page)
 {
     bool is_good = xml_read(s3_response_body(request), on_element, page) && page->is_listing;
+    const int64_t lead_s = clock_lead_s(request);
 
+    for (size_t i = 0; i < page->count; i++)
+        if (page->at[i].mtime_ns > 0)
+            page->at[i].uploaded_s = page->at[i].mtime_ns / 1000000000 - (uint64_t) lead_s;
     for (size_t i = 0; i < page->count && page->is_encoded; i++)
         key_decode(page->at[i].key);
     for (size_t i = 0; i < page->count && is_good; i++)
@@ -168,6 +184,7 @@ listed_entry(const struct listed *listed)
         .size = listed->size,
         .mtime_ns = listed->mtime_ns,
         .is_dated_late = true,
+        .uploaded_s = listed->uploaded_s ? listed->uploaded_s : UINT64_MAX,
         .may_be_archived = listed->may_be_archived,
         .version = listed->is_prefix ? 1 : version_of(listed->tag) };
 }

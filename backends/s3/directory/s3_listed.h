@@ -14,6 +14,7 @@ struct listed {
     bool is_recent; /* not listed, but added by recents_add() */
     bool may_be_archived;
     uint64_t size, mtime_ns;
+    uint64_t uploaded_s; /* mtime_ns by our clock; 0: unknown */
     char tag[S3_TAG_BYTES];
 };
 struct listed_page {
