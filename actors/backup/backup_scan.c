@@ -290,7 +290,10 @@ post(void *backup, const struct message *message, struct body *take)
     backup_post(backup, "journal", report, take);
 }
 
-/* Start or continue a scan. A place that began empty has no extra files after its first pass. */
+/*
+ * Start or continue a scan. A place that began empty has no extra files after its first pass. In a
+ * bucket, that pass has left the unchanged paths to us: see row_is_left_to_scan().
+ */
 void
 on_scan(void *arg, struct envelope *envelope)
 {
@@ -300,6 +303,7 @@ on_scan(void *arg, struct envelope *envelope)
     const struct scan_source source = { self->host, backup_place(self, NULL),
         !bucket || bucket->marker != MARKER_NONE, false, WIDTH, self, find_paths, expect, post,
         miss_version };
+    struct message_scan order = *m;
     struct report report;
 
     if (self->phase != FOLLOWING || m->session != self->session)
@@ -324,6 +328,8 @@ on_scan(void *arg, struct envelope *envelope)
         self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;
         self->claim->kit.has_others = false;
     }
+    if (bucket && m->depth == SCAN_EXTRAS)
+        order.depth = SCAN_ENTRIES;
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);
     else if (m->ticket > 0 && m->depth == SCAN_EXTRAS && !self->manifest.head.compares)
@@ -332,5 +338,5 @@ on_scan(void *arg, struct envelope *envelope)
                 .scanned = { .session = m->session, .ticket = m->ticket, .is_over = true } },
             NULL);
     else
-        scanner_control(&self->scanner, &source, m);
+        scanner_control(&self->scanner, &source, &order);
 }

@@ -67,6 +67,8 @@ bool row_precedes_demotion(const struct row_facts *);
 bool row_follows_demotion(const struct row_facts *);
 /* True if the backup has applied this very row before, and no work remains. */
 bool row_is_done(const struct row_facts *);
+/* In a bucket: the manifest shows that the path already equals the row, so it needs no lookup. */
+bool row_is_left_to_scan(const struct row_facts *);
 
 enum identification {
     IDENTIFY_NOT,         /* the answer would change nothing */

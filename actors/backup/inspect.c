@@ -4,7 +4,8 @@
  *     look the path up ──▶ identify the file there: by the manifest, by its ETag, or by its hash
  *
  * Each step costs a bucket a request, so we learn only as much as the rules in decide.h ask for.
- * For a client's change, the index usually replaces the lookup.
+ * For a client's change, the index usually replaces the lookup. So it does for an unchanged path in
+ * a comparison, which the scan at the end checks against the listing.
  */
 #include "actors/backup/backup_internal.h"
 
@@ -96,6 +97,22 @@ needs_lookup(const struct job *job)
     if (row->kind != PUT || row->excluded)
         return row->excluded && job->old.copy.exists;
     return copy_has(&job->old.copy, row->hash) || job_may_have_directory(job);
+}
+
+/* Describe the path as the manifest has recorded it. */
+static void
+look_up_in_index(const struct job *job, struct inspection *here)
+{
+    const struct message_item *row = &job->item.row;
+    const struct copy *copy = &job->old.copy;
+
+    here->occupant.kind = row->kind == MKDIR ? A_DIRECTORY : A_FILE;
+    here->occupant.entry = (struct entry){ .is_directory = row->kind == MKDIR,
+        .mode = (uint32_t) row->mode,
+        .size = copy->stored.size,
+        .mtime_ns = copy_mtime_ns(copy->mtime_ns),
+        .version = copy->etag };
+    attributes_fill(&here->attributes, row->attributes);
 }
 
 /* ---- the file at the path ------------------------------------------------------------------ */
@@ -263,8 +280,12 @@ ends_recorded_copy(const struct job *job, const struct occupant *here)
 enum outcome
 inspect_path(struct job *job, struct inspection *here, struct report *report)
 {
-    enum outcome outcome = needs_lookup(job) ? inspect_look_up(job, here, report) : DONE;
+    enum outcome outcome = DONE;
 
+    if (backup_is_bucket(job->backup) && row_is_left_to_scan(&job->facts))
+        look_up_in_index(job, here);
+    else if (needs_lookup(job))
+        outcome = inspect_look_up(job, here, report);
     switch (decide_identification(&job->facts, &here->occupant)) {
     case IDENTIFY_NOT: break;
     case IDENTIFY_BY_MANIFEST:

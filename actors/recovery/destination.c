@@ -357,6 +357,8 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     struct report report;
 
     free(own.path);
+    if (is_right && !(attempt->run->destination->kind->traits & HAS_NO_NETWORK))
+        attempt->etag = here->entry.version;
     if (is_right &&
         (here->entry.mode != row->mode || here->entry.mtime_ns != row->mtime_ns ||
             !view_equal(attributes_view(here->attributes), attempt_stored_attributes(attempt))))
@@ -452,6 +454,8 @@ put_on_primary(struct attempt *attempt)
     }
     catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
     catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    if (attempt->etag != 0)
+        catalog_row_note_etag(attempt->run->destination->catalog, attempt->path, attempt->etag);
     return true;
 }
 

@@ -206,7 +206,8 @@ write_all(struct transfer *self, struct report *report)
         .holes = attempt->row.size, /* only the content can tell whether the file fits */
         .mode = attempt->row.mode,
         .mtime_ns = copy_mtime_ns(attempt->row.mtime_ns),
-        .attributes = attempt_stored_attributes(attempt) };
+        .attributes = attempt_stored_attributes(attempt),
+        .etag = &attempt->etag };
     upload_start(&self->upload, source_place(&run->sources[SOURCE_PRIMARY], attempt->fiber));
     outcome = pass_all(self, report);
     if (outcome != DONE)

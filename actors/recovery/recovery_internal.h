@@ -127,6 +127,7 @@ struct attempt {
     /* Results. */
     struct catalog_row row; /* in plain form */
     struct attributes attributes;
+    uint64_t etag;      /* of the right object on a primary in a bucket; or 0 */
     bool may_have_copy; /* a copy is there, though damaged or unreadable */
     bool has_archived_copy;
 };

@@ -30,7 +30,7 @@ enum { PROGRESS_MS = 2000 };
 
 /*
  * Return true if the listed entry is the version that the row records. The listing of a bucket has
- * only the time of the upload.
+ * only the time of the upload, so an object needs a lookup unless the recovery has just checked it.
  */
 static bool
 fits_row(struct walk *walk, const struct catalog_row *row)
@@ -41,9 +41,13 @@ fits_row(struct walk *walk, const struct catalog_row *row)
 
     if (walk->entry.is_directory || row->kind == MKDIR)
         return walk->entry.is_directory && row->kind == MKDIR;
-    if (walk->entry.is_dated_late &&
-        backend_lookup(walk->kind, walk->backend, walk->path, &exact, &ignored) == DONE)
+    if (object_is_unchanged(row->object, &walk->entry)) {
+        walk->entry.mtime_ns = row->mtime_ns;
+        walk->entry.mode = row->mode;
+    } else if (walk->entry.is_dated_late &&
+        backend_lookup(walk->kind, walk->backend, walk->path, &exact, &ignored) == DONE) {
         walk->entry = exact;
+    }
     if (walk->entry.mtime_ns == row->mtime_ns) /* a shorter file is then damaged, not older */
         return fingerprint_covers(&recorded, walk->entry.size, walk->entry.mtime_ns);
     return fingerprint_fits(&recorded, walk->entry.size, walk->entry.mtime_ns);
@@ -70,6 +74,8 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
     row.mode = entry->mode;
     row.position = 0;
     catalog_row_put(self->catalog, &row);
+    if (object_is_unchanged(row.object, entry))
+        catalog_row_note_etag(self->catalog, row.path, row.object.etag);
 }
 
 void

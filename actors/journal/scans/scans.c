@@ -3,7 +3,8 @@
  *
  *     scan        when                                   looks at                 then
  *     ---------   ------------------------------------   ----------------------   ----------------
- *     first       after the first pass of a backup       paths without a row      the fill is over
+ *     first       after the first pass of a backup       paths without a row;     the fill is over
+ *                                                        entries of a bucket
  *     scheduled   scan_interval_s after the last scan    all content, gently      remedies
  *     failover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
@@ -513,6 +514,10 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         save_key_set(self, place, scan->key_set);
     if (scan->key_set != 0 && place > 0)
         feed_note_audit(self, place - 1, scan->has_other_keys ? 0 : scan->key_set);
+    if (scan->ends_fill && m->is_bucket) { /* begin the repairs before a client's wait can end */
+        remedies_request(self, place);
+        remedies_work(self);
+    }
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
     if (place > 0 && self->lost_position > 0) {
