@@ -328,7 +328,7 @@ on_scan(void *arg, struct envelope *envelope)
         self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;
         self->claim->kit.has_others = false;
     }
-    if (bucket && m->depth == SCAN_EXTRAS)
+    if (backup_is_bucket(self) && m->depth == SCAN_EXTRAS)
         order.depth = SCAN_ENTRIES;
     if (claim_check_path(self, &report) != DONE)
         backup_fail(self, &report);

@@ -444,44 +444,65 @@ verify_other(struct job *job, const struct item *other, struct report *report)
 }
 
 /*
+ * Make the row's object with a single COPY, which also sets the mode, the time and the attributes.
+ * If the other object still has its recorded ETag, we need not download it to verify it.
+ */
+static enum outcome
+copy_object(struct job *job, const struct item *other, struct report *report)
+{
+    struct change change = content_change(job, other->copy.stored.size);
+    enum outcome outcome = DONE;
+
+    change.kind = LINK;
+    change.to = change.path;
+    change.path = other->path;
+    change.sets_attributes = true;
+    change.if_version = job->offer.checks ? 0 : other->copy.etag;
+    if (change.if_version != 0)
+        outcome = job_change(job, change, report);
+    if (change.if_version == 0 || (outcome == REFUSED && report->cause == CAUSE_CONFLICT)) {
+        change.if_version = 0;
+        outcome = verify_other(job, other, report);
+        if (outcome == DONE)
+            outcome = job_change(job, change, report);
+    }
+    if (outcome != DONE)
+        return outcome;
+    job->item.copy = other->copy;
+    if (change.if_version != 0 && job->written.etag == 0 &&
+        verify_other(job, other, report) != DONE)
+        return REFUSED; /* the service has copied other bytes, so an upload replaces the copy */
+    content_record(job, other->copy.stored);
+    return DONE;
+}
+
+/*
  * Verify the other copy, and link that copy to the job's path. A mode may forbid every read. The
  * link then moves the copy as it is, and no copy is lost.
  */
 static enum outcome
-link_from(struct job *job, const struct item *other, const struct entry *entry, bool is_equal,
-    struct report *report)
+link_file(struct job *job, const struct item *other, uint32_t mode, struct report *report)
 {
-    struct change change = { .kind = LINK,
-        .path = other->path,
-        .to = destination(job),
-        .mode = entry->mode };
-    const bool trusts_etag = !job->offer.checks && copy_matches_object(&other->copy, entry);
-    enum outcome outcome = trusts_etag ? DONE : verify_other(job, other, report);
+    enum outcome outcome = verify_other(job, other, report);
 
-    if (outcome == DONE ||
-        (report->cause == CAUSE_PERMISSION_DENIED && is_equal && !(entry->mode & 0400)))
-        outcome = job_change(job, change, report);
-    if (outcome != DONE)
-        return outcome;
-    job->item.copy = other->copy;
-    if (trusts_etag && job->written.etag == 0 && verify_other(job, other, report) != DONE)
-        return REFUSED; /* an upload replaces the copy */
-    change = content_change(job, entry->size);
-    change.kind = CHMOD;
-    change.sets_attributes = true;
-    outcome = is_equal ? DONE : job_change(job, change, report);
+    if (outcome == DONE || (report->cause == CAUSE_PERMISSION_DENIED && !(mode & 0400)))
+        outcome = job_change(job,
+            (struct change){ .kind = LINK,
+                .path = other->path,
+                .to = destination(job),
+                .mode = mode },
+            report);
     if (outcome == DONE)
         content_record(job, other->copy.stored);
     return outcome;
 }
 
 /*
- * Make the row's file from another copy, by a link if possible. Two names of one file share mode,
- * time and attributes, and also bytes that a failed flush has lost (LABEL_UNKNOWN). A bucket copies
- * without a transfer.
+ * Make the row's file from another file on the disk, by a link if possible. Two names of one file
+ * share mode, time and attributes, and also bytes that a failed flush has lost (LABEL_UNKNOWN).
  */
 static enum outcome
-copy_from(struct job *job, const struct item *other, struct report *report)
+copy_file(struct job *job, const struct item *other, struct report *report)
 {
     const struct message_item *row = &job->item.row;
     const struct entry wanted = { .size = other->copy.stored.size,
@@ -489,14 +510,11 @@ copy_from(struct job *job, const struct item *other, struct report *report)
         .mode = target_mode(row) };
     struct lookup found = { .path = other->path };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
-    const bool is_equal =
-        !entry_difference(&found.entry, &wanted) && other->copy.label == row->label;
 
-    assert(copy_has(&other->copy, row->hash) && job->source == other->path); /* rule 3 */
     if (outcome != DONE)
         return outcome;
-    if (is_equal || backup_is_bucket(job->backup))
-        return link_from(job, other, &found.entry, is_equal, report);
+    if (!entry_difference(&found.entry, &wanted) && other->copy.label == row->label)
+        return link_file(job, other, found.entry.mode, report);
     return content_rewrite(job, other->path, &other->copy, report);
 }
 
@@ -505,8 +523,10 @@ content_copy(struct job *job, const struct item *right, struct report *report)
 {
     enum outcome outcome;
 
+    assert(copy_has(&right->copy, job->item.row.hash)); /* rule 3 */
     job_hold_source(job, right->path);
-    outcome = copy_from(job, right, report);
+    outcome = backup_is_bucket(job->backup) ? copy_object(job, right, report)
+                                            : copy_file(job, right, report);
     job_drop_source(job);
     return outcome;
 }

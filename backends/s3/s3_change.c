@@ -105,7 +105,7 @@ needs_own_labels(const struct task *task)
     const struct change *change = task->change;
     const bool may_be_prior = !place->is_primary && !place->bucket->loses_metadata;
 
-    return change->kind == CHMOD ||
+    return change->kind == CHMOD || change->sets_attributes ||
         (change->kind == LINK && (change->attributes.length > 0 || may_be_prior));
 }
 
@@ -246,6 +246,9 @@ transfer_file(struct task *task, const struct s3_request *source)
     struct job *job = &task->job;
     enum outcome outcome;
 
+    if (task->change->if_version &&
+        task->change->if_version != version_of(s3_response_etag(source)))
+        return refuse(task, CAUSE_CONFLICT, "it was replaced");
     if (strcmp(task->key, task->to) == 0)
         return DONE;
     outcome = task_prepare_parent(task, task->to);

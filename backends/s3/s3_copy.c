@@ -53,7 +53,8 @@ add_attributes(const struct copying *self, struct s3_request *request)
     const struct change *change = self->copy->change;
     struct attributes attributes = { .length = 0 };
 
-    if (change && (change->kind == LINK ? change->attributes.length > 0 : change->sets_attributes))
+    if (change &&
+        (change->sets_attributes || (change->kind == LINK && change->attributes.length > 0)))
         attributes_fill(&attributes, change->attributes);
     else
         object_attributes(self->source, &attributes);
@@ -286,9 +287,9 @@ object_copy(struct job *job, const struct copy *copy)
 
     if (copy->etag) /* unless the service reports another ETag */
         *copy->etag = version_of(copy->tag);
-    if (change && change->kind == CHMOD)
+    if (change && (change->kind == CHMOD || change->sets_attributes))
         snprintf(self.mode, sizeof self.mode, "%u", 0100000 | change->mode);
-    if (change && change->kind == CHMOD && change->sets_attributes)
+    if (change && change->sets_attributes)
         object_print_time(self.time, change->mtime_ns);
     if (copy->size > job->place->bucket->copy_bytes)
         return copy_parts(&self);
