@@ -14,6 +14,12 @@
 
 enum { WIDTH = 16 };
 
+static bool
+is_bucket(const struct sources *self)
+{
+    return !(self->kind->traits & HAS_NO_NETWORK);
+}
+
 static enum outcome
 find_paths(void *sources, struct fiber *fiber, const char *after, struct bytes *paths,
     struct report *report)
@@ -41,7 +47,8 @@ expect(void *sources, struct fiber *fiber, const char *path, struct expected *ex
         expected->kind = file.entry.is_directory ? EXPECT_DIRECTORY : EXPECT_FILE;
     expected->position = file.position;
     expected->content = file.recorded;
-    expected->object = file.object;
+    if (is_bucket(self)) /* else the ETag is that of a former primary */
+        expected->object = file.object;
     expected->compares = SAME_ATTRIBUTES;
     return outcome == RETRY ? RETRY : DONE;
 }
@@ -74,8 +81,8 @@ sources_scan(struct sources *self, const struct message_scan *m)
 {
     const bool is_audit = m->depth == SCAN_KEYS && !m->throttled;
     const struct scan_source source = { self->host, source_primary(self, NULL), false,
-        !(self->kind->traits & HAS_NO_NETWORK), m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH,
-        self, find_paths, is_audit ? expect_for_audit : expect, post, NULL };
+        is_bucket(self), m->keys && m->depth == SCAN_CONTENT ? 1 : WIDTH, self, find_paths,
+        is_audit ? expect_for_audit : expect, post, NULL };
 
     scanner_control(&self->scanner, &source, m);
 }
