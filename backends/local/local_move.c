@@ -162,16 +162,16 @@ link_to(struct backend *self, struct parent *from, const struct stat *source,
 
     if (parent_open(self, change->to, true, &to, report) == DONE) {
         const char *name = name_of(change->to);
-        const bool is_new = disk->linkat(from->fd, name_of(change->path), to->fd, name) == 0;
-        const bool was_there = !is_new && is_same(source, to->fd, name);
+        const bool is_done = disk->linkat(from->fd, name_of(change->path), to->fd, name) == 0 ||
+            is_same(source, to->fd, name);
         int error = 0;
 
-        if (was_there)
+        if (is_done)
             temporary_forget(to->fd, change->seq);
-        else if (!is_new && sync_if_replacing(self, from->fd, to->fd, change) != 0)
+        else if (sync_if_replacing(self, from->fd, to->fd, change) != 0)
             error = errno;
         parent_release(&to);
-        if (is_new || was_there)
+        if (is_done)
             return DONE;
         if (error != 0)
             return local_failed(self, error, "sync", change->path, report);
