@@ -101,6 +101,13 @@ struct change {
      */
     const char *partial;
 
+    /*
+     * With never_tears, a PUT syncs its file before that replaces another one. With this function, it
+     * waits for the caller's next flush instead, which many PUTs can share. Or NULL.
+     */
+    enum outcome (*await_flush)(void *context, struct report *);
+    void *context;
+
     /* Hints for a PUT. A kind may ignore them. */
     uint64_t expected;   /* an estimate of an unknown size; or 0 */
     uint64_t holes;      /* so many of the bytes may need no space */
@@ -313,19 +320,15 @@ struct fence {
 };
 
 struct backend_args {
-    const char *name;  /* for reports: the backup's name or "primary" */
-    const char *place; /* local: directory, which a writer creates; memory: a name for the store */
-    struct pool *pool; /* serves the waiting jobs; NULL: every call blocks the thread */
-    bool is_reader;    /* only lookup, read and list will be called */
-    bool is_trial;     /* open() leaves no files and removes no files */
-    bool must_exist;   /* open() takes no missing or empty directory: the disk may be unmounted */
-    bool is_primary;   /* backups copy this place: a failed change must not take effect later */
-    bool renews_lease; /* only a removal needs a valid lease (base/system/lease.h) */
-    /*
-     * A power cut leaves a replaced file old or new, never torn. A job's PUT achieves that with a
-     * flush, so all earlier changes are durable, too, before it replaces a file.
-     */
-    bool never_tears;
+    const char *name;   /* for reports: the backup's name or "primary" */
+    const char *place;  /* local: directory, which a writer creates; memory: a name for the store */
+    struct pool *pool;  /* serves the waiting jobs; NULL: every call blocks the thread */
+    bool is_reader;     /* only lookup, read and list will be called */
+    bool is_trial;      /* open() leaves no files and removes no files */
+    bool must_exist;    /* open() takes no missing or empty directory: the disk may be unmounted */
+    bool is_primary;    /* backups copy this place: a failed change must not take effect later */
+    bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
+    bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
     uint64_t keep_days; /* the term of a backup's history; or 0 */
 
     /* The settings of single kinds. */

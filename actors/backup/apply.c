@@ -311,8 +311,11 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (has_version) {
-        outcome =
-            hides_old_version(job, &here->occupant) ? prior_keep_content(job, false, report) : DONE;
+        const bool needs_prior = hides_old_version(job, &here->occupant);
+
+        outcome = needs_prior ? prior_keep_content(job, false, report) : DONE;
+        if (outcome == DONE && needs_prior)
+            outcome = prior_await_flush(job, report);
         if (outcome == DONE)
             outcome = keep_file(job, here, report);
         if (!is_refused_copy(job, outcome, report))

@@ -86,16 +86,15 @@ struct job {
     struct read_position floor; /* the cursor stays here until the job is durable */
     uint64_t reserved;          /* bytes of memory */
     struct fiber *fiber;
-    const char *source;       /* a path that no other job may change; or NULL */
-    bool is_awaited_source;   /* another job waits to change that path */
-    bool is_replacing;        /* the old file at the path may go at any moment */
-    bool has_unflushed_prior; /* of that file */
-    bool is_verifying;        /* the verifier reads a file for this job */
-    bool is_repair;           /* the old file does not become a kept version */
-    bool assumes_no_file;     /* only the index says that the path is free */
-    bool has_succession;      /* the history has the old row */
-    struct bytes prior;       /* for the intake log: the item of the old content, and the content */
-    char *content_path;       /* owns that field of the row; or NULL */
+    const char *source;     /* a path that no other job may change; or NULL */
+    bool is_awaited_source; /* another job waits to change that path */
+    bool is_replacing;      /* the old file at the path may go at any moment */
+    bool is_verifying;      /* the verifier reads a file for this job */
+    bool is_repair;         /* the old file does not become a kept version */
+    bool assumes_no_file;   /* only the index says that the path is free */
+    bool has_succession;    /* the history has the old row */
+    struct bytes prior;     /* for the intake log: the item of the old content, and the content */
+    char *content_path;     /* owns that field of the row; or NULL */
     bool is_woken;
     struct written written;
     struct message_result result;
@@ -520,6 +519,8 @@ void answers_work(struct backup *);
  * Before the old copy is destroyed. `is_moved`: the content may be the last copy of a present file.
  */
 enum outcome prior_keep_content(struct job *, bool is_moved, struct report *);
+/* After that, before an overwrite that is no PUT: wait until the prior is durable. */
+enum outcome prior_await_flush(struct job *, struct report *);
 void prior_note_aside(struct job *, const struct verification *);
 void prior_note_right(struct job *); /* the old file has the content in another form */
 /* Before a further attempt: a crash may have lost the item of the version in a versioned bucket. */

@@ -126,6 +126,12 @@ destination(const struct job *job)
     return job->content_path ? job->content_path : job->item.path;
 }
 
+static enum outcome
+await_round(void *job, struct report *report)
+{
+    return job_await_round(job, report);
+}
+
 struct change
 content_change(struct job *job, uint64_t stored_size)
 {
@@ -140,6 +146,8 @@ content_change(struct job *job, uint64_t stored_size)
         .as_of = row->seq,
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job),
+        .await_flush = job->fiber ? await_round : NULL, /* a logged change has no fiber */
+        .context = job,
         .only_creates = job->assumes_no_file && !job->item.copy.exists,
         .replaces_file = job->item.copy.exists,
         .has_parents = true,
@@ -483,8 +491,10 @@ copy_object(struct job *job, const struct item *other, struct report *report)
 static enum outcome
 link_file(struct job *job, const struct item *other, uint32_t mode, struct report *report)
 {
-    enum outcome outcome = verify_other(job, other, report);
+    enum outcome outcome = prior_await_flush(job, report);
 
+    if (outcome == DONE)
+        outcome = verify_other(job, other, report);
     if (outcome == DONE || (report->cause == CAUSE_PERMISSION_DENIED && !(mode & 0400)))
         outcome = job_change(job,
             (struct change){ .kind = LINK,

@@ -612,12 +612,9 @@ job_await_source(struct job *job, const char *path)
         ;
 }
 
-/* Change the place. Only a PUT flushes by itself before it replaces a file: see never_tears. */
 enum outcome
 job_change(struct job *job, struct change change, struct report *report)
 {
-    if (job->has_unflushed_prior && change.kind != PUT && job_await_round(job, report) != DONE)
-        return RETRY;
     change.seq = ++job->backup->number;
     change.etag = &job->written.etag;
     change.version_id = &job->written.version_id;

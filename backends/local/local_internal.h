@@ -99,11 +99,10 @@ struct backend {
     uint64_t notes_paid_ms;  /* limits the rate of notes */
     bool is_lost;            /* a flush failed: the handle is no longer trusted */
     struct report loss;
-    struct pool *pool;                       /* or NULL */
-    struct waiter *flushes;                  /* a lock */
-    uint64_t flushes_begun, last_good_flush; /* both count the flushes */
-    _Atomic int sync_error;                  /* errno of a failed sync, from any thread */
-    uint64_t root_changes, root_synced;      /* count possible new directories in the root */
+    struct pool *pool;                  /* or NULL */
+    struct waiter *flushes;             /* a lock */
+    _Atomic int sync_error;             /* errno of a failed sync, from any thread */
+    uint64_t root_changes, root_synced; /* count possible new directories in the root */
 
     uint64_t swept_ns,
         trash_ns;       /* wall clock: older trash is swept; of the last name in the trash */
@@ -251,9 +250,6 @@ void notes_drop_removed(struct backend *);
 void notes_give_up(struct backend *); /* until the next flush */
 
 enum outcome local_flush(struct backend *, struct fiber *, struct report *);
-/* Make a job's temporary file durable, in one flush with all earlier changes and with other jobs. */
-enum outcome local_flush_temporary(struct backend *, struct fiber *, const struct temporary *,
-    struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
 

@@ -64,28 +64,56 @@ has_target(const struct backend *self, const struct change *change)
     return true;
 }
 
-/*
- * Return true if the new file must be synced before it gets its name. No log has the content of a
- * durable PUT, so a power cut must leave the old or the new file there, too.
- */
+/* Return true if the written file must be durable before it gets its name. */
 static bool
 needs_sync(const struct backend *self, const struct upload *upload)
 {
     const struct change *change = &upload->change;
     const struct temporary *temporary = &upload->draft->temporary;
 
+    /* No log has the content of a durable PUT, so it must not tear the old file either. */
     if (temporary->is_elsewhere || change->is_durable)
         return has_target(self, change);
     return !temporary->is_unnamed &&
         temporary_needs_sync(self, temporary->parent->fd, name_of(change->path));
 }
 
-/* Give the written file its metadata, and sync it if necessary. */
+/*
+ * Let the caller's next flush cover the file. Hundreds of files may wait at once, each in another
+ * directory, so none of them holds a descriptor meanwhile.
+ */
+static enum outcome
+share_flush(struct backend *self, const struct change *change, struct temporary *temporary,
+    struct report *report)
+{
+    const int fd = temporary->fd;
+    struct report reopening;
+    enum outcome outcome, reopened;
+    char *path;
+
+    temporary->fd = -1;
+    if (disk->close(fd) != 0)
+        return local_failed(self, errno, "write", change->path, report);
+    path = memory_print("%s/%s", temporary->parent->path, temporary->name);
+    notes_add(self, view_of(path));
+    parent_release(&temporary->parent);
+    outcome = change->await_flush(change->context, report);
+
+    /* Even after a failure we need the directory, to remove the temporary file. */
+    reopened =
+        parent_open(self, path, true, &temporary->parent, outcome == DONE ? report : &reopening);
+    free(path);
+    return outcome == DONE ? reopened : outcome;
+}
+
+/* Give the written file its metadata, and make it durable if necessary. */
 static enum outcome
 finish_temporary(struct backend *self, const struct upload *upload, struct report *report)
 {
     const struct change *change = &upload->change;
-    const struct temporary *temporary = &upload->draft->temporary;
+    struct temporary *temporary = &upload->draft->temporary;
+    const bool needs_metadata =
+        change->attributes.length > 0 || temporary->is_elsewhere || change->is_durable;
 
     summing_fini(&upload->draft->summing);
     if (set_time(upload, change) != 0 ||
@@ -94,11 +122,11 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
         return local_failed(self, errno, "finish", change->path, report);
     if (!needs_sync(self, upload))
         return DONE;
-    if (self->never_tears && upload->place.fiber && self->pool)
-        return local_flush_temporary(self, upload->place.fiber, temporary, report);
-    return disk->sync(temporary->fd) == 0
-        ? DONE
-        : local_failed(self, errno, "finish", change->path, report);
+    if (change->await_flush)
+        return share_flush(self, change, temporary, report);
+    if ((needs_metadata ? disk->sync(temporary->fd) : disk->datasync(temporary->fd)) != 0)
+        return local_failed(self, errno, "finish", change->path, report);
+    return DONE;
 }
 
 static enum outcome

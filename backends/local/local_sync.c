@@ -228,44 +228,28 @@ run_sync(struct backend *self, struct fiber *fiber, struct open_file *take_files
 
 /*
  * Sync the changes, if any. Flushes take turns: the place is not clean until the running flush has
- * succeeded. A flush that begins while we wait covers our changes, too, so all waiting jobs share it.
+ * succeeded.
  */
 enum outcome
 local_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
-    const uint64_t wanted = self->flushes_begun + 1;
     struct waiter waiter = { .pool = self->pool, .fiber = fiber };
     enum outcome outcome =
         pool_lock(&self->flushes, &waiter) ? check_syncs(self, report) : report_cancelled(report);
 
-    if (outcome == DONE && self->last_good_flush < wanted && (self->notes || self->lacks_notes)) {
+    if (outcome == DONE && (self->notes || self->lacks_notes)) {
         struct open_file *const notes = self->notes;
 
         if (self->has_lent)
             parents_forget(self); /* restore the modes before the sync */
         self->notes = NULL;       /* a change during the sync needs the next flush */
         self->lacks_notes = false;
-        self->flushes_begun++;
         outcome = run_sync(self, fiber, notes, report);
-        if (outcome == DONE)
-            self->last_good_flush = self->flushes_begun;
-        else
+        if (outcome != DONE)
             notes_give_up(self);
     }
     pool_unlock(&self->flushes, &waiter);
     return outcome;
-}
-
-enum outcome
-local_flush_temporary(struct backend *self, struct fiber *fiber, const struct temporary *temporary,
-    struct report *report)
-{
-    char *path = memory_print("%s/%s", temporary->parent->path, temporary->name);
-
-    notes_add(self, view_of(path));
-    free(path);
-    pool_wait(&(struct waiter){ .pool = self->pool, .fiber = fiber }, 0); /* let other jobs join */
-    return local_flush(self, fiber, report);
 }
 
 static bool

@@ -236,8 +236,10 @@ make_prior(struct job *job, struct keeping *keeping, struct report *report)
 
 /*
  * Make the copy a durable prior. Only a renamed file must also wait for the item. A removed version
- * just moves, which needs neither a flush nor, without hard links, space for a copy. The PUT of an
- * overwrite has a flush of its own before it replaces the file, and that covers the prior, too.
+ * just moves, which needs neither a flush nor, without hard links, space for a copy.
+ *
+ * An overwrite does not wait here. Its PUT waits for a round before it replaces the file, and that
+ * one flush covers the prior and the new file. Any other way must call prior_await_flush().
  */
 static enum outcome
 keep_as_file(struct job *job, const struct item *old, bool is_moved, struct report *report)
@@ -258,10 +260,17 @@ keep_as_file(struct job *job, const struct item *old, bool is_moved, struct repo
         self->rounds.emptied = self->rounds.sealed + 1;
     if (is_moved)
         return job_await_flush(job, true, report);
-    if (backup_is_bucket(self) || (moves && keeping.is_new))
+    if (backup_is_bucket(self) || (moves && keeping.is_new) || is_overwrite)
         return DONE;
-    job->has_unflushed_prior = is_overwrite;
-    return is_overwrite ? DONE : job_await_round(job, report);
+    return job_await_round(job, report);
+}
+
+enum outcome
+prior_await_flush(struct job *job, struct report *report)
+{
+    const bool may_have_prior = job->item.copy.exists && !backup_is_volatile(job->backup);
+
+    return may_have_prior && !backup_is_bucket(job->backup) ? job_await_round(job, report) : DONE;
 }
 
 static bool
