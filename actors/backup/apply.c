@@ -636,6 +636,8 @@ apply_is_simple(struct job *job)
     if (row->kind != MKDIR &&
         (inspect_look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
         return false;
+    if (here.occupant.kind == A_FILE && !occupant_looks_like(&here.occupant, &job->old.copy))
+        return false; /* the file must be identified, because it may be a version */
     return row->kind == REMOVE || check_parents(job, &ignored) == DONE;
 }
 
