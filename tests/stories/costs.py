@@ -83,6 +83,14 @@ def make_files(directory, count):
             file.write(os.urandom(100))
 
 
+def set_time(service, key, seconds):
+    """Upload an object again with another modification time. Its ETag stays the same."""
+    path = "/%s/%s" % (service.bucket, key)
+    _, headers, body = service.ask("GET", path)
+    metadata = {name.lower(): value for name, value in headers.items() if name.lower().startswith("x-amz-meta-")}
+    same(service.ask("PUT", path, body=body, **{**metadata, "x-amz-meta-mtime": str(seconds)})[0], 200)
+
+
 def each_second(act, count):
     began = time.monotonic()
     for number in range(count):

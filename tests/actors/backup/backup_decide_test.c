@@ -194,6 +194,26 @@ only_a_repeated_row_is_done_at_once(void)
 }
 
 static void
+only_an_unchanged_object_is_left_to_the_scan(void)
+{
+    enum { UNCHANGED = FIRST_PASS | SAME_CONTENT | SAME_ETAG };
+    static const struct example rows[] = {
+        { UNCHANGED, true, "the manifest has the same row" },
+        { UNCHANGED & ~SAME_CONTENT, false, "other content" },
+        { UNCHANGED & ~SAME_ETAG, false, "the listing could not verify the copy" },
+        { UNCHANGED & ~PASS_HAS_ROW, false, "no scan follows" },
+        { UNCHANGED | NEW_MODE, false, "another mode" },
+        { UNCHANGED | ANNOUNCED, false, "an unfinished row" },
+        { UNCHANGED | FOR_REPAIR, false, "the scan has found a fault" },
+        { UNCHANGED | EXCLUDED, false, "a new rule" },
+        { UNCHANGED | TOMBSTONE, false, "a removal" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(row_is_left_to_scan(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
+}
+
+static void
 a_file_is_hashed_if_the_hash_matters(void)
 {
     static const struct example rows[] = {
@@ -421,6 +441,8 @@ static const struct test tests[] = {
     { "only a new change of a client is no comparison",
         only_a_new_change_of_a_client_is_no_comparison },
     { "only a repeated row is done at once", only_a_repeated_row_is_done_at_once },
+    { "only an unchanged object is left to the scan",
+        only_an_unchanged_object_is_left_to_the_scan },
     { "a file is hashed if the hash matters", a_file_is_hashed_if_the_hash_matters },
     { "a comparison destroys only files that the backup can explain",
         a_comparison_destroys_only_files_that_the_backup_can_explain },

@@ -12,6 +12,7 @@ import time
 import paths  # noqa: F401
 from cluster_failures_story import restart_etcd
 from cluster_support import NAMES, Load, with_bucket
+from costs import set_time
 from health_support import ends_ok, expect, poll, problems
 from s3_story import content, objects
 from support import has, main, replace, same, until
@@ -94,6 +95,27 @@ def late_requests(rig, service, proxies):
     same(late[".knarr-place"]()[0], 200)  # only now, because a replaced marker also causes a check of the manifest
     until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader repairs the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
+
+
+def late_time(rig, service, proxies):
+    """A late request that changes only the time leaves the ETag as it is. But the listing shows a new upload."""
+    def has_wrong_time():
+        headers = service.ask("HEAD", "/%s/%s" % (service.bucket, key))[1]
+        return any(name.lower() == "x-amz-meta-mtime" and value == "1" for name, value in headers.items())
+
+    key = "openviking/default/resources/f0"
+    for number in range(100):
+        rig.write("f%d" % number, b"text")
+    old = await_bucket(rig)
+    time.sleep(5)  # the scan also looks up the uploads of the old leader's last seconds
+    rig.stop(old)
+    rig.start_node(old)
+    leader = await_bucket(rig)
+    proxies[leader].count()
+    set_time(service, key, 1)
+    until(lambda: not has_wrong_time(), "the leader repairs the time")
+    lookups = [request for request in proxies[leader].count() if request.startswith("HEAD") and "/resources/f" in request]
+    same(lookups, ["HEAD /%s/%s" % (service.bucket, key)])
 
 
 def promote_after_loss_of_etcd(rig):
@@ -225,6 +247,7 @@ if __name__ == "__main__":
           ("a bucket that is down for all nodes is no fault of a standby", with_bucket(down_for_all)),
           ("each node adds the same bucket, and another keep_days is a problem", with_bucket(added_on_each_node)),
           ("the new leader repairs a late removal, file, segment and marker", with_bucket(late_requests, takeover_scan_s=40)),
+          ("the scan after a failover looks up only the objects with a later upload", with_bucket(late_time, takeover_scan_s=30)),
           ("after a promotion, a removed file that the manifest only announces is not lost", with_bucket(promoted_with_an_upload)),
           ("promotions under load lose no file in the bucket", with_bucket(promoted_under_load)),
           ("a failover with 20,000 files and 50 pending removals needs at most 500 requests", with_bucket(failover))])

@@ -6,10 +6,11 @@ import signal
 import time
 
 import paths  # noqa: F401
-from costs import WRITES, Knarr, Meter, each_second, make_files
+from costs import WRITES, Knarr, Meter, each_second, make_files, set_time
 from s3_endpoint import Endpoint
+from s3_story import content, objects, store
 from services import Ceph
-from support import Site, main, same, until
+from support import Site, has, main, same, until
 from versions_s3_story import VERSIONING, set_up
 
 
@@ -68,8 +69,55 @@ def fill_and_rest(knarr, meter):
     at_most(meter.bill(knarr.restart), 50, "a restart")
     knarr.stop()
     at_most(meter.bill(knarr.restore), 1200, "a recovery")
-    downloads = [request.path for request in meter.bill(knarr.start).about("file") if request.downloaded]
+    start = meter.bill(knarr.start)
+    at_most(start.about("file"), 50, "the start after a recovery")
+    downloads = [request.path for request in start.about("file") if request.downloaded]
     same([path for path in downloads if "?versioning" not in path], [], "the start after a recovery")
+
+
+def renamed_directory(knarr, meter):
+    make_files(knarr.site.path("tree"), 100)
+    knarr.load(knarr.site.path("tree"))
+    meter.bill(knarr.start)
+    bill = meter.bill(lambda: knarr.site.knarr("mv", "tree", "moved", "--wait")).about("file")
+    same(len(bill.of("COPY")), 100, str(bill))
+    at_most(bill, 4 * 100 + 8 * 11, "100 files in 11 directories")
+    same(bill.downloaded(), 0)
+
+
+def changed_after_recovery(knarr, meter):
+    """The comparison looks up no object, so only the scan after it can see these changes."""
+    top = knarr.item["s3"]["prefix"] + "/default/resources/"
+    knarr.start()
+    for name in "removed", "replaced":
+        knarr.site.write(name, "right", "--wait")
+    knarr.stop()
+    knarr.restore()
+    same(meter.target.ask("DELETE", "/%s/%sremoved" % (meter.bucket, top))[0], 204)
+    same(meter.target.ask("PUT", "/%s/%sreplaced" % (meter.bucket, top), body=b"wrong")[0], 200)
+    knarr.start()
+    until(lambda: "removed" in objects(meter.target, top) and content(meter.target, "replaced", top) == b"right", "the repair")
+    same(content(meter.target, "removed", top), b"right")
+
+
+def scanned_primary(site):
+    def lookups(code=0):
+        return meter.bill(lambda: site.knarr("verify", code=code), 0).about("file").of("HEAD")
+
+    with Ceph() as service, Meter(service) as meter:
+        site.configure([], agfs={"backend": "s3", "s3": store(meter)["s3"]})
+        site.start()
+        make_files(site.path("tree"), 100)
+        site.knarr("put", "-r", site.path("tree"), "tree")
+        at_most(lookups(), 20, "a scan of new files")
+        site.knarr("mv", "tree", "moved")
+        lookups()  # learns the ETags of the copies
+        at_most(lookups(), 20, "the second scan after a rename")
+
+        time.sleep(2)  # a listing has whole seconds
+        set_time(service, "openviking/default/resources/moved/d0/f0", 1)
+        for _ in range(2):
+            has(site.knarr("verify", code=1), "moved/d0/f0")
 
 
 def metered(story, **settings):
@@ -110,6 +158,9 @@ stories = [
     ("steady writes share their segments, and end in a recovery point", metered(steady_writes)),
     ("a file that keeps failing costs no segment", metered(failing_file)),
     ("a fill and a recovery cost about a request for each file, and rest costs only the marker", metered(fill_and_rest)),
+    ("a renamed directory costs one copy for each file", metered(renamed_directory)),
+    ("the start after a recovery repairs a removed and a replaced object", metered(changed_after_recovery)),
+    ("the scan of a primary looks up no unchanged object, but sees a new time", scanned_primary),
 ]
 
 if __name__ == "__main__":
