@@ -1,9 +1,7 @@
 -- The load of wrk on an HTTP server:
 --
 --     wrk ... -s bench/http.lua URL get
---     wrk ... -s bench/http.lua URL put DIRECTORY/PREFIX    new files of 1 KiB, over WebDAV
---     wrk ... -s bench/http.lua URL write URI/PREFIX        the same, with JSON
---     wrk ... -s bench/http.lua URL signed-put FILE         the same, over S3
+--     wrk ... -s bench/http.lua URL signed-put FILE         new files of 1 KiB, over S3
 --     wrk ... -s bench/http.lua URL signed-get FILE         the signed requests in turn, again and again
 --
 -- Thread N reads FILE.N.  A line is the head of one request, with tabs for its line ends.
@@ -22,20 +20,7 @@ function init(arguments)
     local body = string.rep("0123456789abcde\n", 64)
     local count = 0
 
-    if method == "put" then
-        request = function()
-            count = count + 1
-            return wrk.format("PUT", prefix .. number .. "-" .. count, nil, body)
-        end
-    elseif method == "write" then
-        local headers = { ["Content-Type"] = "application/json" }
-        local content = '","mode":"create","content":"' .. body:gsub("\n", "\\n") .. '"}'
-        request = function()
-            count = count + 1
-            return wrk.format("POST", "/api/v1/content/write", headers,
-                '{"uri":"' .. prefix .. number .. "-" .. count .. content)
-        end
-    elseif method == "signed-put" then
+    if method == "signed-put" then
         local heads = assert(io.open(prefix .. "." .. number))
         request = function()
             local head = assert(heads:read(), "too few signed requests")

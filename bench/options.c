@@ -1,4 +1,4 @@
-#include "bench/baseline.h"
+#include "bench/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,12 +23,12 @@ set(struct options *options, const char *name, const char *value)
         options->piece = strtoull(value, NULL, 10);
     else if (strcmp(name, "--copies") == 0)
         options->copies = (unsigned) strtoul(value, NULL, 10);
-    else if (strcmp(name, "--batch") == 0)
-        options->batch = (unsigned) strtoul(value, NULL, 10);
     else if (strcmp(name, "--files") == 0)
         options->files = strtoull(value, NULL, 10);
-    else if (strcmp(name, "--unsynced") == 0)
-        options->unsynced = strcmp(value, "yes") == 0;
+    else if (strcmp(name, "--drains") == 0)
+        options->drains = strcmp(value, "yes") == 0;
+    else if (strcmp(name, "--watch") == 0)
+        options->watch = value;
     else if (strcmp(name, "--tag") == 0)
         options->tag = value;
     else {
@@ -45,7 +45,6 @@ options_parse(struct options *options, int argc, char **argv)
         .place = ".",
         .size = 1024,
         .copies = 1,
-        .batch = 1,
         .tag = "t",
     };
     for (int i = 0; i + 1 < argc; i += 2)

@@ -1,4 +1,4 @@
-"""Row x finds work that grows faster than the number of files."""
+"""Finds work that grows faster than the number of files."""
 
 import os
 import resource
@@ -63,12 +63,12 @@ def costs_of(system, count):
     return costs
 
 
-def row_x():
+def growth():
     """only on request, only knarr: how the CPU time grows with 4 times as many files"""
     sizes = [scaled(count) for count in (5000, 20000, 80000)]
     with without_flushes():
         runs = [costs_of(SYSTEMS[0], count) for count in sizes]
-    line('x CPU ms (growth; 4 is linear)', [f'{count:,}' for count in sizes])
+    line('CPU ms (growth; 4 is linear)', [f'{count:,}' for count in sizes])
     for title in runs[0]:
         times = [costs[title] for costs in runs]
-        line('x ' + title, [number(times[0]), *(f'{number(b)} ({b / a:.1f})' for a, b in zip(times, times[1:]))])
+        line(title, [number(times[0]), *(f'{number(b)} ({b / a:.1f})' for a, b in zip(times, times[1:]))])

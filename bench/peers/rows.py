@@ -1,6 +1,7 @@
-"""The workloads.  Each function row_x measures the rows with the letter x."""
+"""The workloads.  The functions in WORKLOADS, at the end, each measure some rows of the table."""
 
 import base64
+import collections
 import hashlib
 import os
 import re
@@ -31,24 +32,43 @@ def puts(title, systems, size, clients, count, rounds=None, seconds=1):
     turns(title, systems, measure, rounds)
 
 
-def row_a():
-    """1 KiB PUT: answered, and (row b) until the replica has all and the disk is synced"""
-    puts('a,b 1 KiB x1', but('syncthing', 'lsyncd'), KIB, 1, 5000)
-    puts('a,b 1 KiB x16', but('syncthing', 'lsyncd'), KIB, 16, 20000)
+def small_puts():
+    """1 KiB PUT: answered, and until the replica has all and the disk is synced"""
+    puts('PUT 1 KiB x1', but('syncthing', 'lsyncd'), KIB, 1, 5000)
+    puts('PUT 1 KiB x16', but('syncthing', 'lsyncd'), KIB, 16, 20000)
 
 
-def row_c():
+def overwrites():
+    """1 KiB PUT to new keys, and then to the same keys again; knarr in async and in sync mode"""
+    def copied(system, **options):
+        """Return the PUTs, and their rate up to a synced replica."""
+        put = checked(system.put(clients=clients, **options))
+        return put, put['n'] / (put['seconds'] + system.catch_up() + sync())
+
+    def measure(system, turn):
+        prefix = f'overwrite-{clients}-{turn}'
+        new, new_rate = copied(system, prefix=prefix, count=scaled(20000), seconds=1)
+        again, rate = copied(system, prefix=prefix, count=new['n'], seconds=20)
+        answered = {'answered files/s': again['n'] / again['seconds']}
+        if not system.name.startswith('knarr'):  # no peer tells when its replica has an overwrite
+            return answered
+        return {**answered, 'copied files/s': rate, 'copied, share of new': rate / new_rate}
+    for clients in 1, 16:
+        turns(f'overwrite x{clients}', servers(sync_mode=True), measure)
+
+
+def copy_delay():
     """time from the answer to the visible copy, with pauses between the writes"""
     def measure(system, turn):
         result = checked(system.put(prefix=f'lag-{turn}', count=scaled(200), seconds=.8, lag=1))
         return {'p50 ms': result['p50'], 'worst ms': result['p99']}
-    turns('c answer to copy', but('raw'), measure)
+    turns('answer to copy', but('raw'), measure)
 
 
-def row_d():
+def larger_puts():
     """64 KiB, 1 MiB and 4 MiB PUT, 4 clients"""
     for title, size, count in ('64 KiB', 64 * KIB, 1500), ('1 MiB', MIB, 128), ('4 MiB', 4 * MIB, 32):
-        puts(f'd {title} x4', but('syncthing', 'lsyncd', 'knarr-w'), size, 4, count, rounds=2)
+        puts(f'PUT {title} x4', but('syncthing', 'lsyncd', 'knarr-w'), size, 4, count, rounds=2)
 
 
 def upload_in_parts(system, bodies, parts):
@@ -73,7 +93,7 @@ def upload_in_parts(system, bodies, parts):
     return sent
 
 
-def row_e():
+def one_gigabyte():
     """1 GiB in parts of 16 MiB, 4 at once; down in one GET"""
     part, parts = 16 * MIB, scaled(64)
     bodies = [bytearray(os.urandom(part)) for _ in range(4)]
@@ -93,7 +113,7 @@ def row_e():
         return {'answered MiB/s': mib / (answered - start), 'Complete ms': 1e3 * (answered - sent),
                 'copied MiB/s': mib / whole, 'up CPU s': up_cpu,
                 'down MiB/s': mib / down['seconds'], 'down CPU s': system.cpu() - cpu}
-    turns(f'e {mib:.0f} MiB', but('syncthing', 'lsyncd', 'knarr-w'), measure, 1)
+    turns(f'PUT {mib:.0f} MiB', but('syncthing', 'lsyncd', 'knarr-w'), measure, 1)
 
 
 def fill_one(system, shape, count):
@@ -115,8 +135,8 @@ def fill(shape):
     return [system for system in servers() if shape in system.fills]
 
 
-def row_f():
-    """GET of 1 KiB; warm: 2,000 objects that were just read; cold: each object once, after a drop of all caches"""
+def small_gets():
+    """GET of 1 KiB; wide: 20,000 objects in the page cache; warm: 2,000 that were just read; cold: after a drop of all caches"""
     def get(system, ring, **options):
         ring = min(ring, system.fills['flat']['n'])
         return checked(load('get', port=system.port, bucket=system.filled, prefix='flat',
@@ -128,6 +148,11 @@ def row_f():
         return {'files/s': result['n'] / result['seconds'], 'p99 ms': result['p99'],
                 'CPU ms each': 1e3 * (system.cpu() - cpu) / result['n']}
 
+    def wide(system, turn):  # each turn goes on where the last one has ended
+        result = measure(system, 20000, first=asked[system])
+        asked[system] += round(result['files/s'])
+        return result
+
     def warm(system, turn):  # more objects than knarr's gateway keeps in its own memory
         get(system, 2000, clients=16, seconds=20)
         return measure(system, 2000, count=100000)
@@ -135,10 +160,10 @@ def row_f():
     def cold(system, turn):
         drop_caches(system.tree())
         return measure(system, 20000)
-    systems = fill('flat')
-    for state in warm, cold:
+    systems, asked = fill('flat'), collections.Counter()
+    for state in wide, warm, cold:
         for clients in 1, 16:
-            turns(f'f GET 1 KiB {state.__name__} x{clients}', systems, state)
+            turns(f'GET 1 KiB {state.__name__} x{clients}', systems, state)
 
 
 def list_all(shape, system, turn):
@@ -183,16 +208,16 @@ def delete(system, turn):
     return {'x16 files/s': one['n'] / one['seconds'], 'DeleteObjects files/s': rate}
 
 
-def row_g():
+def list_and_delete():
     """LIST of 50,000 keys, flat and nested; DELETE"""
     for shape in 'flat', 'nested':
         systems = fill(shape)
-        turns(f'g LIST {shape}', systems, partial(list_all, shape), 2)
-    turns('g LIST a dozen keys by prefix', systems, list_by_prefix)
-    turns('g DELETE', systems, delete, 1)
+        turns(f'LIST {shape}', systems, partial(list_all, shape), 2)
+    turns('LIST a dozen keys by prefix', systems, list_by_prefix)
+    turns('DELETE', systems, delete, 1)
 
 
-def row_h():
+def catch_up():
     """the replica misses 10,000 files; time from its return until it has all"""
     def measure(system, turn):
         keys = dict(bucket='outage', prefix='h')
@@ -216,10 +241,10 @@ def row_h():
         if copy['errors']:
             system.stop()  # its backlog would disturb the others
         return {'files/s': copy['n'] / seconds, 'CPU ms each': 1e3 * cpu / max(1, copy['n'])}
-    turns('h catch-up', but('raw'), measure, 1)
+    turns('catch-up', but('raw'), measure, 1)
 
 
-def row_n():
+def busy_neighbour():
     """one PUT of 256 KiB after another program has written 256 MiB to the same disk without a sync"""
     def written():
         device = os.stat(DISK).st_dev
@@ -236,10 +261,10 @@ def row_n():
         flushed = written() - before
         os.remove(DISK + '/neighbour')
         return {'alone ms': alone['p50'], 'beside ms': beside['p50'], 'MiB flushed': flushed}
-    turns('n PUT and a neighbour', servers('knarr-w'), measure, 2)
+    turns('PUT and a neighbour', servers('knarr-w'), measure, 2)
 
 
-def row_s():
+def syncs():
     """calls that sync, for each of 20 PUTs of one client, in all processes (needs strace)"""
     def measure(system, turn):
         trace, pids = f'{WORK}/{system.name}.trace', [f'-p{pid}' for pid in system.tree()]
@@ -252,6 +277,10 @@ def row_s():
                 tracer.terminate()
         return {'each PUT': len(re.findall(r'\b(?:fsync|fdatasync|syncfs|msync)\(|O_D?SYNC', read(trace))) / count}
     if shutil.which('strace'):
-        turns('s syncs', servers(), measure, 1)
+        turns('syncs', servers(), measure, 1)
     else:
-        print('s: left out, needs strace')
+        print('syncs: left out, needs strace')
+
+
+WORKLOADS = (small_puts, overwrites, copy_delay, larger_puts, one_gigabyte, small_gets, list_and_delete, busy_neighbour, syncs,
+             catch_up)

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from machine import ACCESS, DISK, KIB, OPTIONS, SECRET, WORK, listens, load, read, run, until, write
+from machine import ACCESS, DISK, KIB, OPTIONS, SECRET, WORK, clock, listens, load, read, run, until, write
 from s3 import S3, element
 
 SYSTEMS = []  # that have started
@@ -76,6 +76,11 @@ class System:
     def wait(self, bucket='copied', **options):
         return load('wait', bucket=bucket, **self.replica(bucket), **options)
 
+    def catch_up(self):
+        """Wait until the replica has all changes, and return the seconds. A peer cannot tell, so it gets a second."""
+        time.sleep(1)
+        return 1
+
     def fill(self, prefix, count, nested):
         return self.put(self.filled, prefix=prefix, count=count, nested=nested, clients=32,
                         seconds=OPTIONS.fill_limit)
@@ -106,7 +111,7 @@ class Raw(System):
 
 
 class Knarr(System):
-    needs, note = ('knarrd', 'knarr'), 'async, one local backup'
+    needs, note, mode = ('knarrd', 'knarr'), 'async, one local backup', {'sync_type': 'async'}
 
     def configure(self, item, **settings):
         write(self.home + '/ov.conf', json.dumps({
@@ -115,7 +120,7 @@ class Knarr(System):
                 {'access_key': ACCESS, 'secret_key': SECRET, 'buckets': ['*']}]},
             'storage': {'workspace': self.home + '/data', 'agfs': {
                 'backend': 'local', 'knarr': settings,
-                'backups': {'sync_type': 'async', 'items': [item]}}}}))
+                'backups': {**self.mode, 'items': [item]}}}}))
 
     def backup(self):
         return {'name': 'copy', 'backend': 'local', 'local': {'local_dir': self.home + '/copy'}}
@@ -128,6 +133,11 @@ class Knarr(System):
     def copy_of(self, bucket):
         return f'{self.home}/copy/default/buckets/{bucket}'
 
+    def catch_up(self):
+        start = clock()
+        run('knarr', '--config', self.home + '/ov.conf', 'wait')
+        return clock() - start
+
     def replica_down(self):  # the disk refuses every write, until knarr's own probe finds it healthy
         os.makedirs(self.copy_of('outage') + '/h', exist_ok=True)
         self.frozen = [self.home + '/copy', self.copy_of('outage') + '/h']
@@ -135,6 +145,10 @@ class Knarr(System):
 
     def replica_up(self):
         run('chattr', '-i', *self.frozen)
+
+
+class KnarrSync(Knarr):
+    note, mode = 'sync, one local backup; only for overwrites', {'sync_type': 'sync', 'write_ack_count': 1}
 
 
 class KnarrWorker(Knarr):
@@ -202,7 +216,7 @@ class Minio(System):
 
 class Seaweed(System):
     needs, filled = ('weed',), 'filled'
-    note = 'weed server and filer.backup into a directory; fs.configure -fsync (see row s: 4.18 ignores it)'
+    note = 'weed server and filer.backup into a directory; fs.configure -fsync (4.18 ignores it: see the syncs)'
 
     def start(self):
         home, port = self.home, self.port
@@ -342,13 +356,13 @@ class Syncthing(Watcher):
             until(lambda: listens(self.port + i))
 
 
-KINDS = {'knarr': Knarr, 'knarr-w': KnarrWorker, 'minio': Minio, 'seaweed': Seaweed,
+KINDS = {'knarr': Knarr, 'knarr-w': KnarrWorker, 'knarr-s': KnarrSync, 'minio': Minio, 'seaweed': Seaweed,
          'garage': Garage, 'syncthing': Syncthing, 'lsyncd': Lsyncd, 'raw': Raw}
 
 
-def servers(*excepted):
-    return [system for system in but(*excepted) if system.is_s3]
+def servers(*excepted, sync_mode=False):
+    return [system for system in but(*excepted, sync_mode=sync_mode) if system.is_s3]
 
 
-def but(*names):
-    return [system for system in SYSTEMS if system.name not in names]
+def but(*names, sync_mode=False):
+    return [system for system in SYSTEMS if system.name not in names and (sync_mode or system.name != 'knarr-s')]

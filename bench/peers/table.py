@@ -9,7 +9,7 @@ import subprocess
 from machine import OPTIONS, Failed, is_late, sync, write
 from systems import SYSTEMS
 
-RIVALS = 'minio', 'garage'  # the peers that sync before they answer: see row s
+RIVALS = 'minio', 'garage'  # the peers that sync before they answer: see the row of the syncs
 RESULTS = {}  # title: {system: [a value for each round]}
 LOST = []
 
@@ -19,7 +19,7 @@ def number(value):
 
 
 def show(title, values):
-    """A cell: the median, and knarr's lead over it.  Rates end in /s; all else is better when less."""
+    """A cell: the median, and knarr's lead over it.  Rates and shares are better when higher, and all else when lower."""
     RESULTS[title] = values
     middle = {name: statistics.median(rounds) for name, rounds in values.items()}
     cells = []
@@ -27,7 +27,7 @@ def show(title, values):
         ours, theirs = middle.get('knarr'), middle.get(system.name)
         cell = '-' if theirs is None else number(theirs)
         if ours and theirs and system.name != 'knarr':
-            lead = ours / theirs if title.endswith('/s') else theirs / ours
+            lead = ours / theirs if title.endswith(('/s', 'share of new')) else theirs / ours
             cell += f' ({number(lead)})'
             if lead < 1 and system.name in RIVALS:
                 LOST.append(f'{title}: {number(lead)} of {system.name}')

@@ -1,19 +1,15 @@
-"""N1 to N4: three nodes and three members of etcd, with their default settings."""
+"""Three nodes and three members of etcd, with their default settings. The pages on clusters and on scale quote these rows."""
 
 import contextlib
 import json
 import os
-import shutil
-import statistics
 import subprocess
 import sys
 import threading
 import time
 
-from suite.backups import seconds_of
-from suite.catalog import ROOT
-from suite.pairs import Row, interleave, number, row
-from suite.server import Server
+from suite.pairs import Row, seconds_of
+from suite.server import ROOT, Server
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), '../../packaging/examples/cluster'))
 from one_machine import NAMES, Cluster  # noqa: E402
@@ -54,38 +50,6 @@ class Nodes(Cluster):
             time.sleep(0.05)
 
 
-@contextlib.contextmanager
-def with_two_workers(bench):
-    """Over tcp with CURVE, like the nodes."""
-    place, programs = bench.image.directory(bench.unique('workers')), os.path.join(bench.programs.build, 'bin')
-    endpoint, keys = 'tcp://127.0.0.1:19399', os.path.join(place, 'keys')
-    os.mkdir(keys)
-    for name in 'server', 'b', 'c':
-        subprocess.run([f'{programs}/knarr', 'access', 'keygen', f'{keys}/{name}'], check=True, capture_output=True)
-    with contextlib.ExitStack() as stack:
-        for name in 'bc':
-            with open(f'{place}/{name}.conf', 'w') as out:
-                json.dump({'server': endpoint, 'key': f'{keys}/{name}', 'server_key': f'{keys}/server', 'log_level': 'error',
-                           'backup': {'name': name, 'keep_days': 0, 'backend': 'local', 'local': {'local_dir': f'{place}/{name}'}}}, out)
-            worker = subprocess.Popen([f'{programs}/knarr-worker', '--config', out.name], stdout=subprocess.DEVNULL)
-            stack.callback(stack.enter_context(worker).kill)
-        yield stack.enter_context(Server(
-            bench.programs, place, backups=0, sync={'sync_type': 'sync'},
-            knarr={'worker_endpoint': endpoint, 'worker_curve_dir': keys},
-            items=[{'name': name, 'backend': 'remote'} for name in 'bc']))
-
-
-def n1(bench):
-    def writes(server, threads):
-        return lambda _: server.load('write', bench.unique('n1'), threads=threads, seconds=bench.seconds)
-
-    with Nodes(bench) as nodes, with_two_workers(bench) as base:
-        for threads in 1, 32:
-            results = interleave(bench.pairs, bench.image.quiesce, writes(nodes.client, threads), writes(base, threads))
-            yield row('N1', f'write 1 KiB, {threads} client{"s" * (threads > 1)}, cluster ÷ a server that waits for two workers',
-                      results, number('rate'), 0.9)
-
-
 def lose_leader(bench, nodes, with_etcd):
     """The seconds until the next write, and until the old leader is complete again."""
     old = nodes.whole()
@@ -111,9 +75,9 @@ def switch(nodes):
     return max(times)
 
 
-def n2(bench):
-    def seconds(what, values, target):
-        return Row('N2', f'{files:,} files, {what}', values, target, at_most=True, unit=' s', ours=statistics.median(values))
+def measure_failover(bench):
+    def seconds(what, values):
+        return Row(f'{files:,} files, {what}', values, unit=' s')
 
     with Nodes(bench) as nodes:
         for files in 1000, bench.many(1_000_000):
@@ -122,10 +86,10 @@ def n2(bench):
             bench.image.quiesce()
             for what, with_etcd in ('the leader', False), ('the leader and its member of etcd', True):
                 pauses, returns = zip(*(lose_leader(bench, nodes, with_etcd) for _ in range(bench.rounds(7))))
-                yield seconds(f'from the death of {what} to the next write', pauses, 4)
-                yield seconds('the longest of these', [max(pauses)], 5)
-            yield seconds('a node returns after 1,000 changes, until it is complete', returns, 10)
-            yield seconds('the longest write during `cluster switch`', [switch(nodes) for _ in range(bench.rounds(7))], 1)
+                yield seconds(f'from the death of {what} to the next write', pauses)
+                yield seconds('the longest of these', [max(pauses)])
+            yield seconds('a node returns after 1,000 changes, until it is complete', returns)
+            yield seconds('the longest write during `cluster switch`', [switch(nodes) for _ in range(bench.rounds(7))])
 
 
 class Neighbour(Nodes):
@@ -158,64 +122,19 @@ def etcd_load(nodes, seconds):
     return 100 * used / took, (sum(map(nodes.etcd_requests, NAMES)) - requests) / took
 
 
-def n3(bench):
-    def measure(what):
+def measure_etcd(bench):
+    def rows(what):
         time.sleep(3)  # the leases of stopped nodes end, and new nodes begin to watch
         percents, requests = zip(*(etcd_load(nodes, 10) for _ in range(bench.rounds(3))))
         for name, values, unit in ('processor time', percents, ' % of a core'), ('requests', requests, '/s'):
-            yield Row('N3', f'{name} of etcd, {what}', values, None, unit=unit, ours=statistics.median(values))
+            yield Row(f'{name} of etcd, {what}', values, unit=unit)
 
     with Nodes(bench) as nodes:
-        yield from measure('1 idle cluster')
+        yield from rows('1 idle cluster')
         with contextlib.ExitStack() as stack:
             for index in range(1, 10):
                 stack.enter_context(Neighbour(bench, nodes, index))
-            yield from measure('10 idle clusters')
+            yield from rows('10 idle clusters')
         for name in NAMES:
             nodes.stop(name)
-        yield from measure('no cluster')
-
-
-def pause_beside_upload(bench, nodes, source, share):
-    """The longest write, if the leader dies when the standbys have this share of an upload. None: no death."""
-    def has_arrived():
-        sizes = []
-        for name in set(NAMES) - {old}:
-            with contextlib.suppress(FileNotFoundError):
-                sizes += [entry.stat().st_size for entry in os.scandir(nodes.path(name, 'data/viking/.knarr-partial'))]
-        return max(sizes, default=0) >= share * os.path.getsize(source)
-
-    def write():
-        while upload.is_alive():
-            times.append(seconds_of(nodes.write))
-            time.sleep(0.02)
-
-    old, name, times = nodes.whole(), ROOT + bench.unique('large'), []
-    upload, writer = threading.Thread(target=nodes.command, args=('put', source, name)), threading.Thread(target=write)
-    upload.start()
-    writer.start()
-    while share is not None and upload.is_alive() and not has_arrived():
-        time.sleep(0.005)
-    if share is not None:
-        nodes.stop(old)
-    writer.join()
-    if share is not None:
-        nodes.start_node(old)
-    nodes.whole()
-    assert nodes.command('stat', name).returncode == 0, 'the command repeats the upload at the next leader'
-    nodes.command('rm', name)
-    for node in NAMES:
-        shutil.rmtree(nodes.path(node, 'data/viking/.knarr-partial'), ignore_errors=True)
-    return max(times)
-
-
-def n4(bench):
-    with Nodes(bench) as nodes:
-        source = nodes.path('source')
-        with open(source, 'wb') as out:
-            for _ in range(bench.many(1024)):
-                out.write(os.urandom(1 << 20))
-        for what, share in ('', None), (', if the leader dies half way', 0.5), (', if the leader dies at the end', 1):
-            pauses = [pause_beside_upload(bench, nodes, source, share) for _ in range(bench.rounds(3))]
-            yield Row('N4', f'the longest write beside an upload of {bench.many(1024)} MiB{what}', pauses, 5, at_most=True,
-                      unit=' s', ours=statistics.median(pauses))
+        yield from rows('no cluster')

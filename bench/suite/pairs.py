@@ -1,15 +1,20 @@
-"""Two sides, interleaved in one run: only their ratio means anything."""
+"""Two sides take turns in one run, because only their ratio means anything on a noisy machine."""
 
+import dataclasses
 import statistics
+import time
+
+HEAD = '| workload ÷ baseline | median | p10–p90 | knarr | baseline |\n|---|---|---|---|---|'
 
 
-def quantile(values, part):
-    ordered = sorted(values)
-    return ordered[round(part * (len(ordered) - 1))]
+def seconds_of(act, *arguments):
+    began = time.monotonic()
+    act(*arguments)
+    return time.monotonic() - began
 
 
 def interleave(pairs, quiesce, ours, base):
-    """[(ours, base)], each side first in every other pair; one pair before them is thrown away."""
+    """Return [(ours, base)]. Each side goes first in every other pair, and a pair before them is thrown away."""
     results = []
     for i in range(pairs + 1):
         sides = [ours, base] if i % 2 == 0 else [base, ours]
@@ -22,34 +27,36 @@ def interleave(pairs, quiesce, ours, base):
     return results
 
 
+def quantile(values, part):
+    ordered = sorted(values)
+    return ordered[round(part * (len(ordered) - 1))]
+
+
+def figure(value):
+    if value is None:
+        return ''
+    return f'{value:,.0f}' if abs(value) >= 100 else f'{value:.3g}'
+
+
+@dataclasses.dataclass
 class Row:
-    """One line of the table: a ratio, its spread, and its target."""
+    """One line of a table: ratios, or values with a unit. `ours` and `base` are the medians of the two sides."""
+    what: str
+    values: list
+    ours: float = None
+    base: float = None
+    unit: str = '×'
 
-    def __init__(self, bench, what, ratios, target, ours=None, base=None, at_most=False, unit='×'):
-        self.bench, self.what, self.unit = bench, what, unit
-        self.values = [float(f'{ratio:.5g}') for ratio in ratios]
-        self.median = statistics.median(ratios)
-        self.p10, self.p90 = quantile(ratios, 0.1), quantile(ratios, 0.9)
-        self.pairs = len(ratios)
-        self.target, self.at_most = target, at_most
-        self.ours, self.base = ours, base
-
-    @property
-    def reached(self):
-        if self.target is None:
-            return True
-        return self.median <= self.target if self.at_most else self.median >= self.target
-
-    def members(self):
-        return {**vars(self), 'reached': self.reached}
+    def __str__(self):
+        spread = '–'.join(figure(quantile(self.values, part)) for part in (0.1, 0.9))
+        return (f'| {self.what} | **{figure(statistics.median(self.values))}**{self.unit} | {spread} '
+                f'| {figure(self.ours)} | {figure(self.base)} |')
 
 
-def row(bench, what, results, of, target, to=None, scale=1.0, **options):
-    """`of` picks the number from our result, `to` (or `of`) from the baseline's."""
-    to = to or of
-    ratios = [of(a) / (to(b) * scale) for a, b in results]
-    return Row(bench, what, ratios, target, ours=statistics.median(of(a) for a, _ in results),
-               base=statistics.median(to(b) * scale for _, b in results), **options)
+def row(what, results, of, to=None):
+    """Return the ratios of the pairs. `of` picks the number from our result, and `to` (or `of`) from the baseline's."""
+    ours, base = [of(a) for a, _ in results], [(to or of)(b) for _, b in results]
+    return Row(what, [a / b for a, b in zip(ours, base)], statistics.median(ours), statistics.median(base))
 
 
 def number(name):

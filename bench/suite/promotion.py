@@ -1,4 +1,4 @@
-"""M1 and M2: the two pauses of a promotion, with a disk and with a bucket.
+"""The two pauses of a promotion, with a disk and with a bucket.
 
 A move without knarr's promotion is `rclone sync` beside the server, a stop, and `rclone sync` again. So the planned pause
 stands beside that second run. It finds no change here, which is its best case. A promotion after a loss stands beside
@@ -10,20 +10,18 @@ import contextlib
 import json
 import os
 import shutil
-import statistics
 import subprocess
 import time
 
-from suite.catalog import ROOT, create_tree
-from suite.objects import Ceph, rclone
-from suite.pairs import Row, row
-from suite.server import MOST_SECONDS, Server
+from suite.bucket import Ceph, rclone
+from suite.pairs import row
+from suite.server import MOST_SECONDS, ROOT, Server
 
-FILES = 100_000
+FILES, DIRECTORY_FILES = 100_000, 1000
 
 
 class Disk:
-    title, most_pause, most_loss = 'a disk', 2, 20
+    title = 'a disk'
 
     def __init__(self, bench):
         self.bench = bench
@@ -36,7 +34,7 @@ class Disk:
 
 
 class Bucket:
-    title, most_pause, most_loss = 'a bucket', 5, None
+    title = 'a bucket'
 
     def __init__(self, store):
         self.store = store
@@ -52,13 +50,13 @@ class Bucket:
         subprocess.run(words, env=environment, check=True)
 
 
-def m1(bench):
-    yield from pauses(bench, 'M1', Disk(bench))
+def measure_disk(bench):
+    yield from pauses(bench, Disk(bench))
 
 
-def m2(bench):
+def measure_bucket(bench):
     with Ceph() as store:
-        yield from pauses(bench, 'M2', Bucket(store))
+        yield from pauses(bench, Bucket(store))
 
 
 def seconds_of(bench, act):
@@ -118,13 +116,18 @@ def after_a_loss(bench, server, *words):
     return seconds
 
 
-def pauses(bench, name, target):
-    def rows(what, baseline, results, most):
-        ours = [seconds for seconds, _ in results]
-        title = f'{files:,} files on {target.title}, {what}'
-        yield Row(name, title, ours, most, at_most=True, unit=' s', ours=statistics.median(ours))
-        yield row(name, f'{title} ÷ {baseline}', results, float, None, at_most=True)
+def create_tree(bench, files):
+    tree = bench.image.directory(bench.unique('tree'))
+    for i in range(files):
+        directory = f'{tree}/{i // DIRECTORY_FILES}'
+        if i % DIRECTORY_FILES == 0:
+            os.mkdir(directory)
+        with open(f'{directory}/{i}', 'wb', buffering=0) as out:
+            out.write(b'%015d\n' % i * 64)
+    return tree
 
+
+def pauses(bench, target):
     files = bench.many(FILES)
     tree = create_tree(bench, files)
     planned, losses = [], []
@@ -135,6 +138,6 @@ def pauses(bench, name, target):
         server = filled_server(bench, target, tree)
         recovery = after_a_loss(bench, server, 'recover')
         losses.append((after_a_loss(bench, server, 'promote', 'new', '--yes'), recovery))
-    yield from rows('the longest write during `knarr promote`', 'the second `rclone sync`', planned, target.most_pause)
-    yield from rows('from `knarr promote` after a loss to the first read', 'the same with `knarr recover`', losses,
-                    target.most_loss)
+    title = f'{files:,} files on {target.title}, seconds'
+    yield row(f'{title} of the longest write during `knarr promote` ÷ the second `rclone sync`', planned, float)
+    yield row(f'{title} from `knarr promote` after a loss to the first read ÷ the same with `knarr recover`', losses, float)

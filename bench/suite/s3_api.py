@@ -1,4 +1,4 @@
-"""G4: the S3 API. Small writes against Ceph's gateway, small reads against nginx, and a large
+"""The S3 API. Small writes against Ceph's gateway, small reads against nginx, and a large
 object against a copy with a hash. Every request has a signature."""
 
 import hashlib
@@ -9,18 +9,18 @@ import shlex
 import sys
 import time
 
-from suite.gateway import MIB, Nginx, children, wrk
-from suite.objects import Ceph
-from suite.pairs import interleave, number, row
+from suite.bucket import Ceph
 from suite.image import call
-from suite.server import Server
-from services import Service  # suite.objects has added its directory
+from suite.pairs import interleave, number, row
+from suite.server import MIB, Server
+from suite.webdav import Nginx, children, wrk
+from services import Service  # suite.bucket has added its directory
 
 BODY = b'0123456789abcde\n' * 64  # as in http.lua
 THREADS = 2  # of wrk
 MOST_PUTS = 30_000  # of one thread in a second
 MANY_OBJECTS = 2000
-# A client with a large buffer. With curl, a download from nginx misses the target, too.
+# A client with a large buffer. curl would limit the rate.
 DOWNLOAD = '''
 import http.client, json, sys
 port, path, headers = json.loads(sys.argv[1])
@@ -74,7 +74,7 @@ def requests(bench, heads):
     return name
 
 
-def g4(bench):
+def measure(bench):
     with S3Api(bench.programs, bench.image.directory(bench.unique('s3-reads'))) as server:
         yield from small_reads(bench, server)
     with Ceph() as ceph:
@@ -108,8 +108,7 @@ def small_reads(bench, server):
             results = interleave(bench.pairs, lambda: None,
                                  get(server.url, [server.gateway], clients, count),
                                  get(nginx.url, nginx.workers, clients, count))
-            yield row('G4', f'GetObject of 1 KiB, {title}, rate ÷ nginx', results, number('rate'),
-                      0.8)
+            yield row(f'GetObject of 1 KiB, {title}, rate ÷ nginx', results, number('rate'))
 
 
 def small_writes(bench, server, ceph, title):
@@ -126,8 +125,8 @@ def small_writes(bench, server, ceph, title):
             return wrk(store.url, 'signed-put', heads, clients=16, seconds=bench.seconds)
         return side
 
-    return row('G4', f"PutObject of 1 KiB, 16 clients, {title}, rate ÷ Ceph's gateway",
-               interleave(bench.pairs, lambda: None, put(server), put(ceph)), number('rate'), 3)
+    return row(f"PutObject of 1 KiB, 16 clients, {title}, rate ÷ Ceph's gateway",
+               interleave(bench.pairs, lambda: None, put(server), put(ceph)), number('rate'))
 
 
 def large(bench, server, place):
@@ -161,7 +160,7 @@ def large(bench, server, place):
 
     def compare(what, before, ours, theirs):
         results = interleave(bench.rounds(5), before, lambda _: timed(ours), lambda _: timed(theirs))
-        return row('G4', what, results, number('bytes_rate'), 0.8)
+        return row(what, results, number('bytes_rate'))
 
     put, get, size = curl('PUT', '-i', '-T', source), curl('GET'), f'{mebibytes:,} MiB'
     md5sum, sync = shlex.join(['md5sum', copy]), shlex.join(['sync', copy])

@@ -1,12 +1,24 @@
 """A knarrd of its own for a run, and the programs that load it."""
 
-import collections
 import json
 import os
 import subprocess
 import time
 
+KIB, MIB = 1 << 10, 1 << 20
+ROOT = 'viking://resources/'
 MOST_SECONDS = 900  # a longer run counts as a hang
+
+
+def files(place, name, count, size):
+    """Make a directory of files with random bytes, and return its path."""
+    directory = os.path.join(place, name)
+    os.makedirs(directory, exist_ok=True)
+    for i in range(count):
+        with open(os.path.join(directory, str(i)), 'wb') as file:
+            for _ in range(0, size, MIB):
+                file.write(os.urandom(min(size, MIB)))
+    return directory
 
 
 class Programs:
@@ -23,26 +35,12 @@ class Programs:
             raise RuntimeError(f'{" ".join(command)} failed')
         return json.loads(done.stdout)
 
-    def baseline(self, name, **options):
-        return self.run('baseline', name, **options)
-
-    def journal(self, name, **options):
-        return self.run('journal', name, **options)
-
 
 class Server:
-    """backups: how many in directories of their own, or the directories; flaky: the
-    control file of the last one, which then is slow or fails as that file says;
-    cache: also one in memory, which serves reads;
-    redirects: rules of the primary;
-    items: further backups, as ov.conf has them;
-    primary: likewise, for a primary outside the workspace;
-    encrypted: with a key of its own;
-    environment: further variables."""
+    """`backups` is the number of backups in directories of their own, or a list of directories. `items` are further
+    backups, `sync` is their mode, and `knarr` has further settings, all as in ov.conf."""
 
-    def __init__(self, programs, place, backups=1, sync=None, knarr=None, endpoint=None,
-                 flaky=None, cache=False, redirects=None, encrypted=False, environment=None,
-                 items=None, primary=None):
+    def __init__(self, programs, place, backups=1, sync=None, knarr=None, endpoint=None, items=None):
         self.programs = programs
         self.place = place
         self.workspace = os.path.join(place, 'data')
@@ -50,34 +48,18 @@ class Server:
             backups = [os.path.join(place, f'backup-{i}') for i in range(backups)]
         self.backups = backups
         self.endpoint = endpoint or f'ipc://{place}/knarr.sock'
-        self.flaky = flaky
-        self.cache = cache
-        self.redirects = redirects
         self.items = items or []
-        self.primary = primary or {'backend': 'local'}
-        self.encrypted = encrypted
-        self.environment = {**os.environ, **(environment or {})}
         self.configuration = self.configure(sync or {'sync_type': 'async'}, knarr or {})
         self.process = None
 
     def configure(self, sync, knarr):
         items = [{'name': f'backup-{i}', 'backend': 'local', 'local': {'local_dir': path}}
                  for i, path in enumerate(self.backups)]
-        if self.flaky:
-            place = f'local:{self.backups[-1]}?{self.flaky}'
-            items[-1] = {'name': items[-1]['name'], 'backend': 'flaky', 'flaky': {'place': place}}
-        if self.cache:
-            items.append({'name': 'cache', 'backend': 'memory', 'operations': [
-                {'operation': name, 'priority': 1} for name in ('read', 'write')]})
         items += self.items
-        agfs = {**self.primary, 'knarr': {'http': False, 'endpoint': self.endpoint, **knarr}}
-        if self.redirects:
-            agfs['redirects'] = self.redirects
+        agfs = {'backend': 'local', 'knarr': {'http': False, 'endpoint': self.endpoint, **knarr}}
         if items:
             agfs['backups'] = {**sync, 'items': items}
-        key = {'key_file': os.path.join(self.place, 'key')}
-        return {'storage': {'workspace': self.workspace, 'agfs': agfs},
-                'encryption': {'enabled': self.encrypted, 'local': key}}
+        return {'storage': {'workspace': self.workspace, 'agfs': agfs}}
 
     def __enter__(self):
         os.makedirs(self.place, exist_ok=True)
@@ -89,8 +71,7 @@ class Server:
         with open(self.log, 'w') as log:
             self.process = subprocess.Popen(
                 [os.path.join(self.programs.build, 'bin', 'knarrd'), '--config', file],
-                stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, cwd=self.place,
-                env=self.environment)
+                stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, cwd=self.place)
         while 'ready' not in open(self.log).read():
             if self.process.poll() is not None or time.monotonic() > started + MOST_SECONDS:
                 raise RuntimeError('the server does not start: ' + open(self.log).read()[-2000:])
@@ -112,7 +93,7 @@ class Server:
 
     def load(self, name, uri, **options):
         return self.programs.run('load', name, endpoint=self.endpoint,
-                                 place='viking://resources/' + uri, **options)
+                                 place=ROOT + uri, **options)
 
     def knarr(self, *words):
         return subprocess.run(
@@ -120,26 +101,13 @@ class Server:
             check=True, text=True, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL,
             timeout=MOST_SECONDS).stdout
 
-    def drain(self, *backups):
-        """Wait until all backups, or the ones named, have everything."""
-        for names in [('--on', name) for name in backups] or [()]:
-            self.knarr('wait', *names)
+    def drain(self):
+        """Wait until the backups have everything."""
+        self.knarr('wait')
 
     def kill(self):
         self.process.kill()
         self.process.wait()
-
-    def cpu_seconds(self):
-        fields = open(f'/proc/{self.process.pid}/stat').read().rsplit(')', 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
-
-    def thread_cpu_ms(self):
-        """Return the CPU time so far, by the name of the threads. All backups count as 'backup'."""
-        times, tasks = collections.Counter(), f'/proc/{self.process.pid}/task'
-        for task in os.listdir(tasks):
-            with open(f'{tasks}/{task}/comm') as name, open(f'{tasks}/{task}/schedstat') as stat:
-                times[name.read().strip().split('/')[0]] += int(stat.read().split()[0]) / 1e6
-        return times
 
     def memory(self, name='VmRSS'):
         """Bytes: VmRSS, VmHWM or VmSize."""
@@ -147,11 +115,6 @@ class Server:
             if line.startswith(name + ':'):
                 return int(line.split()[1]) * 1024
         raise RuntimeError('no ' + name)
-
-    def forget_peak(self):
-        """Reset VmHWM to the present resident size."""
-        with open(f'/proc/{self.process.pid}/clear_refs', 'w') as out:
-            out.write('5')
 
     def find(self, uri):
         """Return the primary's directory for a URI."""
