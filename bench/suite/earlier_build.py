@@ -33,5 +33,5 @@ def change(server, sources, count, _):
         return count / (seconds_of(server.knarr, *command) + seconds_of(server.drain))
 
     rate_of('put', '-r', sources[0], ROOT + 'old')
-    return {'overwrite': rate_of('put', '-r', sources[1], ROOT + 'old'), 'mv': rate_of('mv', ROOT + 'old', ROOT + 'new'),
-            'rm -r': rate_of('rm', '-r', ROOT + 'new')}
+    return {'overwrite': rate_of('put', '-r', sources[1], ROOT + 'old'), 'mv': rate_of('mv', ROOT + 'old', ROOT + 'moved'),
+            'rm -r': rate_of('rm', '-r', ROOT + 'moved')}
