@@ -59,7 +59,7 @@ attempt_fill_row(struct attempt *attempt)
 
 /*
  * Return true if the copy may speak for itself where the row is silent: about its content if the
- * row has no hash, and about its attributes if the row is excluded. No MAC covers either.
+ * row has no hash, and about its attributes if an excluded row has none. No MAC covers either.
  */
 static bool
 is_believed(const struct transfer *self)
@@ -120,7 +120,7 @@ open_copy(struct transfer *self, struct report *report)
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
     if (!recovery_copy_may_fit(row, has_hash, size, entry->mtime_ns))
         return refuse(self, report);
-    if (self->attempt->version->excluded && is_believed(self))
+    if (self->attempt->version->excluded && row->attributes.length == 0 && is_believed(self))
         take_attributes(self->attempt, attributes_view(&self->attributes));
     self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->attempt->run->host),
         .fiber = self->attempt->fiber,
