@@ -157,8 +157,12 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
 
     here->occupant.is_right = copy_has(copy, row->hash);
     if (!here->occupant.is_right && may_have_other_form) {
-        here->occupant.is_right = pull_ask(&job->backup->pulls, job->fiber, &job->item,
-                                      PULL_SAME_CONTENT, report) == DONE;
+        const enum outcome outcome =
+            pull_ask(&job->backup->pulls, job->fiber, &job->item, PULL_SAME_CONTENT, report);
+
+        if (outcome == RETRY && report->cause == CAUSE_BUSY)
+            return RETRY; /* the primary's file is just getting its new key, so ask again later */
+        here->occupant.is_right = outcome == DONE;
         if (!here->occupant.is_right && copy->seq >= row->seq)
             return identify_by_hash(job, here, report);
     }
