@@ -27,6 +27,16 @@ complete_hash(const struct choice *self, struct message_item *row)
         }
 }
 
+/* Two rows of one write have different hashes if one is from before the encryption, or a new key. */
+static bool
+has_same_content(const struct message_item *a, const struct message_item *b)
+{
+    const bool is_same_write =
+        a->seq > 0 && a->seq == b->seq && a->size == b->size && a->mtime_ns == b->mtime_ns;
+
+    return is_same_write || view_equal(a->hash, b->hash);
+}
+
 /* An excluded row lacks the attributes. Take them from the best row with the same content. */
 static void
 complete_attributes(const struct choice *self, struct message_item *row)
@@ -34,7 +44,7 @@ complete_attributes(const struct choice *self, struct message_item *row)
     if (!row->excluded || row->attributes.length > 0 || row->hash.length == 0)
         return;
     for (const struct candidate *other = self->all; other < self->end; other++)
-        if (!other->row.excluded && view_equal(other->row.hash, row->hash)) {
+        if (!other->row.excluded && has_same_content(&other->row, row)) {
             row->attributes = other->row.attributes;
             return;
         }
