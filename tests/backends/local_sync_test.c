@@ -1,6 +1,7 @@
 /* Flushes and durable changes in jobs. */
 #include "backends/shorthand.h"
 #include "base/fault/fault.h"
+#include "base/memory.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"
 #include "tests/check.h"
@@ -200,6 +201,42 @@ a_durable_put_replaces_a_file_only_after_its_sync(void)
     end();
 }
 
+/* Stands for the backup's round: flush, and then end as `outcome` says. */
+static enum outcome
+flush_beside_old_file(void *outcome, struct report *report)
+{
+    check(fault_count("sync") == 0 && is_file(&scene, "/d/f", "old"));
+    check(flush(&scene) == DONE);
+    check(fault_count("sync") == 1); /* the temporary file */
+    return *(enum outcome *) outcome == DONE ? DONE : report_set(report, RETRY, CAUSE_IO, "failed");
+}
+
+static void
+an_overwrite_waits_for_the_shared_flush(void)
+{
+    enum outcome outcome = RETRY;
+    const struct change overwrite = { PUT, "/d/f", .mode = 0644, .size = 3, .is_durable = true,
+        .await_flush = flush_beside_old_file, .context = &outcome };
+    struct report report;
+    char *command;
+
+    begin("");
+    check(put(&scene, "/d/f", "old") == DONE && flush(&scene) == DONE);
+    fault_plan("");
+    check(blocking_change(scene_place(&scene), &overwrite, "new", &report) == RETRY);
+    check(is_file(&scene, "/d/f", "old") && flush(&scene) == DONE);
+
+    command = memory_print("test \"$(ls -A '%s/d')\" = f", scene.place);
+    check(system(command) == 0); /* no temporary file is left */
+    free(command);
+
+    outcome = DONE;
+    fault_plan("");
+    check(blocking_change(scene_place(&scene), &overwrite, "new", &report) == DONE);
+    check(is_file(&scene, "/d/f", "new"));
+    end();
+}
+
 static const struct test tests[] = {
     { "a durable PUT replaces a file only after its sync",
         a_durable_put_replaces_a_file_only_after_its_sync },
@@ -209,6 +246,7 @@ static const struct test tests[] = {
         a_flush_syncs_only_the_changed_files_and_directories },
     { "a flush follows a rename and skips removed files",
         a_flush_follows_a_rename_and_skips_removed_files },
+    { "an overwrite waits for the shared flush", an_overwrite_waits_for_the_shared_flush },
     { "many changes share one syncfs", many_changes_share_one_syncfs },
     { "a file that cannot stay open costs a syncfs", a_file_that_cannot_stay_open_costs_a_syncfs },
     { "a failed sync of one file fails every later flush",
