@@ -335,7 +335,8 @@ on_summary(void *context, const char *text)
         world->promotions.planned + world->promotions.after_loss > 0)
         self->excused = ~0U; /* a recovery that leaves files out explains no other file */
     if (json_object_get(notes, "older") || json_object_get(notes, "backups"))
-        world->lacks_attributes |= world->settings.has_redirected;
+        world->lacks_attributes |= world->settings.has_redirected ||
+            (world->settings.excludes && world->settings.encrypts); /* no MAC covers a copy's own */
     if (json_object_get(notes, "forged"))
         world_fail("forged", "the recovery says %s", text);
     json_decref(summary);

@@ -84,11 +84,13 @@ last_copy_check(const char *call, const char *path)
 
     if (taken.backup > 0)
         check_taken();
-    if (backup == 0 || !view_begins(view_of(path), root) ||
-        (strcmp(call, "remove") != 0 && strcmp(call, "rename") != 0))
+    if (backup == 0 || !view_begins(view_of(path), root))
         return;
-    has_set_aside |= (unsigned) view_begins(view_of(path + strlen(root)), ASIDE_DIRECTORY "/")
-        << backup;
+    if (strcmp(call, "link") == 0 || strcmp(call, "rename") == 0)
+        has_set_aside |= (unsigned) view_begins(view_of(path + strlen(root)), ASIDE_DIRECTORY "/")
+            << backup;
+    if (strcmp(call, "remove") != 0 && strcmp(call, "rename") != 0)
+        return;
     if (!is_checked_world() || is_internal(path + strlen(root)) || has_set_aside >> backup & 1)
         return;
     if (sim_disk_read(path, &content) && content.length >= UNIQUE_BYTES &&
