@@ -313,6 +313,43 @@ def old_server(old):
     same(content_of(stored(old, "new", "a")), b"from the new server")
 
 
+def fenced_early(old):
+    """The fence comes before the recovery, which may take long, and may be interrupted."""
+    old.configure([backup("new", old.path("new"))])
+    old.start()
+    fill(old)
+    old.stop(signal.SIGKILL)
+    os.mkdir(old.path("region"))
+    with contextlib.closing(Site(old.programs, old.path("region"))) as site:
+        site.configure([backup("new", old.path("new"))])
+        kill_at(site, "promotion_fenced", "new")
+    old.start()
+    until(lambda: "server_replaced" in old.logged(), "the old server meets the fence", 20)
+
+
+def removed_directory(site):
+    """The row of a missing file outlives the removal of its directory, and must not bring the directory back."""
+    begin(site)
+    site.knarr("mkdir", "gone", "--wait")
+    for name in "new", "usb":
+        site.knarr("backup", "pause", name)
+    site.knarr("put", "-", "gone/missing", stdin=bytes(range(256)) * 8192)
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("data/viking"))
+    os.rename(site.path("usb"), site.path("drawer"))
+    site.knarr("promote", "new", "--yes", "--without", "usb", code=1)
+    site.start()
+    site.knarr("rm", "-r", "gone")
+    same(site.stop(), 0)
+
+    shutil.rmtree(site.path("new"))
+    os.rename(site.path("drawer"), site.path("usb"))
+    site.run("promote", "usb", "--yes")
+    site.start()
+    serves_files(site)
+    site.refused("stat", "gone")
+
+
 def locked_workspace(site):
     """We hold the lock as a server would that waits for its primary, or that systemd has just started again."""
     begin(site)
@@ -358,5 +395,7 @@ if __name__ == "__main__":
           ("but not once the backup has its new role", no_other_way),
           ("a backup without a manifest is refused", no_manifest),
           ("the old server takes no write once it meets the new primary", old_server),
+          ("the old server is fenced before the recovery begins", fenced_early),
+          ("a removed directory does not return for the sake of a missing file", removed_directory),
           ("a server that does not answer must stop, and a failing start is no obstacle", locked_workspace),
           ("the same command goes on after a kill", killed)])
