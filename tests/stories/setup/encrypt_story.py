@@ -272,11 +272,14 @@ def long_pause(site):
     for folder, name in itertools.product(hammer.FOLDERS, "abc"):
         os.remove(site.path(folder, name))
     has(site.refused("ls", "--endpoint", "ipc://" + site.path("nobody")), "does not answer")  # the pause outlasts a connection's timeout
+    subprocess.run(["kill", "-STOP", *watchers], check=True)  # so the server must remember that they are healthy
     server.send_signal(signal.SIGCONT)
     until(lambda: server.send_signal(signal.SIGCONT) or command.poll() is not None, "the command ends")
     has(command.stdout.read().decode(), DONE)
 
-    same(hammer.folder_problems(site), [])
+    problems = hammer.folder_problems(site)
+    subprocess.run(["kill", "-CONT", *watchers], check=True)
+    same(problems, [])
     for client in waiting:
         same(client.wait(TIMEOUT_SECONDS), 0, client.stderr.read())
     same([call.result() for call in in_python], [1, len(large)])
