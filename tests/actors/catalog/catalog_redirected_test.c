@@ -4,6 +4,8 @@
 
 #include "actors/catalog/catalog.h"
 
+#include "actors/journal/core/context.h"
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/journal.h"
 #include "tests/check.h"
 
@@ -139,6 +141,22 @@ during_a_comparison_only_an_older_copy_is_outdated(void)
     remove_all();
 }
 
+static void
+a_backup_that_begins_its_comparison_may_lack_every_row(void)
+{
+    static struct journal journal = { .backup_count = 2,
+        .backups = { { .receives = true }, { .receives = true } },
+        .ids = { 1, 2 } };
+
+    open_new();
+    journal.catalog = catalog;
+    catalog_note_number(catalog, "place/1/cursor", 7);
+    check(feeds_lowest_cursor(&journal) == 0);
+    catalog_note_number(catalog, "place/2/cursor", 9);
+    check(feeds_lowest_cursor(&journal) == 7);
+    remove_all();
+}
+
 static const struct test tests[] = {
     { "a row is found by its path and by its content",
         a_row_is_found_by_its_path_and_by_its_content },
@@ -146,6 +164,8 @@ static const struct test tests[] = {
     { "a crash brings back the row", a_crash_brings_back_the_row },
     { "during a comparison, only an older copy is outdated",
         during_a_comparison_only_an_older_copy_is_outdated },
+    { "a backup that begins its comparison may lack every row",
+        a_backup_that_begins_its_comparison_may_lack_every_row },
 };
 
 TEST_MAIN(tests)
