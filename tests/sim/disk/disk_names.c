@@ -160,8 +160,11 @@ sim_unlinkat(int fd, const char *path, int flags)
     if (disk_refuses(directory, "remove", last))
         return -1;
     names_change(node, (struct slot){ directory, arena_text(last) }, (struct slot){ NULL, NULL });
-    if (node->links == 0)
-        disks->devices[node->device].used_bytes -= node->visible.size;
+    if (node->links == 0) { /* only written bytes were counted, and no reserved space or holes */
+        uint64_t *used = &disks->devices[node->device].used_bytes;
+
+        *used -= *used < node->visible.size ? *used : node->visible.size;
+    }
     return 0;
 }
 
