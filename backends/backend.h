@@ -102,8 +102,8 @@ struct change {
     const char *partial;
 
     /*
-     * With never_tears, a PUT syncs its file before that replaces another one. With this function, it
-     * waits for the caller's next flush instead, which many PUTs can share. Or NULL.
+     * With never_tears, a PUT syncs the new file before it replaces the old one. Given this function,
+     * the PUT waits for the caller's next flush instead, which many PUTs can share. May be NULL.
      */
     enum outcome (*await_flush)(void *context, struct report *);
     void *context;

@@ -237,7 +237,7 @@ struct pruning {
 struct scan_options {
     uint64_t ticket;
     uint64_t seq, arrival; /* the highest ones at its start */
-    uint64_t checked_s; /* for all objects. A late request may have changed only a time or a mode */
+    uint64_t checked_s;    /* objects with a later upload need a lookup: see checked_object */
     bool reads_manifest, reads_object_versions;
     bool awaits_leftovers; /* before its first path */
 };

@@ -65,8 +65,8 @@ struct catalog_row {
     struct view attributes;           /* plain; valid until the next row is read */
     bool is_append;                   /* the change has only added bytes */
     bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
-    struct checked_object
-        object; /* if the primary is a bucket; only catalog_row_note_etag() sets it */
+    /* If the primary is a bucket. Only catalog_row_note_etag() sets it. */
+    struct checked_object object;
 };
 
 /* A path that a backup could not apply. The strings are valid until the next such row is read. */
@@ -221,6 +221,7 @@ uint64_t catalog_digest(const struct catalog *);
 uint64_t catalog_counter(const struct catalog *);
 void catalog_set_counter(struct catalog *, uint64_t);
 void catalog_reach(struct catalog *, uint64_t position); /* raises the head and the counter */
+
 /* Record that the row's object has this ETag, and is right now. Each catalog_row_put() forgets that. */
 void catalog_row_note_etag(struct catalog *, const char *path, uint64_t etag);
 void catalog_row_delete(struct catalog *, const char *path); /* without a tombstone */

@@ -239,7 +239,8 @@ make_prior(struct job *job, struct keeping *keeping, struct report *report)
  * just moves, which needs neither a flush nor, without hard links, space for a copy.
  *
  * An overwrite does not wait here. Its PUT waits for a round before it replaces the file, and that
- * one flush covers the prior and the new file. Any other way must call prior_await_flush().
+ * one flush covers the prior and the new file. An overwrite that makes no PUT, because it links
+ * another copy or keeps the file, must call prior_await_flush().
  */
 static enum outcome
 keep_as_file(struct job *job, const struct item *old, bool is_moved, struct report *report)
