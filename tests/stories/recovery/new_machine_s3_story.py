@@ -93,7 +93,7 @@ def after_an_intruder(site):
         site.in_sync()
         burn(site)
         url = "%s/%s/two" % (service.url, service.bucket)
-        has(recover(site, service, url, "--key", key, code=1), "add --at")
+        has(recover(site, service, url, "--key", key, code=1), "recover with --at")
         recover(site, service, url, "--key", key, "--at", before, "--trust-kit")
         assert b"intruder" not in content_of(site.conf)
         site.start()
