@@ -14,6 +14,8 @@
 #include "conf/promotion.h"
 
 #include <errno.h>
+#include <signal.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -135,12 +137,16 @@ promote_find_server(struct promote *self, const struct conf *conf, bool *is_serv
 enum exit_code
 promote_in_child(struct promote *self, enum exit_code (*work)(struct promote *))
 {
+    const pid_t parent = getpid();
     pid_t child;
     int status;
 
     fflush(NULL);
     child = fork();
     if (child == 0) {
+        /* If the command is killed, we must not go on unseen, and lock out its repetition. */
+        if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+            _exit(EXIT_FAILED);
         status = (int) work(self);
         fflush(NULL);
         _exit(status);

@@ -129,10 +129,11 @@ class Run:
         has_frozen = self.await_freeze()
         if has_frozen:
             everybody, victims = self.pids(), self.pids(sweep.victims)
+            orphans = self.pids("child") if "command" in sweep.victims else []
             send(sweep.signal, victims)
             send(signal.SIGCONT, everybody)
             if sweep.signal == signal.SIGKILL:
-                until(lambda: all(map(has_ended, victims)), "the killed processes release their locks")
+                until(lambda: all(map(has_ended, victims + orphans)), "the killed processes release their locks")
         while self.await_freeze():  # the command counts its steps apart from its child
             send(signal.SIGCONT, self.pids())
         return has_frozen or "fault: E" in self.site.logged()
@@ -305,7 +306,8 @@ ERRORS = [
 def try_step(outer, sweep, step):
     """Return False if the promotion has fewer steps."""
     is_encrypted = (step + SEED) % 2 == 0
-    with tempfile.TemporaryDirectory(dir=outer.directory) as directory, contextlib.closing(Site(outer.programs, directory)) as site:
+    with tempfile.TemporaryDirectory(dir=outer.directory, ignore_cleanup_errors=True) as directory, \
+            contextlib.closing(Site(outer.programs, directory)) as site:
         run = Run(site, is_encrypted)
         try:
             sweep.promotion(run, *sweep.rules(step))
