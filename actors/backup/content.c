@@ -135,6 +135,8 @@ await_round(void *job, struct report *report)
 struct change
 content_change(struct job *job, uint64_t stored_size)
 {
+    /* A logged change has no fiber, and no round wakes the stand-in job that repairs a version. */
+    const bool can_wait = job->run == apply_row && job->fiber;
     const struct message_item *row = &job->item.row;
 
     return (struct change){ .kind = PUT,
@@ -146,7 +148,7 @@ content_change(struct job *job, uint64_t stored_size)
         .as_of = row->seq,
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job),
-        .await_flush = job->fiber ? await_round : NULL, /* a logged change has no fiber */
+        .await_flush = can_wait ? await_round : NULL,
         .context = job,
         .only_creates = job->assumes_no_file && !job->item.copy.exists,
         .replaces_file = job->item.copy.exists,
