@@ -69,9 +69,11 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
         row = (struct catalog_row){ .path = walk->path,
             .changed_ns = clock_wall_ns(),
             .kind = entry->is_directory ? MKDIR : PUT,
-            .size = entry->size };
+            .size = entry->size,
+            .mode = entry->mode };
     row.mtime_ns = entry->mtime_ns;
-    row.mode = entry->mode;
+    if (!entry->is_directory || !entry->is_dated_late) /* a bucket lists no directory's mode */
+        row.mode = entry->mode;
     row.position = 0;
     catalog_row_put(self->catalog, &row);
     if (object_is_unchanged(row.object, entry))

@@ -59,6 +59,8 @@ BUCKET_REGRESSIONS = {
     "knarr key encrypt waits until a returning bucket has retired its removed files": """
         begin sw plain; write 1.txt 300; write 2.txt 70000; mark; restart; remove_backup s; recover all settled; move 2.txt 3.txt;
         remove 1.txt; encrypt; add_backup s""",
+    "a directory keeps its mode through a recovery into a bucket":
+        "begin as plain; write mail/2.txt 300; chmod mail 700; promote s settled; mark",
 }
 
 
