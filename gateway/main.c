@@ -65,16 +65,6 @@ block_signals(sigset_t *ends)
 }
 
 /*
- * End this process with the server, even after a crash.  An attacker could ignore SIGTERM, and the
- * next server would take this process for an operator.  False: the server has already ended.
- */
-static bool
-end_with_server(int server)
-{
-    return program_end_with(server, SIGKILL);
-}
-
-/*
  * Return true while an exit would fail a request.  Clients repeat a request if a used connection
  * ends, but not if a new connection ends.  The login timeout limits the wait for a first request.
  */
@@ -131,7 +121,8 @@ serve(const struct options *options)
         return EXIT_USAGE;
     }
     block_signals(&ends);
-    if (options->server && !end_with_server(options->server))
+    /* An attacker in here could ignore SIGTERM, and be an operator to the next server. */
+    if (options->server && !program_end_with(options->server, SIGKILL))
         return EXIT_DONE;
     if (conf->encrypts) {
         prctl(PR_SET_DUMPABLE, 0); /* the memory has file content */

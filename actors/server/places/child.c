@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/program.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 enum { PIECE_BYTES = 4096 };
@@ -34,11 +34,12 @@ isolate(int output)
 }
 
 static _Noreturn void
-child_main(int output, bool (*work)(void *), void *context)
+child_main(pid_t parent, int output, bool (*work)(void *), void *context)
 {
     static char buffer[BUFSIZ]; /* with its old buffer, a used stream may hold whole lines back */
 
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (!program_end_with(parent, SIGKILL))
+        _exit(EXIT_FAILURE);
     isolate(output);
     setvbuf(stdout, buffer, _IOLBF, sizeof buffer);
     printf("%c\n", work(context) ? CHILD_SUCCEEDED : CHILD_FAILED);
@@ -61,6 +62,7 @@ child_share(size_t bytes)
 void
 child_start(struct child *self, bool (*work)(void *), void *context)
 {
+    const pid_t parent = getpid();
     int ends[2];
 
     fflush(NULL); /* else the child prints the buffer again */
@@ -69,7 +71,7 @@ child_start(struct child *self, bool (*work)(void *), void *context)
         exit(EXIT_FAILURE);
     }
     if (self->pid == 0)
-        child_main(ends[1], work, context);
+        child_main(parent, ends[1], work, context);
     close(ends[1]);
     self->output = ends[0];
     self->until_ms = clock_ms() + (uint64_t) self->timeout_ms;
