@@ -287,16 +287,6 @@ versioning_read(struct job *job)
     return settings.is_versioned ? VERSIONING_ON : VERSIONING_OFF;
 }
 
-/* Garage says that a bucket has no rules with a 404 that has no body, and so no error code. */
-static bool
-has_no_rules(struct job *job, enum outcome outcome)
-{
-    const bool is_empty_404 =
-        job->request.http.status == 404 && s3_response_body(&job->request).length == 0;
-
-    return is_missing(job, outcome) || is_empty_404 || job->report.cause == CAUSE_UNSUPPORTED;
-}
-
 /* Read the rules. rclone's server has none, and would answer with a listing of all files. */
 static enum outcome
 read_lifecycle(struct job *job, struct lifecycle *rules)
@@ -309,7 +299,7 @@ read_lifecycle(struct job *job, struct lifecycle *rules)
         return DONE;
     outcome = s3_send_query(job, HTTP_GET, NULL, query_of("lifecycle", "", (char *) NULL));
     if (outcome != DONE)
-        return has_no_rules(job, outcome) ? DONE : outcome;
+        return is_missing(job, outcome) || job->report.cause == CAUSE_UNSUPPORTED ? DONE : outcome;
     if (lifecycle_parse(s3_response_body(&job->request), bucket, rules))
         return DONE;
     return report_set(&job->report, REFUSED, CAUSE_DAMAGED,

@@ -9,6 +9,7 @@
 
 #include <fnmatch.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { SKEW_MAX_S = 240 }; /* services allow 15 minutes */
 
@@ -59,10 +60,18 @@ static const struct meaning {
     { NULL, 0, RETRY, CAUSE_IO, RETRIABLE },
 };
 
+/* Garage says that a bucket has no lifecycle rules with a 404 that has no body. */
+static bool
+is_empty_answer_about_rules(const struct s3_request *request)
+{
+    return request->query && strcmp(request->query, "lifecycle=") == 0 &&
+        s3_response_body(request).length == 0;
+}
+
 /*
- * Return the status for the table above. A 404 without an error code does not come from the
- * service, except for a HEAD. A HEAD consists only of credentials and an address, so a 400 for a
- * HEAD means that one of these is wrong.
+ * Return the status for the table above. As a rule, a 404 without an error code comes from a proxy,
+ * and not from the service. But the answer to a HEAD never has a code. A HEAD consists only of
+ * credentials and an address, so a 400 for a HEAD means that one of these is wrong.
  */
 static int
 status_of(const struct s3_request *request, const char *code)
@@ -73,7 +82,7 @@ status_of(const struct s3_request *request, const char *code)
         return status;
     if (request->method == HTTP_HEAD)
         return status == 400 ? 403 : status;
-    return status == 404 ? 502 : status;
+    return status == 404 && !is_empty_answer_about_rules(request) ? 502 : status;
 }
 
 static const struct meaning *
