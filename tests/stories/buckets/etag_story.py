@@ -5,8 +5,8 @@ import shutil
 
 from proxy import Proxy
 from services import Ceph, Swift
-from support import has, until
-from support.buckets import MIB, content, objects, store
+from support import MIB, has, until
+from support.buckets import content, objects, store
 from support.encryption import configure, key_of
 from support.envelope import decrypt
 from support.marks import on

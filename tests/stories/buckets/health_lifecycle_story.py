@@ -5,8 +5,8 @@ import urllib.parse
 
 from proxy import Proxy
 from services import Ceph
-from support import backup, has, scene, until
-from support.buckets import ROOT, VERSIONING, error, objects, set_up, store
+from support import ROOT, backup, has, scene, until
+from support.buckets import VERSIONING, error, objects, set_up, store
 from support.encryption import configure as encrypt
 from support.health import doctor, ends_ok, expect, follow
 from support.recovery import lose_primary

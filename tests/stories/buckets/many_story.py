@@ -7,8 +7,8 @@ import os
 import time
 
 from services import Ceph
-from support import TIMEOUT_SECONDS
-from support.buckets import MIB, READS, store
+from support import MIB, TIMEOUT_SECONDS
+from support.buckets import READS, store
 from support.processes import peak_kb
 
 OBJECTS = int(os.environ.get("KNARR_STORY_OBJECTS", 20000))

@@ -12,8 +12,8 @@ import urllib.parse
 
 from proxy import Proxy
 from services import Ceph
-from support import backup, content_of, has, tree, until
-from support.buckets import MIB, ROOT, VERSIONING, content, doctor_check, error, objects, set_up, store
+from support import MIB, ROOT, backup, content_of, has, tree, until
+from support.buckets import VERSIONING, content, doctor_check, error, objects, set_up, store
 from support.new_machine import RESOURCES, burn, configure, copy_key
 from support.versions import moment
 

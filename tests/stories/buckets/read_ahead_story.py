@@ -9,8 +9,8 @@ import time
 import pytest
 
 from proxy import Proxy
-from support import backup, content_of, until
-from support.buckets import MIB, VERSIONING, set_up, store
+from support import MIB, backup, content_of, until
+from support.buckets import VERSIONING, set_up, store
 from support.encryption import configure
 
 plain_and_encrypted = pytest.mark.parametrize("encrypts", [False, True], ids=["plain", "encrypted"])

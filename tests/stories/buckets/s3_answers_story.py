@@ -12,9 +12,9 @@ from http.server import HTTPServer
 
 from proxy import Proxy
 from services import Swift
-from support import clocks, has, project_path, same, until
-from support.buckets import (MIB, NOTES, READS, ROOT, XML, MetadataService, content, doctor_check, error, objects,
-                             start_with_keys_of, store, with_tokens)
+from support import MIB, ROOT, clocks, has, project_path, same, until
+from support.buckets import (NOTES, READS, XML, MetadataService, content, doctor_check, error, objects, start_with_keys_of, store,
+                             with_tokens)
 from support.marks import on
 
 EMPTY_PAGE = (200, [], (XML + "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>more"

@@ -12,8 +12,8 @@ import time
 
 from proxy import Proxy
 from services import Ceph
-from support import Site, backup, config_apply, files_in, has, redirects, replace, seconds_of, tree, until
-from support.buckets import ROOT, objects, store
+from support import ROOT, Site, backup, config_apply, files_in, has, redirects, replace, seconds_of, tree, until
+from support.buckets import objects, store
 from support.marks import with_primary_in_bucket
 from support.reads import reading
 from support.trees import attributes, make

@@ -14,9 +14,9 @@ from http.server import HTTPServer
 
 from proxy import FAULTS, Proxy
 from services import Ceph, Swift, free_ports
-from support import SEED, backup, content_of, has, project_path, tree, until
-from support.buckets import (MIB, NOTES, READS, ROOT, MetadataService, content, not_sent_again, notes, objects,
-                             start_with_keys_of, store, with_tokens)
+from support import MIB, ROOT, SEED, backup, content_of, has, project_path, tree, until
+from support.buckets import (NOTES, READS, MetadataService, content, not_sent_again, notes, objects, start_with_keys_of, store,
+                             with_tokens)
 from support.encryption import configure, damage, key_of
 from support.envelope import decrypt
 from support.marks import on

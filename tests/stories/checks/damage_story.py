@@ -9,13 +9,12 @@ import sys
 import pytest
 
 import knarr
-from support import TIMEOUT_SECONDS, backup, content_if_there, content_of, gateway, has, tree, until, without_checksums
-from support.damage import PRIMARY, QUICK_MAPS, ROOT, Clients, at, await_holders, edit, put, rot
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_if_there, content_of, gateway, has, tree, until, without_checksums
+from support.damage import PRIMARY, QUICK_MAPS, Clients, at, await_holders, edit, put, rot
 from support.reads import reading
 
 sys.dont_write_bytecode = True
 
-MIB = 1 << 20
 SMALL = random.Random(1).randbytes(1000)
 LARGE = random.Random(2).randbytes(2 * MIB + 5)  # the middle is in the second piece
 HUGE = random.Random(3).randbytes(13 * MIB)  # a checksum covers two blocks

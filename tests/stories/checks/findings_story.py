@@ -7,10 +7,10 @@ import re
 import shutil
 import signal
 
-from support import (AT_WORKERS, SAMPLE_STEP, backup, content_of, encryption, flaky, has, needs_no_worker, needs_root, replace,
-                     tree, until)
+from support import (AT_WORKERS, ROOT, SAMPLE_STEP, backup, content_of, encryption, flaky, has, needs_no_worker, needs_root,
+                     replace, tree, until)
 from support.buckets import bucket, store
-from support.damage import LARGE, PRIMARY, ROOT, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
+from support.damage import LARGE, PRIMARY, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from support.gateway import ask, metrics_with, serve
 
 

@@ -3,9 +3,8 @@
 import json
 import os
 
-from support import TIMEOUT_SECONDS, backup, content_of, encryption, has, tree, until, without_checksums
-from support.damage import (LARGE, PRIMARY, QUICK_MAPS, ROOT, at, await_holders, begin, edit, put, repair, rot, sync_and_restart,
-                            verify)
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, has, tree, until, without_checksums
+from support.damage import LARGE, PRIMARY, QUICK_MAPS, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from support.reads import reading
 
 

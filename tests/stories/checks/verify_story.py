@@ -7,8 +7,8 @@ import signal
 
 from proxy import Proxy
 from services import Ceph, Swift
-from support import TIMEOUT_SECONDS, backup, has, until
-from support.buckets import MIB, ROOT, content, not_sent_again, notes, store
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, has, until
+from support.buckets import content, not_sent_again, notes, store
 from support.damage import repair, verify
 from support.encryption import configure
 from support.marks import on

@@ -10,9 +10,8 @@ import time
 import msgpack
 import zmq
 
-from support import TIMEOUT_SECONDS, content_of, until
+from support import MIB, TIMEOUT_SECONDS, content_of, until
 
-MIB = 1 << 20
 PEERS = 20
 LARGEST = MIB + (64 << 10)  # a frame: actors/runtime/actor.c
 GROWTH_VIRTUAL = 32 * MIB

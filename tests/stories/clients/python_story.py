@@ -18,12 +18,10 @@ import zmq
 import knarr
 from knarr.filesystem import KnarrFileSystem
 from services import free_ports
-from support import TIMEOUT_SECONDS, content_of, flaky, has, project_path, tree, until
+from support import MIB, TIMEOUT_SECONDS, content_of, flaky, has, project_path, tree, until
 
 ROOT = project_path()
 sys.dont_write_bytecode = True
-
-MIB = 1 << 20
 
 
 def started(site, **more):

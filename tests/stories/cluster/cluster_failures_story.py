@@ -224,12 +224,16 @@ def test_the_member_of_etcd_with_the_watches_hangs_or_is_cut_off(rig):
         rig.start_node(leader)
 
 
-def broken_watch(lines):
+def through_proxy(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"]["cluster"]["etcd"] = ["http://%s:2379" % rig.net.address("out")]
+
+
+def fail_over_with_broken_watch(rig, lines):
     """A proxy passes all calls on to etcd. But a watch gets only these lines, and stays open."""
     class Proxy(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             request = self.rfile.read(int(self.headers["Content-Length"]))
-            with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(self.server.etcd)) as etcd:
+            with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(rig.address("a", "etcd"))) as etcd:
                 self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
                 if self.path == "/v3/watch":
                     self.wfile.write(lines)
@@ -238,29 +242,24 @@ def broken_watch(lines):
                     etcd.request("POST", self.path, request)
                     self.wfile.write(etcd.getresponse().read())
 
-    def with_proxy(rig, name, conf):
-        conf["storage"]["agfs"]["knarr"]["cluster"]["etcd"] = ["http://%s:2379" % rig.net.address("out")]
-
-    @in_cluster(with_proxy, starts=False)
-    def story(rig):
-        with rig.net.inside("out"), http.server.ThreadingHTTPServer(("", 2379), Proxy) as proxy:
-            proxy.etcd = rig.address("a", "etcd")
-            threading.Thread(target=proxy.serve_forever, daemon=True).start()
-            try:
-                rig.start()
-                rig.stop(rig.await_complete())
-                rig.write("file", b"x")
-            finally:
-                proxy.shutdown()
-    return story
+    with rig.net.inside("out"), http.server.ThreadingHTTPServer(("", 2379), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            rig.start()
+            rig.stop(rig.await_complete())
+            rig.write("file", b"x")
+        finally:
+            proxy.shutdown()
 
 
-def test_a_watch_misses_all_changes(site):
-    broken_watch(b'{"result":{"header":{},"created":true}}\n')(site)
+@in_cluster(through_proxy, starts=False)
+def test_a_watch_misses_all_changes(rig):
+    fail_over_with_broken_watch(rig, b'{"result":{"header":{},"created":true}}\n')
 
 
-def test_a_compaction_ends_each_watch(site):
-    broken_watch(b'{"result":{"header":{},"canceled":true,"compact_revision":"9"}}\n')(site)
+@in_cluster(through_proxy, starts=False)
+def test_a_compaction_ends_each_watch(rig):
+    fail_over_with_broken_watch(rig, b'{"result":{"header":{},"canceled":true,"compact_revision":"9"}}\n')
 
 
 @in_cluster()

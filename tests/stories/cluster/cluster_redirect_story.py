@@ -12,11 +12,10 @@ import random
 import threading
 import time
 
-from support import content_of, has, until
+from support import MIB, content_of, has, until
 from support.cluster import NAMES, with_bucket, with_encryption
 from support.health import expect, problems
 
-MIB = 1 << 20
 DISK_MIB, FILE_BYTES = 96, 6 * MIB
 DISKS = int(os.environ.get("KNARR_DISKS", 10))
 

@@ -9,14 +9,13 @@ import time
 
 import pytest
 
-from support import SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, flaky, has, needs_no_worker, tree, until
+from support import ROOT, SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, flaky, has, needs_no_worker, tree, until
 from support.crash import Lane
 
 RELOADS = 20
 KILLS = 40
 HANG_SECONDS = 10  # for a reload beside a backup that hangs; it takes less than 2
 
-ROOT = "viking://resources/"
 SMALL_ONLY = {"excludes": [{"type": "FileOverSizePolicy", "max_size_mb": 1}]}
 WITH_READS = {"operations": [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]}
 

@@ -11,10 +11,10 @@ import sys
 
 import pytest
 
-from support import (AT_WORKERS, TIMEOUT_SECONDS, backup, content_if_there, content_of, encryption, has, needs_root, rows, until,
-                     without_checksums)
-from support.catalog import LARGE, MIB, create, pdf_to, set_aside
-from support.damage import PRIMARY, ROOT, at, begin, edit, put, repair, rot, sync_and_restart
+from support import (AT_WORKERS, MIB, ROOT, TIMEOUT_SECONDS, backup, content_if_there, content_of, encryption, has, needs_root,
+                     rows, until, without_checksums)
+from support.catalog import LARGE, create, pdf_to, set_aside
+from support.damage import PRIMARY, at, begin, edit, put, repair, rot, sync_and_restart
 from support.reads import reading
 
 sys.dont_write_bytecode = True

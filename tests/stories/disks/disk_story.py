@@ -13,13 +13,12 @@ import sys
 import pytest
 
 import knarr
-from support import TIMEOUT_SECONDS, backup, has, needs_no_worker, needs_root, replace, tree, until
-from support.disks import MIB, Mounted, use_up
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, has, needs_no_worker, needs_root, replace, tree, until
+from support.disks import Mounted, use_up
 
 sys.dont_write_bytecode = True
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
-ROOT = "viking://resources/"
 
 
 def test_the_journal_takes_only_a_small_part_of_a_small_disk(site):

@@ -6,9 +6,9 @@ import shutil
 import signal
 import sys
 
-from support import backup, content_if_there, content_of, has, tree, until
+from support import ROOT, backup, content_if_there, content_of, has, tree, until
 from support.catalog import LARGE, create, pdf_to, set_aside
-from support.damage import PRIMARY, ROOT, at, edit, put
+from support.damage import PRIMARY, at, edit, put
 from support.s3_uris import cause_of, client
 
 sys.dont_write_bytecode = True

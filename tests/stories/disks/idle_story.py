@@ -7,12 +7,11 @@ import shutil
 import subprocess
 import time
 
-from support import LeftOut, backup, content_of, has, needs_private_mounts, until
+from support import ROOT, LeftOut, backup, content_of, has, needs_private_mounts, until
 from support.clocks import LIBRARIES, fake_clock_environment, set_clock
 from support.encryption import configure as configure_encrypted
 from support.gateway import ask, await_gateway
 
-ROOT = "viking://resources/"
 SETTLE_SECONDS = 14  # the end of the intake log after 5 s, the marker, and the first check of the idle place after 5 s more
 IDLE_SECONDS = 65  # longer than the timers of a minute
 

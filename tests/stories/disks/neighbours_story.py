@@ -4,10 +4,9 @@ import os
 import shutil
 import signal
 
-from support import backup, content_of, tree, until
+from support import ROOT, backup, content_of, tree, until
 from support.encryption import configure as configure_encrypted
 
-ROOT = "viking://resources/"
 LARGE = b"x" * 200000  # staged on the primary, and too large for the intake log
 SETTINGS = {"checkpoint_interval_ms": 10}
 

@@ -9,9 +9,9 @@ import shutil
 import signal
 import subprocess
 
-from support import TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, needs_no_worker, replace, tree, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, needs_no_worker, replace, tree, until
 from support.encryption import configure as encrypt
-from support.places import ROOT, await_down, held, newer_is_set_aside, put_back, start_is_refused
+from support.places import await_down, held, newer_is_set_aside, put_back, start_is_refused
 
 QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
 READS = {"operations": [{"operation": "read", "priority": 10}, {"operation": "write", "priority": 10}]}

@@ -15,11 +15,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import knarr
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, hammer, has, needs_root, replace, s3_api, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, hammer, has, needs_root, replace, s3_api, until
 from support.buckets import store
 from support.encryption import SECRET, finds_nothing, follow_advice
 from support.redirect_target import in_bucket
-from support.redirects import ROOT, await_released, extensions, rule
+from support.redirects import await_released, extensions, rule
 from support.vault_server import VaultServer
 from support.versions import moment, swap_disks
 from support.workers import FAR, Worker

@@ -7,12 +7,11 @@ import signal
 
 import pytest
 
-from support import backup, content_of, flaky, has, needs_no_worker, replace, until
+from support import MIB, ROOT, backup, content_of, flaky, has, needs_no_worker, replace, until
 from support.encryption import SECRET, begin, configure, damage, finds_nothing, key_of, stored
 from support.envelope import can_decrypt, decrypt, encrypt_v1
-from support.redirects import ROOT, ZIP, files, has_only, put
+from support.redirects import ZIP, files, has_only, put
 
-MIB = 1 << 20
 READS = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
 
 

@@ -3,10 +3,10 @@
 import base64
 import json
 
-from support import backup, has
+from support import ROOT, backup, has
 from support.encryption import finds_nothing, stored
 from support.envelope import decrypt
-from support.redirects import ROOT, put
+from support.redirects import put
 from support.vault_server import VaultServer
 
 SECRET = "openviking-encrypted-root-key"

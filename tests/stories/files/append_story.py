@@ -4,8 +4,8 @@ import json
 import os
 import signal
 
-from support import TIMEOUT_SECONDS, backup, content_of, has, until
-from support.damage import PRIMARY, ROOT, at, edit, put, repair, rot
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, has, until
+from support.damage import PRIMARY, at, edit, put, repair, rot
 from support.workers import Worker
 
 LOG = bytes(range(256)) * (5 << 12)  # 5 MiB

@@ -15,8 +15,8 @@ import zmq
 
 from proxy import Proxy
 from services import Ceph, Swift
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, needs_root, until
-from support.attributes import CONFIGURED, ROOT, attributes_for, write
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, has, needs_root, until
+from support.attributes import CONFIGURED, attributes_for, write
 from support.buckets import store
 from support.damage import ask, repair, rot
 from support.encryption import SECRET, configure as encrypt, finds_nothing

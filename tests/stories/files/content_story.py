@@ -9,10 +9,9 @@ import subprocess
 import sys
 import time
 
-from support import TIMEOUT_SECONDS, content_of, has, project_path, tree, until
+from support import MIB, TIMEOUT_SECONDS, content_of, has, project_path, tree, until
 from support.processes import peak_kb
 
-MIB = 1 << 20
 CLIENT = """
 import sys
 sys.path.insert(0, %r)

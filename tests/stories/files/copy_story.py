@@ -11,11 +11,10 @@ import subprocess
 import msgpack
 import zmq
 
-from support import backup, content_of, has, needs_root, until
+from support import MIB, backup, content_of, has, needs_root, until
 from support.s3_api import md5, serve
 from support.zmtp import next_answer
 
-MIB = 1 << 20
 LARGE = 8 * MIB
 FIEMAP, FIEMAP_SYNC, EXTENT_SHARED, EXTENTS_MAX = 0xC020660B, 1, 0x2000, 256
 

@@ -16,14 +16,14 @@ import time
 
 import pytest
 
-from support import (AT_WORKERS, TIMEOUT_SECONDS, LeftOut, backup, clocks, content_if_there, content_of, has, manifest,
+from support import (AT_WORKERS, MIB, TIMEOUT_SECONDS, LeftOut, backup, clocks, content_if_there, content_of, has, manifest,
                      needs_root, tree, until)
 from support.disks import Hanging, Mounted
 from support.encryption import configure as encrypt
 from support.folders import (MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, rename, start_watcher,
                              stopped, watching)
 from support.redirects import extensions, over_size, rule
-from support.trees import MIB, URI, make, on, serve
+from support.trees import URI, make, on, serve
 from support.versions import moment
 
 

@@ -15,9 +15,9 @@ import time
 
 import pytest
 
-from support import TIMEOUT_SECONDS, LeftOut, backup, content_of, files_in, flaky, has, needs_root, tree, until
+from support import MIB, TIMEOUT_SECONDS, LeftOut, backup, content_of, files_in, flaky, has, needs_root, tree, until
 from support.damage import rot
-from support.trees import MIB, URI, attributes, make, on, serve
+from support.trees import URI, attributes, make, on, serve
 from support.versions import moment
 
 LONG_AGO_NS = 981173106_123456789

@@ -10,9 +10,9 @@ import subprocess
 
 import pytest
 
-from support import (AT_WORKERS, TIMEOUT_SECONDS, backup, content_of, encryption, files_in, has, manifest, needs_no_worker,
+from support import (AT_WORKERS, ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, files_in, has, manifest, needs_no_worker,
                      needs_root, tree, until)
-from support.cursors import INSIDE, LARGE, ROOT, is_open, on, pause, put, steered
+from support.cursors import INSIDE, LARGE, is_open, on, pause, put, steered
 
 
 def equal(site, directory="b1"):

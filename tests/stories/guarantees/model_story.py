@@ -13,15 +13,13 @@ import signal
 import msgpack
 
 from knarr.connection import Connection, Error
-from support import SEED, backup, flaky, tree, until
+from support import MIB, ROOT, SEED, backup, flaky, tree, until
 from support.model import Tree
 
 OPERATIONS = int(os.environ.get("KNARR_MODEL_OPERATIONS", 100000))
 LANES = 32
-MIB = 1 << 20
 NAMES = ["a.zip", "b.txt", "c.tmp", "d", "E.ZIP"]
 HOW = {"replace": 0, "append": 1, "create": 2, "at": 3}
-ROOT = "viking://resources/"
 
 
 def chance_of(*parts):

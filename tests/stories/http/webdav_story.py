@@ -8,10 +8,9 @@ import xml.etree.ElementTree
 
 import pytest
 
-from support import tree, until
+from support import ROOT, tree, until
 from support.gateway import ask, connect, dav, destination, gateway_of, on_primary, serve
 
-ROOT = "viking://resources/"
 DAV = "/webdav/resources/"
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 

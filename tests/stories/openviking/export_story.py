@@ -4,10 +4,9 @@ import json
 import os
 import signal
 
-from support import backup, content_of, flaky, has, tree, until
+from support import ROOT, backup, content_of, flaky, has, tree, until
 from support.envelope import can_decrypt, encrypt_v1
 
-ROOT = "viking://resources/"
 ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 ACCOUNTS = '{"accounts":{"default":{"deletion":null}}}'
 LARGE = b"x" * (3 << 20)

@@ -8,11 +8,10 @@ import signal
 import socket
 import subprocess
 
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until
 from support.envelope import encrypt_v1
 
 QUICK = {"checkpoint_interval_ms": 100}
-ROOT = "viking://resources/"
 ZIP = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["b1"]}]}
 STATE = {"0.5.0": ("_system/.multiwrite.global.json", "default/resources/.sync_log.json"),
          "0.5.2": ("_system/.multiwrite.json", "_system/_system/partitions", "default/_system/partitions")}

@@ -10,9 +10,9 @@ import sys
 import threading
 
 from proxy import Proxy
-from support import TIMEOUT_SECONDS, backup, content_of, encryption, gateway, has, needs_root, s3_api, tree, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, gateway, has, needs_root, s3_api, tree, until
 from support.buckets import bucket, store
-from support.damage import ROOT, Clients, at, put
+from support.damage import Clients, at, put
 from support.disks import use_up
 from support.health import codes, doctor, ends_ok, expect, follow, poll
 

@@ -7,13 +7,12 @@ import os
 import shutil
 import signal
 
-from support import backup, content_of, flaky, has, needs_no_worker, replace, tree, until
+from support import ROOT, backup, content_of, flaky, has, needs_no_worker, replace, tree, until
 from support.encryption import configure as encrypt
 from support.recovery import lose_primary
 from support.redirects import await_released, extensions
 from support.versions import moment
 
-ROOT = "viking://resources/"
 LARGE = 8 << 20
 
 

@@ -5,10 +5,10 @@ import os
 import shutil
 import signal
 
-from support import backup, content_of, has, replace, tree, until
+from support import ROOT, backup, content_of, has, replace, tree, until
 from support.encryption import configure as encrypt
 from support.places import put_back, start_is_refused
-from support.redirects import ROOT, await_released, clients_see, extensions, rule
+from support.redirects import await_released, clients_see, extensions, rule
 from support.workers import FAR, Worker
 
 PRIMARY = "data/viking/default/resources"

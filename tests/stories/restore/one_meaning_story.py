@@ -3,10 +3,8 @@
 import json
 import os
 
-from support import backup, has, tree
+from support import ROOT, backup, has, tree
 from support.versions import moment
-
-ROOT = "viking://resources/"
 
 
 def after_a_mistake(site, *account):

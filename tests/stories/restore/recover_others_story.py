@@ -11,9 +11,9 @@ import threading
 
 import msgpack
 
-from support import AT_WORKERS, backup, content_of, files_in, flaky, has, needs_root, replace, tree, until
+from support import AT_WORKERS, ROOT, backup, content_of, files_in, flaky, has, needs_root, replace, tree, until
 from support.encryption import configure as encrypt
-from support.recovery import ROOT, lose_primary, two
+from support.recovery import lose_primary, two
 from support.redirects import await_released, extensions
 from support.workers import FAR, Worker
 

@@ -9,13 +9,13 @@ import subprocess
 import pytest
 
 from services import Ceph
-from support import (AT_WORKERS, END_SECONDS, backup, content_of, files_in, flaky, has, needs_no_worker, needs_root, replace,
+from support import (AT_WORKERS, END_SECONDS, ROOT, backup, content_of, files_in, flaky, has, needs_no_worker, needs_root, replace,
                      tree, until)
 from support.buckets import store
 from support.disks import Mounted
 from support.encryption import configure as encrypt, finds_nothing
 from support.places import newer_is_set_aside
-from support.recovery import ROOT, lose_primary, two
+from support.recovery import lose_primary, two
 from support.redirects import ZIP, await_released, clients_see, extensions, redirecting
 from support.workers import FAR, Worker
 

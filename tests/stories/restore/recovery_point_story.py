@@ -10,9 +10,9 @@ import subprocess
 
 import pytest
 
-from support import TIMEOUT_SECONDS, backup, content_of, encryption, has, manifest, replace, until
-from support.cursors import INSIDE, LARGE, ROOT, on, pause, put, steered
-from support.disks import MIB, Mounted
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, has, manifest, replace, until
+from support.cursors import INSIDE, LARGE, on, pause, put, steered
+from support.disks import Mounted
 
 REFUSE = "put fail retry io path=/resources/late"
 

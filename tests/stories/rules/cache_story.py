@@ -5,11 +5,9 @@ import os
 import random
 import shutil
 
-from support import backup, content_of, has, until, without_checksums
+from support import MIB, ROOT, backup, content_of, has, until, without_checksums
 from support.gateway import ask, download, serve
 
-ROOT = "viking://resources/"
-MIB = 1 << 20
 READ = [{"operation": "read", "priority": 10}]
 WRITE = [{"operation": "write", "priority": 10}]
 

@@ -2,11 +2,11 @@
 
 import glob
 
-from support import backup, content_of, flaky, until
+from support import MIB, ROOT, backup, content_of, flaky, until
 from support.buckets import objects, store
 from support.encryption import configure
 from support.redirect_target import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
-from support.redirects import MIB, ROOT, clients_see, content_count, extensions, has_only, over_size, put, rule
+from support.redirects import clients_see, content_count, extensions, has_only, over_size, put, rule
 
 
 def refuse_copies(bucket, directory, code):

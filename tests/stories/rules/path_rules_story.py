@@ -6,9 +6,8 @@ import os
 import shutil
 import signal
 
-from support import backup, content_if_there, has, needs_no_worker, until
+from support import ROOT, backup, content_if_there, has, needs_no_worker, until
 
-ROOT = "viking://resources/"
 FILES = {"small": b"small", "deep/large": b"large" * 40000}
 PLACES = {"primary": "data/viking", "a": "a", "b": "b"}
 

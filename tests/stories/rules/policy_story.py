@@ -4,10 +4,7 @@ import json
 import os
 import signal
 
-from support import backup, content_of, flaky, has, tree, until
-
-MIB = 1 << 20
-ROOT = "viking://resources/"
+from support import MIB, ROOT, backup, content_of, flaky, has, tree, until
 
 
 def extensions(*patterns):

@@ -8,11 +8,8 @@ import time
 
 import pytest
 
-from support import TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until, without_checksums
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until, without_checksums
 from support.reads import reading
-
-ROOT = "viking://resources/"
-MIB = 1 << 20
 
 
 def memory(name, **more):

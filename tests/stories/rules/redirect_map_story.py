@@ -5,12 +5,12 @@ import os
 import signal
 import time
 
-from support import TIMEOUT_SECONDS, content_of, flaky, replace, until
-from support.disks import MIB, Mounted
+from support import MIB, ROOT, TIMEOUT_SECONDS, content_of, flaky, replace, until
+from support.disks import Mounted
 from support.marks import with_each_primary
 from support.reads import reading
-from support.redirects import (ROOT, ZIP, await_read_order, await_released, clients_see, extensions, files, has_only, put,
-                               redirecting, rule)
+from support.redirects import (ZIP, await_read_order, await_released, clients_see, extensions, files, has_only, put, redirecting,
+                               rule)
 
 QUICK = {"checkpoint_interval_ms": 100}
 MAP = "data/viking/default/resources/.redirect.json"

@@ -6,20 +6,20 @@ import signal
 
 import pytest
 
-from support import backup, files_in, has, needs_root, until
+from support import ROOT, backup, files_in, has, needs_root, until
 from support.buckets import objects, store
 from support.costs import DENIED
 from support.damage import rot
 from support.encryption import configure
 from support.redirect_target import KEPT, begin, in_bucket, kept, redirect_as_openviking, write
-from support.redirects import ROOT, await_released, clients_see, extensions, has_only, rule
+from support.redirects import await_released, clients_see, extensions, has_only, rule
 from support.versions import moment
 from support.workers import FAR, Worker
 
 LARGE = "0123456789abcdef" * (1 << 17)
 
 
-def plain_and_encrypted(story):
+def in_plain_and_encrypted_bucket(story):
     @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
     def test(site, is_encrypted):
         in_bucket(is_encrypted)(story)(site)
@@ -32,7 +32,7 @@ def await_healthy(site):
     site.knarr("drill", "--all")
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_a_bucket_has_each_file_once_and_a_rename_moves_no_content(site, bucket, is_encrypted):
     begin(site, store(bucket), is_encrypted=is_encrypted)
     write(site, {"d/first näme.zip": LARGE, "b.zip": LARGE[1:]})
@@ -49,7 +49,7 @@ def test_a_bucket_has_each_file_once_and_a_rename_moves_no_content(site, bucket,
     clients_see(site, **{"e/a.zip": LARGE, "b.zip": LARGE[2:]})
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_a_lost_catalog_and_a_recovery_leave_the_content_in_its_place(site, bucket, is_encrypted):
     contents = {"d/a.zip": LARGE, "b.zip": "small"}
     begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
@@ -67,7 +67,7 @@ def test_a_lost_catalog_and_a_recovery_leave_the_content_in_its_place(site, buck
         assert kept(bucket) == before, lost
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_verify_counts_the_redirected_files_of_a_target(site, bucket, is_encrypted):
     """A disk has each content under two names, and a bucket only under its id."""
     begin(site, store(bucket), backup("disk", site.path("disk")), targets=("store", "disk"), is_encrypted=is_encrypted)
@@ -81,7 +81,7 @@ def test_verify_counts_the_redirected_files_of_a_target(site, bucket, is_encrypt
         has(site.knarr("verify", *depth), "disk: 4 files, no findings", "store: 4 files, no findings")
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_a_target_that_has_lost_its_manifest_loses_no_content(site, bucket, is_encrypted):
     begin(site, store(bucket), backup("rest", site.path("rest")), is_encrypted=is_encrypted)
     write(site, {"a.zip": "only"})
@@ -115,7 +115,7 @@ def test_a_target_that_was_away_during_a_recovery_brings_its_files_back(site, bu
     clients_see(site, **{"a.zip": "only"})
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_a_repair_takes_the_content_from_the_other_target_under_a_new_name(site, bucket, is_encrypted):
     begin(site, store(bucket), backup("disk", site.path("disk")), targets=("store", "disk"), is_encrypted=is_encrypted)
     write(site, {"a.zip": "right"})
@@ -184,7 +184,7 @@ def test_a_renamed_object_from_openviking_survives_a_new_key_without_copy(site, 
     clients_see(site, **{"a.zip": "new", "b.zip": "a.zip"})
 
 
-@plain_and_encrypted
+@in_plain_and_encrypted_bucket
 def test_a_version_stays_in_place_without_a_copy(site, bucket, is_encrypted):
     begin(site, store(bucket, keep_days=30), is_encrypted=is_encrypted)
     write(site, {"a.zip": "first", "b.zip": "renamed"})

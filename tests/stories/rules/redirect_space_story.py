@@ -7,9 +7,8 @@ import shutil
 import subprocess
 
 import knarr
-from support import backup, has, needs_private_mounts, scene, until
+from support import MIB, backup, has, needs_private_mounts, scene, until
 
-MIB = 1 << 20
 # The catalog, the journal and the reserve take about half of the disk. That leaves 15 MiB for files, or 14 MiB if
 # a change arrives during a checkpoint, because the journal then needs a third segment.
 DISK_MIB = 32

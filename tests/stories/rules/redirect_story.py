@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from support import TIMEOUT_SECONDS, backup, content_of, files_in, has, until
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, until
 from support.marks import with_each_primary
-from support.redirects import (MIB, ROOT, ZIP, await_both_hold, await_read_order, await_released, clients_see, configure,
-                               content_count, extensions, files, has_only, over_size, put, redirecting, rule)
+from support.redirects import (ZIP, await_both_hold, await_read_order, await_released, clients_see, configure, content_count,
+                               extensions, files, has_only, over_size, put, redirecting, rule)
 
 
 # ---- placement -----------------------------------------------------------------------------

@@ -9,9 +9,9 @@ import subprocess
 import msgpack
 import zmq
 
-from support import DISK, content_of, has, needs_private_mounts, needs_root, until, without_checksums
+from support import DISK, MIB, content_of, has, needs_private_mounts, needs_root, until, without_checksums
 from support.s3_api import after
-from support.uploads import MIB, PART, Upload, begin, counter, without_a_disk, written
+from support.uploads import PART, Upload, begin, counter, without_a_disk, written
 from support.zmtp import next_answer
 
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}

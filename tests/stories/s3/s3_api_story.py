@@ -15,11 +15,11 @@ import zlib
 
 import pytest
 
-from support import SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, tree, until
+from support import MIB, SAMPLE_STEP, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, tree, until
 from support.gateway import await_gateway, download
 from support.marks import with_each_primary
 from support.packed import stored_attributes
-from support.s3_api import ALL, ENCRYPTED, MIB, Client, after, configure, md5, md5_header, serve, with_bucket
+from support.s3_api import ALL, ENCRYPTED, Client, after, configure, md5, md5_header, serve, with_bucket
 
 
 def test_objects_are_plain_files_on_the_primary_and_on_the_backup(site):

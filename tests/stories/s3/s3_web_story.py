@@ -11,11 +11,11 @@ import pytest
 
 from proxy import Proxy
 from services import Ceph
-from support import has, until
+from support import MIB, has, until
 from support.buckets import store
 from support.gateway import FEW_DESCRIPTORS
 from support.recovery import lose_primary
-from support.s3_api import ALL, ENCRYPTED, MIB, Client, Reply, after, configure, md5, policy, quote, with_bucket
+from support.s3_api import ALL, ENCRYPTED, Client, Reply, after, configure, md5, policy, quote, with_bucket
 
 DENIED = 403, "AccessDenied"
 PUBLIC = {"x-amz-acl": "public-read"}

@@ -3,10 +3,10 @@
 import glob
 import os
 
-from support import LeftOut, backup, clocks, encryption, has, needs_root
+from support import MIB, LeftOut, backup, clocks, encryption, has, needs_root
 from support.damage import PRIMARY, at, edit, put, rot, sync_and_restart
 from support.disks import Mounted
-from support.health import MIB, begin, disk, ends_ok, expect, follow
+from support.health import begin, disk, ends_ok, expect, follow
 
 
 def with_file(site, *items):

@@ -8,12 +8,12 @@ import shutil
 import signal
 import subprocess
 
-from support import (TIMEOUT_SECONDS, backup, content_of, document, encryption, flaky, has, needs_root, new_machine, project_path,
-                     replace, tree, until)
-from support.damage import PRIMARY, QUICK_MAPS, ROOT, at, await_holders, put
+from support import (MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, document, encryption, flaky, has, needs_root, new_machine,
+                     project_path, replace, tree, until)
+from support.damage import PRIMARY, QUICK_MAPS, at, await_holders, put
 from support.disks import Mounted
 from support.gateway import ask, metrics_with, serve
-from support.health import MIB, begin, codes, disk, doctor, ends_ok, expect, follow, poll, restart, verdict
+from support.health import begin, codes, disk, doctor, ends_ok, expect, follow, poll, restart, verdict
 from support.receiver import Receiver
 
 CACHE = {"name": "cache", "backend": "memory"}

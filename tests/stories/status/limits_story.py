@@ -4,9 +4,8 @@ import os
 import signal
 import time
 
-from support import backup, content_of, encryption, has, seconds_of, tree, until
+from support import ROOT, backup, content_of, encryption, has, seconds_of, tree, until
 
-ROOT = "viking://resources/"
 KIB = 1 << 10
 
 

@@ -11,7 +11,7 @@ import sys
 
 from support.expect import (AT_WORKERS, SAMPLE_STEP, SEED, TIMEOUT_SECONDS, LeftOut, has, needs_no_worker, needs_private_mounts,
                             needs_root, same, seconds_of, until)
-from support.files import (content_if_there, content_of, document, files_in, is_internal, project_path, replace, tree,
+from support.files import (MIB, ROOT, content_if_there, content_of, document, files_in, is_internal, project_path, replace, tree,
                            without_checksums)
 from support.site import (DISK, END_SECONDS, LINK_PROTOCOL, Site, backup, failed_operations, flaky, new_site, run_story, scene,
                           suspended, terminate_or_kill)

@@ -1,9 +1,9 @@
 """attributes - files with attributes, written through the protocol."""
 
+from support import ROOT
 from support.damage import ask
 from support.encryption import SECRET
 
-ROOT = "viking://resources/"
 CONFIGURED = 2 ** 64 - 1
 
 

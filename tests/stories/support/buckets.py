@@ -12,11 +12,9 @@ import urllib.parse
 from http.server import BaseHTTPRequestHandler
 
 from services import Ceph
-from support import Site, is_internal, same
+from support import MIB, Site, is_internal, same
 from support.s3_endpoint import Endpoint
 
-MIB = 1 << 20
-ROOT = "viking://resources/"
 NOTES = "openviking/.knarr-uploads/"
 READS = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
 XML = "<?xml version='1.0' encoding='UTF-8'?>"

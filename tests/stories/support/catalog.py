@@ -4,10 +4,9 @@ import json
 import os
 import random
 
-from support import content_if_there
+from support import MIB, content_if_there
 from support.damage import PRIMARY
 
-MIB = 1 << 20
 LARGE = random.Random(1).randbytes(2 * MIB + 5)
 
 

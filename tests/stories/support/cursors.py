@@ -2,9 +2,8 @@
 
 import subprocess
 
-from support import flaky, until
+from support import ROOT, flaky, until
 
-ROOT = "viking://resources/"
 INSIDE = "/default/resources/"
 LARGE = 200000  # bytes: the content does not come with its row
 

@@ -7,10 +7,9 @@ import msgpack
 import zmq
 
 import knarr
-from support import TIMEOUT_SECONDS, backup, content_if_there, gateway, s3_api, same, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_if_there, gateway, s3_api, same, until
 from support.zmtp import next_answer
 
-ROOT = "viking://resources/"
 PRIMARY = "data/viking"
 LARGE = bytes(range(256)) * 10000  # three pieces
 QUICK_MAPS = {"checkpoint_interval_ms": 100}  # a checkpoint writes the .redirect.json that await_holders() reads

@@ -6,9 +6,8 @@ import signal
 import subprocess
 import tempfile
 
-from support import needs_root, until
+from support import MIB, needs_root, until
 
-MIB = 1 << 20
 SOON_SECONDS = 100  # a busy machine may take ten times what is promised
 
 

@@ -2,6 +2,8 @@
 
 import os
 
+MIB = 1 << 20
+ROOT = "viking://resources/"  # where most stories put their files
 OPENVIKINGS = (b"backend_meta.json", b"_system", b".sync_log.json", b".redirect.json")
 
 

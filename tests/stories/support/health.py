@@ -10,11 +10,9 @@
 import json
 import time
 
-from support import backup, has, same, until
-from support.damage import ROOT
+from support import ROOT, backup, has, same, until
 
 POLL_SECONDS = 0.2
-MIB = 1 << 20
 
 
 def verdict(site):

@@ -3,9 +3,9 @@
 import os
 import time
 
-from support import same, tree
+from support import ROOT, same, tree
 from support.recovery import lose_primary
-from support.versions import ROOT, moment
+from support.versions import moment
 
 LOG = os.urandom(3 << 20)
 BEFORE = {b"same": b"same", b"changed": b"first", b"log": LOG, b"d": None, b"d/removed": b"precious", b"d/empty": None}

@@ -4,9 +4,7 @@ import json
 import os
 import shutil
 
-from support import TIMEOUT_SECONDS, has, same, until
-
-ROOT = "viking://resources/"
+from support import ROOT, TIMEOUT_SECONDS, has, same, until
 
 
 def start_is_refused(site, *parts):

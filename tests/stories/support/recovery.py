@@ -5,8 +5,6 @@ import shutil
 
 from support import backup
 
-ROOT = "viking://resources/"
-
 
 def two(site):
     site.configure([backup("b", site.path("b")), backup("c", site.path("c"))])

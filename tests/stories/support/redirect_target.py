@@ -4,11 +4,11 @@ import contextlib
 import json
 import os
 
-from support import Site, replace, same, scene
+from support import ROOT, Site, replace, same, scene
 from support.buckets import objects
 from support.costs import Meter
 from support.encryption import configure
-from support.redirects import ROOT, await_released, extensions, files, rule
+from support.redirects import await_released, extensions, files, rule
 from support.s3_endpoint import Endpoint
 
 KEPT = "openviking/.knarr-kept/"

@@ -3,10 +3,7 @@
 import json
 import os
 
-from support import backup, files_in, flaky, same, until
-
-MIB = 1 << 20
-ROOT = "viking://resources/"
+from support import ROOT, backup, files_in, flaky, same, until
 
 
 def rule(policy, *targets):

@@ -18,7 +18,6 @@ import xml.etree.ElementTree
 from support import TIMEOUT_SECONDS, content_of, same, until
 
 ALL = {"access_key": "all", "secret_key": "secret of all", "buckets": ["*"]}
-MIB = 1 << 20
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
 
 

@@ -6,7 +6,6 @@ import stat
 from support import tree
 
 URI = "viking://resources/copy"
-MIB = 1 << 20
 
 
 def make(site, files, top="source"):

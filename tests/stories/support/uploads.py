@@ -3,10 +3,9 @@
 import os
 import re
 
-from support import content_of, same, until
+from support import MIB, content_of, same, until
 from support.s3_api import Client, md5, serve
 
-MIB = 1 << 20
 PART = 5 * MIB
 
 

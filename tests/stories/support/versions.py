@@ -5,9 +5,8 @@ import json
 import os
 import time
 
-from support import backup, has, replace, same, tree
+from support import ROOT, backup, has, replace, same, tree
 
-ROOT = "viking://resources/"
 LARGE = os.urandom(1 << 20) * 2 + b"end"
 FILES = {"changed": b"first", "removed": b"precious", "same": b"same", "moved": b"moves", "empty": b"",
          "tree/a b+c": b"a", "tree/deep/large": LARGE, "old/inner": b"inner"}

@@ -12,8 +12,6 @@ import zmq.auth
 
 from support import LINK_PROTOCOL, TIMEOUT_SECONDS, backup
 
-MIB = 1 << 20
-ROOT = "viking://resources/"
 FAR = {"name": "far", "backend": "remote"}
 
 

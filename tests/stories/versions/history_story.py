@@ -7,12 +7,12 @@ import shutil
 import subprocess
 import sys
 
-from support import backup, content_of, has, manifest, project_path, replace, tree, until
+from support import ROOT, backup, content_of, has, manifest, project_path, replace, tree, until
 from support.encryption import configure as encrypt
 from support.history import BEFORE, LOG, backups_go_on, clients_read, primary_has, two_states
 from support.recovery import lose_primary
 from support.redirects import extensions, rule
-from support.versions import ROOT, moment
+from support.versions import moment
 from support.workers import FAR, Worker
 
 READER = project_path("docs/examples/read_backup.py")

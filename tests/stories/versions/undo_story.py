@@ -5,10 +5,10 @@ import os
 import re
 import shutil
 
-from support import backup, content_of, has, replace, tree
+from support import ROOT, backup, content_of, has, replace, tree
 from support.folders import watching
 from support.trees import URI
-from support.versions import ROOT, changes, deleted, history, keeping, moment
+from support.versions import changes, deleted, history, keeping, moment
 
 TIME = r"\d{4}-\d\d-\d\d[ T][\d:.]+(?:Z|[-+]\d{4})?"
 

@@ -6,13 +6,13 @@ import re
 import shutil
 import urllib.parse
 
-from support import content_of, has, tree
+from support import ROOT, content_of, has, tree
 from support.buckets import LIFECYCLE, VERSIONING, objects, set_up, store
 from support.costs import Meter
 from support.encryption import SECRET, configure as encrypt, follow_advice
 from support.page import encrypted
 from support.recovery import lose_primary
-from support.versions import ROOT, browse_the_past, history, moment, round_trip
+from support.versions import browse_the_past, history, moment, round_trip
 
 LOCK = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
         "<Mode>COMPLIANCE</Mode><Days>9</Days></DefaultRetention></Rule></ObjectLockConfiguration>")

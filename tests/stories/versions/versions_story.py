@@ -9,13 +9,13 @@ import subprocess
 import time
 
 from services import free_ports
-from support import AT_WORKERS, backup, content_of, has, needs_no_worker, needs_root, replace, tree, until, without_checksums
+from support import AT_WORKERS, ROOT, backup, content_of, has, needs_no_worker, needs_root, replace, tree, until, without_checksums
 from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure as encrypt
 from support.redirects import extensions, over_size, rule
 from support.terminal import Terminal
-from support.versions import (LARGE, ROOT, browse_the_past, changes, deleted, files, history, keeping, moment, now, round_trip,
+from support.versions import (LARGE, browse_the_past, changes, deleted, files, history, keeping, moment, now, round_trip,
                               swap_disks, versions)
 from support.workers import FAR, Server, Worker
 

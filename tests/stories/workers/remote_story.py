@@ -18,14 +18,15 @@ from zmq.utils.monitor import recv_monitor_message
 
 from regions import Regions
 from services import free_ports
-from support import LINK_PROTOCOL, TIMEOUT_SECONDS, backup, content_of, failed_operations, has, scene, seconds_of, tree, until
+from support import (LINK_PROTOCOL, MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, failed_operations, has, scene, seconds_of, tree,
+                     until)
 from support.clocks import JumpingClock, fake_clock_environment
 from support.damage import ask
 from support.disks import Mounted
 from support.encryption import configure, damage, key_of
 from support.envelope import decrypt
 from support.redirects import put
-from support.workers import FAR, MIB, ROOT, Server, Worker
+from support.workers import FAR, Server, Worker
 
 DOWN_SECONDS = 30  # the server notices a frozen worker after 5 s
 

@@ -9,11 +9,11 @@ import signal
 import socket
 import threading
 
-from support import backup, content_of, has, until
+from support import MIB, ROOT, backup, content_of, has, until
 from support.disks import Mounted
 from support.encryption import configure, damage, key_of
 from support.envelope import decrypt
-from support.workers import FAR, MIB, ROOT, Worker
+from support.workers import FAR, Worker
 
 SIZE = 6 * MIB
 LOSS = MIB // 4  # of one interruption: a part of a message, and the start of a session
