@@ -11,4 +11,4 @@ from .connection import Error
 from .files import Receipt
 
 __all__ = ["Client", "Entry", "Error", "Receipt"]
-__version__ = "0.9.0"
+__version__ = "1.0.0"
