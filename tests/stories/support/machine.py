@@ -118,8 +118,8 @@ def check_host():
     if not shutil.which("debootstrap"):
         raise LeftOut("debootstrap is not installed")
     tried = subprocess.run(["unshare", "--pid", "--fork", "--mount", "--uts", "--ipc", "--net", "--cgroup", "sh", "-euc",
-                            "mount -t tmpfs none /mnt; mkdir /mnt/a; mount -t cgroup2 none /mnt/a; mkdir /mnt/a/knarr-test; "
-                            "rmdir /mnt/a/knarr-test"], capture_output=True, text=True)
+                            "mount -t tmpfs none /mnt; mkdir /mnt/a; mount -t cgroup2 none /mnt/a; "
+                            "group=$(mktemp -d /mnt/a/knarr-test-XXXXXX); rmdir $group"], capture_output=True, text=True)
     if tried.returncode != 0:
         raise LeftOut("no namespaces with mounts and cgroups here: " + tried.stderr.strip())
 
