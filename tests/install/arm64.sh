@@ -11,7 +11,7 @@ tests()
     cmake --build --preset dev --target unit_tests knarr knarrd knarr-worker knarr-gateway
     tests/install/arm64_kernel.sh build/dev/bin gateway_sandbox_test
     # qemu-user has no seccomp, and the root has neither object stores nor FUSE.
-    ctest --preset dev -j "$(nproc)" -R '_test$|^stories/(encryption|s3_api)$' -E /sandbox_test
+    ctest --preset dev -j "$(nproc)" -R '_test$|^stories/(compatibility|encryption|s3_api)$' -E /sandbox_test
 }
 
 release()

@@ -25,7 +25,8 @@ os.environ.pop("CI", None)
 
 def pytest_addoption(parser):
     parser.addoption("--programs", default=project_path("build/dev/bin"), help="the directory with the programs under test")
-    parser.addoption("--record", action="store_true", help="package_story.py writes the real output into the documents")
+    parser.addoption("--record", action="store_true",
+                     help="package_story.py writes its output into the documents; compatibility_story.py records this version")
     parser.addoption("--own-package", action="store_true", help="household_story.py takes this build's package, on Debian 12")
 
 
