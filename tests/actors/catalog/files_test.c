@@ -191,6 +191,43 @@ the_cost_does_not_depend_on_other_rows(void)
     end_catalog();
 }
 
+/* The instructions of SQLite, in all statements, since the last call. */
+static int
+steps_of_all(void)
+{
+    int steps = 0;
+
+    for (sqlite3_stmt *each = NULL; (each = sqlite3_next_stmt(catalog->db, each));)
+        steps += sqlite3_stmt_status(each, SQLITE_STMTSTATUS_VM_STEP, true);
+    return steps;
+}
+
+static int
+steps_of_one_write(const char *path)
+{
+    struct catalog_row row;
+
+    steps_of_all();
+    check(!exists(path) && !catalog_row_get(catalog, path, &row));
+    put(path, PUT);
+    return steps_of_all();
+}
+
+static void
+the_cost_of_a_write_does_not_depend_on_other_rows(void)
+{
+    int alone;
+
+    begin_catalog();
+    put("/m", MKDIR);
+    alone = steps_of_one_write("/m/x");
+    put_many("/a", PUT);
+    put_many("/m/", PUT);
+    put_many("/z", PUT);
+    check(alone > 0 && steps_of_one_write("/m/y") == alone);
+    end_catalog();
+}
+
 static const struct test tests[] = {
     { "pages of any size have each name once", pages_of_any_size_have_each_name_once },
     { "tombstones are skipped in several calls", tombstones_are_skipped_in_several_calls },
@@ -200,6 +237,8 @@ static const struct test tests[] = {
     { "another thread sees a rename whole or not at all",
         another_thread_sees_a_rename_whole_or_not_at_all },
     { "the cost does not depend on other rows", the_cost_does_not_depend_on_other_rows },
+    { "the cost of a write does not depend on other rows",
+        the_cost_of_a_write_does_not_depend_on_other_rows },
 };
 
 TEST_MAIN(tests)

@@ -47,6 +47,7 @@ def test_an_encrypted_place_has_no_plain_text(site):
         put(site, "a", 1, SECRET, "--offset", "7")
         site.knarr("mv", ROOT + "a", ROOT + "c%d" % round)
         assert len(site.knarr("grep", "that-nobody-m", "-u", ROOT).splitlines()) >= round
+        site.write(ROOT + "last", SECRET)  # the journal has reused the space of the earlier records
         site.stop(signal.SIGKILL if round else signal.SIGTERM)
         finds_nothing(site, "data", "sealed", "keys")
         site.start()
