@@ -16,6 +16,7 @@ import time
 
 from support import content_of, has, until
 from support.cluster import NAMES, Load, cut_links, freeze, in_cluster, kill, partition, restart_etcd, with_worker
+from support.processes import stopped_thread
 
 
 def refusal(act):
@@ -116,8 +117,7 @@ def test_the_old_leader_returns_and_sets_its_unacknowledged_changes_aside(rig):
 
 @in_cluster()
 def test_a_woken_leader_answers_no_request(rig):
-    """The requests wait in the sockets of the frozen leader. In one turn it is also cut off when it wakes, so that it cannot
-    learn of its successor, and only the end of its lease stops it."""
+    """The requests wait in the sockets of the frozen leader."""
     for turn in range(int(os.environ.get("KNARR_ROUNDS", 3))):
         old = rig.await_complete()
         rig.write("file", b"old")
@@ -128,18 +128,25 @@ def test_a_woken_leader_answers_no_request(rig):
         acts += [lambda client=client: client.put(io.BytesIO(b"late"), "file") for client in clients[4:]]
         refusals = []
         threads = [threading.Thread(target=lambda act=act: refusals.append(refusal(act))) for act in acts]
-        with contextlib.ExitStack() as faults:
-            with freeze(rig, old):
-                rig.write("file", b"new")
-                if turn == 1:
-                    faults.enter_context(partition(rig, old))
-                for thread in threads:
-                    thread.start()
-                time.sleep(0.1)
+        with freeze(rig, old):
+            rig.write("file", b"new")
             for thread in threads:
-                thread.join()
+                thread.start()
+            time.sleep(0.1)
+        for thread in threads:
+            thread.join()
         assert all(refusals), (turn, refusals)
         assert rig.knarr("cat", "file") == "new"
+
+
+@in_cluster()
+def test_the_lease_ends_while_the_election_hangs(rig):
+    """The leader is cut off, and its election actor cannot resign. So only the end of the lease prevents a stale read."""
+    old = rig.await_complete()
+    rig.write("file", b"old")
+    with stopped_thread(rig.processes["knarrd", old], "election"), partition(rig, old):
+        until(lambda: any(not refusal(lambda: put(rig, name, "file", b"new", 1)) for name in rig.others(old)), "a new leader")
+        assert refusal(lambda: rig.read(old, "file"))
 
 
 @in_cluster()

@@ -1,6 +1,13 @@
-"""processes - what /proc says about a running program."""
+"""processes - the memory, the children and the threads of a running program."""
+
+import contextlib
+import ctypes
+import os
 
 from support import content_of
+
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
+WAIT_FOR_THREADS = 0x40000000  # __WALL
 
 
 def peak_kb(process):
@@ -11,3 +18,22 @@ def peak_kb(process):
 
 def children(server):
     return content_of("/proc/%d/task/%d/children" % (server.pid, server.pid)).decode().split()
+
+
+def ptrace(request, thread):
+    if ctypes.CDLL(None, use_errno=True).ptrace(request, thread, None, None) != 0:
+        raise OSError(ctypes.get_errno(), "ptrace")
+
+
+@contextlib.contextmanager
+def stopped_thread(process, name):
+    """Stop the thread of one actor during the block, while the other threads go on. A signal would stop them all."""
+    threads = "/proc/%d/task/" % process.pid
+    thread = next(int(each) for each in os.listdir(threads) if content_of(threads + each + "/comm").decode() == name + "\n")
+    ptrace(PTRACE_SEIZE, thread)
+    ptrace(PTRACE_INTERRUPT, thread)
+    os.waitpid(thread, WAIT_FOR_THREADS)
+    try:
+        yield
+    finally:
+        ptrace(PTRACE_DETACH, thread)
