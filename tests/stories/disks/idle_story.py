@@ -36,6 +36,7 @@ class Disk:
         else:
             run("mkfs.ext4", "-E", "lazy_itable_init=0,root_owner=65534:65534", self.device)
             run("mount", "-o", "strictatime", self.device, self.path)
+        run("losetup", "-d", self.device)  # which takes effect at the unmount
 
     def flush(self):
         run("sync", "-f", self.path)
