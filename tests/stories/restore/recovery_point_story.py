@@ -89,14 +89,17 @@ def test_recovery_points_come_under_constant_overwrites(site):
     site.configure()
     site.start()
     await_point(site)
-    site.knarr("backup", "limit", "b1", "4M")
     versions, ages = itertools.count(1), [0]
+    limits = ("%dK" % (4096 >> halvings) for halvings in itertools.count())
+    site.knarr("backup", "limit", "b1", next(limits))
 
     def has_advanced():
         content = b"%08d" % next(versions) * (MIB // 4)
         for name in "ab":
             put(site, name, content)
         ages.append(site.status()["recovery_point_ms"])
+        if ages[-1] <= ages[-2] <= 2000:  # on a slow machine, the backup keeps up with the writes
+            site.knarr("backup", "limit", "b1", next(limits))
         return ages[-1] < ages[-2] > 2000
 
     until(has_advanced, "a newer recovery point comes")
