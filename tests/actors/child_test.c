@@ -1,6 +1,10 @@
 #include "actors/server/places/child.h"
 #include "tests/check.h"
 
+#include <pthread.h>
+#include <sched.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static void
@@ -55,9 +59,52 @@ a_line_before_a_crash_arrives(void)
     check(run_child(print_and_crash) == CHILD_CRASHED);
 }
 
+static pid_t doomed_parent;
+
+static void
+die(void)
+{
+    _exit(EXIT_SUCCESS);
+}
+
+static void
+await_death_of_parent(void)
+{
+    while (getppid() == doomed_parent)
+        sched_yield();
+}
+
+static bool
+note_work(void *has_worked)
+{
+    *(bool *) has_worked = true;
+    return true;
+}
+
+/* The parent dies inside fork(), before its child can ask for a signal at that event. */
+static void
+an_orphan_does_not_begin_its_work(void)
+{
+    bool *has_worked = child_share(sizeof *has_worked);
+
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
+        puts("left out: this system does not let a process wait for orphans");
+        return;
+    }
+    if (fork() == 0) {
+        doomed_parent = getpid();
+        pthread_atfork(NULL, die, await_death_of_parent);
+        child_start(&(struct child){ 0 }, note_work, has_worked);
+    }
+    while (wait(NULL) > 0)
+        continue;
+    check(!*has_worked);
+}
+
 static const struct test tests[] = {
     { "buffered output arrives with the answer", buffered_output_arrives_with_the_answer },
     { "a line before a crash arrives", a_line_before_a_crash_arrives },
+    { "an orphan does not begin its work", an_orphan_does_not_begin_its_work },
 };
 
 TEST_MAIN(tests)

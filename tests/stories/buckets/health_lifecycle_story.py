@@ -115,6 +115,15 @@ def test_doctor_warns_of_archiving_and_of_unreadable_rules(site, archive):
 
 
 @behind_archive()
+def test_an_empty_404_about_rules_is_not_retried(site, archive):
+    """This is how Garage says that a bucket has no rules."""
+    site.configure([store(archive, "b1")])
+    archive.rules = (404, [], b"")
+    doctor(site)
+    assert [count for request, count in archive.count().items() if request.endswith("?lifecycle=")] == [1]
+
+
+@behind_archive()
 def test_only_content_gets_the_storage_class_also_in_parts_and_in_a_copy(site, archive):
     """Ceph knows only the class STANDARD. An internal object gets no header at all."""
     site.configure([store(archive, "b1", s3={"storage_class": "UNKNOWN"})])
