@@ -146,7 +146,7 @@ def test_the_lease_ends_while_the_election_hangs(rig):
     rig.write("file", b"old")
     with stopped_thread(rig.processes["knarrd", old], "election"), partition(rig, old):
         until(lambda: any(not refusal(lambda: put(rig, name, "file", b"new", 1)) for name in rig.others(old)), "a new leader")
-        assert refusal(lambda: rig.read(old, "file"))
+        has(refusal(lambda: rig.read(old, "file")), "this server is not serving")
 
 
 @in_cluster()
