@@ -90,7 +90,7 @@ def test_recovery_points_come_under_constant_overwrites(site):
     site.start()
     await_point(site)
     versions, ages = itertools.count(1), [0]
-    limits = ("%dK" % (4096 >> halvings) for halvings in itertools.count())
+    limits = ("%dK" % max(4096 >> halvings, 64) for halvings in itertools.count())
     site.knarr("backup", "limit", "b1", next(limits))
 
     def has_advanced():
