@@ -13,6 +13,7 @@ from services import free_ports
 from support import TIMEOUT_SECONDS, LeftOut, backup, content_of, has, replace, until
 from support.envelope import encrypt_v1
 from support.gateway import ask, await_gateway, gateway_of
+from support.processes import children
 from support.s3_api import ALL, serve
 
 KEY = os.urandom(32)
@@ -60,7 +61,7 @@ def test_a_gateways_memory_has_only_its_own_secrets(site):
     secrets = {"HTTP": ROOT.encode(), "S3": ALL["secret_key"].encode(), "key": KEY, "key file": KEY.hex().encode(),
                "others": b"secret-of-", "CURVE": re.search(rb'secret-key = "(.*)"', content_of(site.path("keys/server_secret")))[1]}
     server = site.servers[-1].pid
-    http, s3 = map(int, content_of("/proc/%d/task/%d/children" % (server, server)).split())
+    http, s3 = children(server)
     by_hand = site.spawn("knarr-gateway", ["--s3"])
     by_hand.stdout.readline()
     for gateway, own in ((http, {"HTTP"}), (s3, {"S3"}), (by_hand.pid, {"S3", "CURVE"})):
@@ -79,8 +80,8 @@ def test_all_threads_of_a_gateway_are_confined(site):
     serve(site, server={"port": 0}, knarr={"http": True}).do("PUT", "/photos")
     assert ask(await_gateway(site), "PUT", "/webdav/resources/a", b"x").status == 201
     server = site.servers[-1].pid
-    for gateway in content_of("/proc/%d/task/%d/children" % (server, server)).split():
-        assert set(map(filters_of, glob.glob("/proc/%d/task/*" % int(gateway)))) == {filters_of("/proc/%d" % server) + 1}
+    for gateway in children(server):
+        assert set(map(filters_of, glob.glob("/proc/%d/task/*" % gateway))) == {filters_of("/proc/%d" % server) + 1}
 
 
 def test_a_gateway_cannot_prune_versions(site):
@@ -106,8 +107,8 @@ def test_a_gateway_cannot_prune_versions(site):
 def test_a_gateway_cannot_outlive_its_server(site):
     """The next server would take a survivor for an operator. SIGSTOP stands for an attacker who ignores signals."""
     serve(site)
-    server = site.servers[-1].pid
-    gateway = os.pidfd_open(int(content_of("/proc/%d/task/%d/children" % (server, server))))
+    (pid,) = children(site.servers[-1].pid)
+    gateway = os.pidfd_open(pid)
     signal.pidfd_send_signal(gateway, signal.SIGSTOP)
     site.knarr("config", "reload")
     site.stop()

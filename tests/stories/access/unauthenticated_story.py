@@ -15,6 +15,7 @@ import urllib.parse
 
 from support import TIMEOUT_SECONDS, content_of, s3_api, until
 from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, connect, gateway_of, serve, user_key
+from support.processes import children
 
 ROOT = "a root key"
 STATUS = "/api/v1/system/status"
@@ -39,8 +40,7 @@ def dial(url, first=b"", source="127.0.0.1"):
 
 
 def written_bytes(site):
-    children = content_of("/proc/%d/task/%d/children" % ((site.servers[-1].pid,) * 2)).split()
-    return sum(int(re.search(rb"wchar: (\d+)", content_of("/proc/%d/io" % int(child))).group(1)) for child in children)
+    return sum(int(re.search(rb"wchar: (\d+)", content_of("/proc/%d/io" % child)).group(1)) for child in children(site.servers[-1].pid))
 
 
 def test_no_body_of_a_request_without_a_key_is_stored(site):

@@ -17,6 +17,7 @@ import tempfile
 
 from services import free_ports
 from support import LeftOut, content_of, document, has, registries, replace, tree, until
+from support.processes import children
 from support.transcript import Shell
 
 DOCUMENT = document("docs/users/clouds.md")
@@ -93,11 +94,11 @@ class Cloud(contextlib.ExitStack):
 
 
 def kill_tree(pid):
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        children = content_of("/proc/%d/task/%d/children" % (pid, pid)).split()
+    orphans = children(pid)
+    with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)
-        for child in children:
-            kill_tree(int(child))
+    for orphan in orphans:
+        kill_tree(orphan)
 
 
 def files_of(directory):

@@ -47,7 +47,7 @@ def is_encrypted(site, *backups):
     site.knarr("status", "--check")
 
 
-def children(server):
+def child_commands(server):
     """Return the command lines of the running child processes."""
     listed = subprocess.run(["ps", "-o", "stat=,args=", "--ppid", str(server.pid)], capture_output=True, text=True).stdout
     return [line for line in listed.splitlines() if not line.startswith("Z")]
@@ -411,9 +411,9 @@ def test_only_root_and_the_servers_user_may_restart_the_server_and_root_leaves_n
 def test_a_restart_leaves_no_second_process_for_openvikings_state(site):
     site.configure(knarr={"openviking_workspace": site.path("openviking")})
     server = site.start()
-    assert len(children(server)) == 1
+    assert len(child_commands(server)) == 1
     has(site.knarr("key", "encrypt"), DONE)
-    assert len(children(server)) == 1
+    assert len(child_commands(server)) == 1
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ import tempfile
 
 import knarr
 from support import SEED, TIMEOUT_SECONDS, Site, content_of, encryption, has, until
+from support.processes import children
 from support.promotion import backups, is_healthy, two_backups
 
 JOBS = 8  # many runs only wait for one of the promotion's timeouts
@@ -35,12 +36,6 @@ def has_ended(pid):
     with contextlib.suppress(OSError):
         return state_of(pid) == "Z" and len(os.listdir("/proc/%d/task" % pid)) == 1
     return True
-
-
-def children_of(pid):
-    with contextlib.suppress(OSError):
-        return [int(word) for word in content_of("/proc/%d/task/%d/children" % (pid, pid)).split()]
-    return []
 
 
 def send(how, pids):
@@ -112,7 +107,7 @@ class Run:
     def pids(self, roles="server command child"):
         known = {"server": [server.pid for server in self.site.servers if server.poll() is None],
                  "command": [self.command.pid] if self.command and self.command.poll() is None else []}
-        known["child"] = [child for pid in known["command"] for child in children_of(pid)]
+        known["child"] = [child for pid in known["command"] for child in children(pid)]
         return [pid for role in roles.split() for pid in known[role]]
 
     def await_freeze(self):

@@ -54,7 +54,7 @@ def test_a_watcher_that_hangs_or_was_killed_is_a_problem(site):
     users = start_watcher(site)
     ends_ok(site)
     users.kill()
-    os.kill(int(children(site.servers[-1])[0]), signal.SIGSTOP)
+    os.kill(children(site.servers[-1].pid)[0], signal.SIGSTOP)
     has(expect(site, "watcher_missing", URI), "knarr folder watch " + site.path("source"))
     start_watcher(site)
     restart(site, expect(site, "watcher_failed", URI + "-2"))

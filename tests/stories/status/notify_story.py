@@ -101,8 +101,8 @@ def test_a_reload_changes_the_url_which_stays_secret_a_killed_notifier_returns(s
     site.write_conf(content_of(site.conf).decode().replace("/first", "/" + SECRET))
     has(site.knarr("config", "reload"), "notify_url", "(another)")
     assert receiver.next().path == "/" + SECRET
-    until(lambda: len(children(server)) == 2, "one gateway and one notifier")
-    for child in children(server):
+    until(lambda: len(children(server.pid)) == 2, "one gateway and one notifier")
+    for child in children(server.pid):
         assert SECRET.encode() not in content_of("/proc/%s/cmdline" % child)
         if b"--notify-for" in content_of("/proc/%s/cmdline" % child).split(b"\0"):
             os.kill(int(child), signal.SIGKILL)

@@ -11,7 +11,8 @@ import re
 import subprocess
 import urllib.parse
 
-from support import TIMEOUT_SECONDS, content_of, same, tree, until
+from support import TIMEOUT_SECONDS, same, tree, until
+from support.processes import children
 
 SAMPLE = re.compile(r'([a-z0-9_]+)(?:\{((?:[a-z]+="(?:[^"\\\n]|\\.)*",?)*)\})? (\S+)')
 FEW_DESCRIPTORS = ["prlimit", "--nofile=256"]  # a gateway then takes 128 connections
@@ -55,8 +56,7 @@ def user_key(site, user, *options):
 
 def gateway_of(site):
     """Return the gateway's pid, or None."""
-    children = content_of("/proc/%d/task/%d/children" % ((site.servers[-1].pid,) * 2)).split()
-    return int(children[0]) if children else None
+    return next(iter(children(site.servers[-1].pid)), None)
 
 
 def addresses(site):

@@ -16,6 +16,7 @@ import subprocess
 import tempfile
 
 from support import LeftOut, project_path
+from support.processes import children
 
 TIMEOUT_SECONDS = 240
 
@@ -166,9 +167,7 @@ class Machine:
         if self.outer.poll() is not None:
             self.log.seek(0)
             raise AssertionError("the machine did not start:\n" + self.log.read()[-4000:])
-        with open("/proc/%d/task/%d/children" % (self.outer.pid, self.outer.pid)) as file:
-            children = file.read().split()
-        return next((child for child in children if name_of(child) == "systemd"), None)
+        return next((str(child) for child in children(self.outer.pid) if name_of(child) == "systemd"), None)
 
     def inside(self, *words, user="root"):
         """The command line that runs these words on the machine."""

@@ -16,8 +16,12 @@ def peak_kb(process):
         return int(next(line.split()[1] for line in file if line.startswith("VmHWM")))
 
 
-def children(server):
-    return content_of("/proc/%d/task/%d/children" % (server.pid, server.pid)).decode().split()
+def children(pid):
+    """Return the pids of the processes that the main thread has started, oldest first. A process that has ended has none."""
+    try:
+        return [int(word) for word in content_of("/proc/%d/task/%d/children" % (pid, pid)).split()]
+    except (FileNotFoundError, ProcessLookupError):
+        return []
 
 
 def ptrace(request, thread):
