@@ -95,7 +95,11 @@ class Proxy:
                     raise
 
     def handle(self, client):
-        body = client.rfile.read(int(client.headers.get("Content-Length") or 0))
+        length = int(client.headers.get("Content-Length") or 0)
+        body = client.rfile.read(length)
+        if len(body) < length:  # the client has died, and the service would wait for the rest
+            client.close_connection = True
+            return
         with self.lock:
             self.asked["%s %s" % (client.command, client.path)] += 1
         fault = self.choose_fault(client.command, client.path)
