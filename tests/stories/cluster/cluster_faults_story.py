@@ -1,7 +1,7 @@
 """Random faults under load lose no acknowledged change, and tear no move.
 
-KNARR_FAULTS is the number of faults, and KNARR_SEED chooses the faults. An even seed turns encryption on.
-With KNARR_REDIRECTS=1, the backup is a bucket of Ceph, large files are redirected, and the leader's requests come late.
+KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them. In the first story, an even seed turns encryption on.
+In the other two, the backup is a bucket of Ceph, large files are redirected, and the leader's requests come late.
 """
 
 import collections
@@ -103,11 +103,8 @@ def hold_requests(proxy, held):
     return counts
 
 
-@pytest.mark.slow
-@with_bucket(*ENCRYPTION, redirects=True, disks="512M")
-def test_faults_and_late_requests_lose_no_redirected_file(rig, service, proxies):
+def survive_faults_and_late_requests(rig, proxies, chance):
     """The late requests may harm the bucket's other copies, so these are repaired. Redirected files have no other copy."""
-    chance = random.Random(SEED)
     count = changes = 0
     late = collections.Counter()
     leader = rig.await_complete()
@@ -135,3 +132,15 @@ def test_faults_and_late_requests_lose_no_redirected_file(rig, service, proxies)
         count += len(injected)
         changes += len(load.acknowledged)
     print("    %d faults, %d acknowledged changes, late requests: %s" % (count, changes, dict(late)))
+
+
+@pytest.mark.slow
+@with_bucket(redirects=True, disks="512M")
+def test_faults_and_late_requests_lose_no_plain_redirected_file(rig, service, proxies):
+    survive_faults_and_late_requests(rig, proxies, random.Random(SEED))
+
+
+@pytest.mark.slow
+@with_bucket(with_encryption, redirects=True, disks="512M")
+def test_faults_and_late_requests_lose_no_encrypted_redirected_file(rig, service, proxies):
+    survive_faults_and_late_requests(rig, proxies, random.Random("encrypted %d" % SEED))
