@@ -189,6 +189,7 @@ def test_an_old_kit_does_not_turn_the_verification_off(site):
     (kit,) = kits_in(site.path("a"))
     shutil.copy(site.path("a", kit), site.path("lenient"))
     site.knarr("key", "encrypt")
+    until(lambda: os.path.exists(site.path("b/backend_meta.json")), "the server has opened b again, and marked it as encrypted")
     key = copy_key(site)
     burn(site)
     shutil.copy(site.path("lenient"), site.path("a", kit))
@@ -199,6 +200,46 @@ def test_an_old_kit_does_not_turn_the_verification_off(site):
     has(recover(site, "--key", key, "--to", "out", "--unverified"), "the directory has 1 file")
     shutil.rmtree(site.path("b"))
     has(recover(site, "--key", key, "--to", "alone", source="plain"), "the key cannot verify the files")
+
+
+def test_a_backup_that_is_being_encrypted_gives_all_files(site):
+    """Such a backup has no backend_meta.json, so only its files show that it is encrypted."""
+    configure(site)
+    site.start()
+    site.write("old", "plain", "--wait")
+    assert site.stop() == 0
+    configure(site, encrypts=True, knarr={"legacy_plaintext": "allow"})
+    site.start()
+    site.write("new", "encrypted", "--wait")
+    until(lambda: kit_of(site, "a")["allows_plain"], "the kit has the change")
+    key = copy_key(site)
+    burn(site)
+    assert not os.path.exists(site.path("a/backend_meta.json"))
+    has(recover(site, "--to", "out", code=1), "the backup is encrypted")
+    recover(site, "--key", key, "--to", "out", "--unverified")
+    assert [content_of(site.path("out", RESOURCES, name)) for name in ("old", "new")] == [b"plain", b"encrypted"]
+    recover(site, "--key", key, "--unverified")
+    site.start()
+    assert [site.knarr("cat", name) for name in ("old", "new")] == ["plain", "encrypted"]
+
+
+def test_an_encrypted_backup_that_has_lost_its_guard_gives_all_files(site):
+    configure(site, encrypts=True)
+    site.start()
+    site.write("x", "secret", "--wait")
+    site.in_sync()
+    key = copy_key(site)
+    burn(site)
+    os.remove(site.path("a/backend_meta.json"))
+    recover(site, "--key", key, "--to", "out")
+    assert content_of(site.path("out", RESOURCES, "x")) == b"secret"
+    for kit in kits_in(site.path("a")):
+        os.remove(site.path("a", kit))
+    recover(site, "--key", key)
+    site.start()
+    site.write("y", "secret, too", "--wait")
+    assert site.knarr("cat", "x") == "secret"
+    assert b"secret" not in content_of(site.path("a", RESOURCES, "y"))
 
 
 def test_an_intruders_kit_places_no_file_elsewhere_and_adds_no_word_to_a_command(site):
