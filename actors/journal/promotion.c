@@ -306,7 +306,7 @@ on_promote(void *arg, struct envelope *envelope)
                     .outcome = outcome == REFUSED ? REFUSED : DONE,
                     .cause = report.cause,
                     .reason = view_of(report.text),
-                    .count = outcome == DONE ? find_uploads(self, false) : 0,
+                    .count = outcome == REFUSED ? 0 : find_uploads(self, false),
                     .is_busy = outcome == RETRY } },
             NULL);
 }

@@ -198,6 +198,21 @@ def test_unfinished_s3_uploads_are_counted_and_end(site):
     assert not os.path.exists(site.path("data/viking/default/buckets/.uploads"))
 
 
+def test_unfinished_s3_uploads_are_counted_while_the_backup_is_being_filled(site):
+    service = Endpoint(site)
+    assert service.ask("PUT", "/films")[0] == 200
+    assert service.ask("POST", "/films/long", "uploads=")[0] == 200
+    site.knarr("put", "-", "large", "--wait", stdin=os.urandom(2 << 20))
+    site.knarr("backup", "limit", "b1", "1K")
+    site.knarr("backup", "pause", "b1")
+    shutil.rmtree(site.path("b1"))
+    os.mkdir(site.path("b1"))
+    site.knarr("backup", "accept", "b1")
+    until(lambda: site.status()["state"] == "filling", "the backup is being filled again")
+    has(site.run("promote", "b1").stdout.decode(), "1 unfinished S3 upload will end")
+    assert site.status()["state"] == "filling"
+
+
 def test_each_refusal_changes_nothing_and_names_a_way(site):
     def refused(*parts, name="new", more=()):
         before = content_of(site.conf), content_of(site.path("new/.knarr-place")).split(b"\nseq")[0]
