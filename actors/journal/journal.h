@@ -166,6 +166,8 @@ uint64_t journal_count_pending(struct catalog *, uint32_t backup);
 enum outcome journal_accept_disk(struct catalog *, struct catalog_backup *, struct report *);
 /* The backup gets another disk. This disk may come back. The caller commits. */
 enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
+/* Give a backup's new disk the rate limits of its old disk. The caller commits. */
+void journal_copy_rates(struct catalog *, uint32_t from_id, uint32_t to_id);
 /* Have the next start scan the primary (actors/journal/replay/rebuild.c). The caller commits. */
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);

@@ -2,8 +2,9 @@
  * limits - the pause and the rate of a backup. The backup gets them in a TUNE, and keeps to them.
  *
  * The limits are numbers in the catalog, by the id of the backup. So the limits survive a restart,
- * a reload and a new name. A client gets its answer after the checkpoint that saves the limits.
- * The answer to a pause also waits for the place to close, so that `umount` may follow.
+ * a reload and a new name. A new disk gets a new id, and inherits the rates. A client gets its
+ * answer after the checkpoint that saves the limits. The answer to a pause also waits for the place
+ * to close, so that `umount` may follow.
  *
  * An operator's pause of a disk with away_days ends when the disk has left and returned:
  *
@@ -54,10 +55,20 @@ struct limit_request {
 };
 
 static const char *
-number_name(const struct journal *self, unsigned backup, size_t number, char name[NAME_BYTES])
+number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
-    snprintf(name, NAME_BYTES, "limit/%" PRIu32 "/%s", self->ids[backup], number_names[number]);
+    snprintf(name, NAME_BYTES, "limit/%" PRIu32 "/%s", id, number_names[number]);
     return name;
+}
+
+void
+journal_copy_rates(struct catalog *catalog, uint32_t from_id, uint32_t to_id)
+{
+    char from[NAME_BYTES], to[NAME_BYTES];
+
+    for (size_t i = LIMIT_BYTES; i <= LIMIT_TO; i++)
+        catalog_note_number(catalog, number_name(to_id, i, to),
+            catalog_number(catalog, number_name(from_id, i, from)));
 }
 
 static void
@@ -121,7 +132,7 @@ limits_load(struct journal *self, unsigned b, bool is_added_again)
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
-        limits[i] = catalog_number(self->catalog, number_name(self, b, i, name));
+        limits[i] = catalog_number(self->catalog, number_name(self->ids[b], i, name));
     if (is_added_again && limits[LIMIT_IS_PAUSED] == PAUSED &&
         limits[LIMIT_SIGHTING] != SIGHTING_NONE) {
         limits[LIMIT_IS_PAUSED] = 0;
@@ -136,7 +147,7 @@ limits_save(struct journal *self, unsigned b)
     char name[NAME_BYTES];
 
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
-        catalog_note_number(self->catalog, number_name(self, b, i, name),
+        catalog_note_number(self->catalog, number_name(self->ids[b], i, name),
             self->feeds->at[b].limits[i]);
 }
 

@@ -531,7 +531,12 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
         outcome = journal_retire_disk(catalog, &row, report);
     memcpy(accepted.name, self->name, sizeof accepted.name);
     memcpy(accepted.place_id, self->place_id, sizeof accepted.place_id);
-    return outcome == DONE ? catalog_backup_add(catalog, &accepted, report) : outcome;
+    if (outcome == DONE)
+        outcome = catalog_backup_add(catalog, &accepted, report);
+    if (outcome != DONE || !is_known)
+        return outcome;
+    journal_copy_rates(catalog, row.id, accepted.id);
+    return catalog_backup_update(catalog, &accepted, report); /* commits the rates */
 }
 
 enum outcome

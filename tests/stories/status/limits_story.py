@@ -1,6 +1,7 @@
 """`knarr backup pause`, `resume` and `limit`.  A busy machine only makes a transfer slower, so times are lower bounds."""
 
 import os
+import shutil
 import signal
 import time
 
@@ -65,6 +66,25 @@ def test_a_rate_holds_for_one_large_file_and_for_many_small_files(site):
         with open(site.path("many", str(number)), "wb") as file:
             file.write(content[:30 * KIB])
     assert seconds_of(lambda: (site.knarr("put", "-r", "many", ROOT + "many"), site.in_sync())) > 0.6
+
+
+def test_a_new_disk_is_filled_within_the_limits_of_the_old_one(site):
+    begin(site)
+    site.knarr("put", "-", ROOT + "large", "--wait", stdin=os.urandom(900 * KIB))
+    site.knarr("backup", "limit", "b1", "1M")
+    limits = site.knarr("backup", "limit", "b1", "900K", "--between", "08:00-18:00")
+    site.knarr("backup", "pause", "b1")
+    shutil.rmtree(site.path("b1"))
+    os.mkdir(site.path("b1"))
+    assert seconds_of(lambda: (site.knarr("backup", "accept", "b1"), site.in_sync())) > 0.6
+    assert site.knarr("backup", "limit", "b1") == limits
+
+    site.stop()
+    shutil.rmtree(site.path("b1"))
+    os.mkdir(site.path("b1"))
+    site.knarr("backup", "accept", "b1")
+    site.start()
+    assert site.knarr("backup", "limit", "b1") == limits
 
 
 def test_a_pause_and_a_new_rate_act_within_a_file(site):
