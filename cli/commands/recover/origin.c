@@ -49,29 +49,10 @@ take_place(struct recovery *self)
 }
 
 static enum outcome
-inspect(struct recovery *self, struct place *place)
+inspect(struct recovery *self)
 {
-    return place_inspect_timed(self->probe, backup_of(self), PRIMARY_TIMEOUT_MS, place,
+    return place_inspect_timed(self->probe, backup_of(self), PRIMARY_TIMEOUT_MS, &self->place,
         &self->report);
-}
-
-/*
- * Let the files show whether a backup without a guard is encrypted. After encryption is turned on,
- * a backup has no guard until all of its files are converted, and that can take days.
- */
-static enum outcome
-find_shape(struct recovery *self)
-{
-    struct backend_args args;
-    enum outcome outcome;
-
-    backend_args_of(self->probe, backup_of(self), &args);
-    args.is_reader = true;
-    outcome =
-        place_read_shape(place_kind(backup_of(self)->kind), &args, &self->place, &self->report);
-    if (self->place.shape == SHAPE_MIXED)
-        self->place.shape = SHAPE_ENCRYPTED; /* the recovery needs the key for these files */
-    return outcome;
 }
 
 /* Suggest the usual directory below the place, if that directory has a marker. */
@@ -116,7 +97,7 @@ open_draft(struct recovery *self)
         outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, &self->report);
     }
     if (outcome == DONE)
-        outcome = inspect(self, &self->place);
+        outcome = inspect(self);
     if (outcome != DONE)
         return outcome;
     if (self->place.marker.id[0] && !self->place.marker.name[0] && !self->promotes)
@@ -127,7 +108,7 @@ open_draft(struct recovery *self)
         invitation_allows_name(self->place.marker.name) ? self->place.marker.name
             : self->draft.disk                          ? "disk"
                                                         : "bucket");
-    return self->place.shape == SHAPE_UNKNOWN && !self->place.is_empty ? find_shape(self) : DONE;
+    return DONE;
 }
 
 enum outcome
@@ -319,15 +300,14 @@ find_key(struct recovery *self, const struct conf *present, const struct kit_lis
 static enum outcome
 check_guard(struct recovery *self)
 {
-    struct place place;
     enum outcome outcome;
 
     if (self->at_ns > 0)
         return DONE;
     self->probe->keys = keys_hold(self->keys);
     self->probe->encrypts = self->probe->backups->is_encrypted = true;
-    outcome = inspect(self, &place);
-    if (outcome != DONE || !place.has_other_key)
+    outcome = inspect(self);
+    if (outcome != DONE || !self->place.has_other_key)
         return outcome;
     return recovery_refuse(self, "%s",
         self->kit.settings
