@@ -262,9 +262,22 @@ source_await_retry(struct recovery_run *self, struct recovery_source *source, st
 /* ---- rows ---------------------------------------------------------------------------------- */
 
 /*
+ * Return true if the source may have encrypted files, whose rows have keyed hashes. While plain
+ * files are allowed, any backup may have both kinds: its conversion, in either direction, can take
+ * days.
+ */
+static bool
+may_be_encrypted(const struct recovery_run *self, const struct recovery_source *source)
+{
+    const struct conf *conf = self->conf;
+
+    return source->backup && (source->backup->is_encrypted || (conf->keys && conf->allows_plain));
+}
+
+/*
  * Add a row to the inventory, unless it is invalid. If there is a root key, we convert the row to
  * its keyed form, so that the temporary file holds no plain secret and equal content has the same
- * hash in all sources.
+ * hash in all sources. A hash that may be keyed already stays as it is.
  */
 void
 source_add_row(struct recovery_run *self, struct recovery_source *source, struct message_item row,
@@ -282,7 +295,7 @@ source_add_row(struct recovery_run *self, struct recovery_source *source, struct
         return;
     path = view_dup(row.path);
     content_hash_from(version.hash, row.hash);
-    if (!source->backup || !source->backup->is_encrypted)
+    if (!may_be_encrypted(self, source))
         form_hash(&form, path, &version);
     form_attributes(&form, path, row.attributes, &attributes);
     row.hash = content_hash_view(version.hash);
@@ -414,7 +427,7 @@ add_item(struct recovery_run *self, struct recovery_source *source, const struct
         source_add_row(self, source,
             (struct message_item){ .path = row.path,
                 .seq = copy->seq,
-                .size = source->backup->is_encrypted ? SIZE_UNKNOWN : copy->stored.size,
+                .size = may_be_encrypted(self, source) ? SIZE_UNKNOWN : copy->stored.size,
                 .mode = row.kind == PUT ? row.mode : 0600,
                 .mtime_ns = copy->mtime_ns,
                 .hash = content_hash_view(copy->hash),

@@ -338,6 +338,7 @@ static enum outcome
 unlock(struct recovery *self, const struct conf *present, struct blocking place)
 {
     const bool is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
+    const bool has_no_guard = self->place.shape == SHAPE_UNKNOWN;
     struct kit_list kits = { .count = 0 };
     struct report failure = { CAUSE_NONE, "" };
     enum outcome outcome =
@@ -353,10 +354,14 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
             "--vault");
     if (self->keys && kit_read_with_keys(&self->kit, place, self->keys, &failure) != DONE &&
         !is_encrypted)
-        return recovery_refuse(self,
-            "%.200s. Check that you gave the right key. The files are not encrypted, so you can "
-            "also recover them without a key, but then without the settings",
-            failure.text);
+        return recovery_refuse(self, "%.200s. Check that you gave the right key%s", failure.text,
+            has_no_guard ? ""
+                         : ". The files are not encrypted, so you can also recover them without a "
+                           "key, but then without the settings");
+    if (!self->keys && has_no_guard && kits.count > 0)
+        fputs("warning: the backup does not say whether it is encrypted. Without the root key "
+              "(--key FILE), encrypted files will count as damaged.\n",
+            stderr);
     if (is_encrypted && check_guard(self) != DONE)
         return REFUSED;
     utf8_make_printable(failure.text);

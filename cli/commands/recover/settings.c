@@ -468,7 +468,7 @@ write_minimal(struct recovery *self, const char *workspace)
     if (draft->port < 0)
         draft->port = self->is_service ? HTTP_PORT : (int) listener_free_port(HTTP_PORT);
     outcome = draft_text(draft, &self->text, &self->report);
-    if (outcome == DONE && draft->encrypts && self->place.shape != SHAPE_ENCRYPTED)
+    if (outcome == DONE && draft->encrypts && self->place.shape == SHAPE_PLAIN)
         outcome = set_json(self, "storage.agfs.backups.items[0].encryption.enabled", json_false());
     return outcome;
 }

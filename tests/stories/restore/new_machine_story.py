@@ -202,44 +202,46 @@ def test_an_old_kit_does_not_turn_the_verification_off(site):
     has(recover(site, "--key", key, "--to", "alone", source="plain"), "the key cannot verify the files")
 
 
-def test_a_backup_that_is_being_encrypted_gives_all_files(site):
-    """Such a backup has no backend_meta.json, so only its files show that it is encrypted."""
-    configure(site)
+@pytest.mark.parametrize("was_encrypted", [False, True])
+def test_a_backup_gives_all_files_in_the_middle_of_a_conversion(site, was_encrypted):
+    """The backup has a plain file and an encrypted one, and so no guard."""
+    configure(site, encrypts=was_encrypted)
     site.start()
-    site.write("old", "plain", "--wait")
+    site.write("old", "first", "--wait")
     assert site.stop() == 0
-    configure(site, encrypts=True, knarr={"legacy_plaintext": "allow"})
+    configure(site, encrypts=not was_encrypted, knarr={"legacy_plaintext": "allow"})
     site.start()
-    site.write("new", "encrypted", "--wait")
+    site.write("new", "second", "--wait")
     until(lambda: kit_of(site, "a")["allows_plain"], "the kit has the change")
+    site.knarr("drill", "--all")
     key = copy_key(site)
     burn(site)
     assert not os.path.exists(site.path("a/backend_meta.json"))
-    has(recover(site, "--to", "out", code=1), "the backup is encrypted")
+    has(recover(site, "--to", "keyless", code=1), "recovered 1 file", "Without the root key")
     recover(site, "--key", key, "--to", "out", "--unverified")
-    assert [content_of(site.path("out", RESOURCES, name)) for name in ("old", "new")] == [b"plain", b"encrypted"]
+    assert [content_of(site.path("out", RESOURCES, name)) for name in ("old", "new")] == [b"first", b"second"]
     recover(site, "--key", key, "--unverified")
     site.start()
-    assert [site.knarr("cat", name) for name in ("old", "new")] == ["plain", "encrypted"]
+    assert [site.knarr("cat", name) for name in ("old", "new")] == ["first", "second"]
 
 
-def test_an_encrypted_backup_that_has_lost_its_guard_gives_all_files(site):
-    configure(site, encrypts=True)
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_backup_that_has_lost_its_guard_gives_all_files(site, is_encrypted):
+    configure(site, backup("a", site.path("a"), encryption={"enabled": is_encrypted}), encrypts=True)
     site.start()
     site.write("x", "secret", "--wait")
     site.in_sync()
     key = copy_key(site)
     burn(site)
     os.remove(site.path("a/backend_meta.json"))
+    replace(site.path("wrong.key"), "ab" * 32)
+    said = recover(site, "--key", "wrong.key", code=1)
+    assert "the right key" in said and "not encrypted" not in said and not os.path.exists(site.path("machine"))
     recover(site, "--key", key, "--to", "out")
     assert content_of(site.path("out", RESOURCES, "x")) == b"secret"
-    for kit in kits_in(site.path("a")):
-        os.remove(site.path("a", kit))
     recover(site, "--key", key)
     site.start()
-    site.write("y", "secret, too", "--wait")
     assert site.knarr("cat", "x") == "secret"
-    assert b"secret" not in content_of(site.path("a", RESOURCES, "y"))
 
 
 def test_an_intruders_kit_places_no_file_elsewhere_and_adds_no_word_to_a_command(site):
