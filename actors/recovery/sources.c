@@ -370,6 +370,27 @@ add_old_object(struct recovery_run *self, struct recovery_source *source, const 
     free(replaced);
 }
 
+/*
+ * Return the hash in its keyed form, if source_add_row() would leave it as it is, but the item's
+ * copy shows that it is plain. The catalog's hashes are keyed, so this lets us find the copy of a
+ * file that has been renamed since. The result may lie in `keyed`.
+ */
+static struct view
+key_if_plain(const struct recovery_run *self, const struct item *item, struct view hash,
+    struct fingerprint *keyed)
+{
+    const struct form form = form_keyed(self->conf);
+    char *path;
+
+    if (!self->conf->allows_plain || !copy_has(&item->copy, hash) || !copy_is_plain(&item->copy))
+        return hash;
+    *keyed = item->copy.stored;
+    path = view_dup(item_origin(item));
+    form_hash(&form, path, keyed);
+    free(path);
+    return content_hash_view(keyed->hash);
+}
+
 /* Add the content file of a redirected row. */
 static void
 add_content_file(struct recovery_run *self, struct recovery_source *source, const struct item *item)
@@ -377,7 +398,9 @@ add_content_file(struct recovery_run *self, struct recovery_source *source, cons
     const bool is_recorded = item->row.state == ITEM_APPLIED && !item_is_prior(item);
     struct message_item row = item->row;
     char *path = view_dup(row.content_path);
+    struct fingerprint keyed;
 
+    row.hash = key_if_plain(self, item, row.hash, &keyed);
     row.path = item_origin(item);
     source_add_row(self, source, row, ROLE_NONE, is_recorded ? COPY_RECORDED : COPY_POSSIBLE, path);
     free(path);
@@ -414,8 +437,10 @@ add_item(struct recovery_run *self, struct recovery_source *source, const struct
     struct message_item row = item->row;
     uint8_t hash[CONTENT_HASH_BYTES];
     char prior[PRIOR_PATH_BYTES];
+    struct fingerprint keyed;
 
     content_hash_from(hash, row.hash);
+    row.hash = key_if_plain(self, item, row.hash, &keyed);
     row.path = item_origin(item);
     if (role == ROLE_IN_POINT && row.kind == PUT && row.excluded)
         note_excluded(self, source, &row);
@@ -423,14 +448,14 @@ add_item(struct recovery_run *self, struct recovery_source *source, const struct
         row.origin.length > 0 ? prior_path(hash, prior) : item->path);
     if (row.kind == PUT && row.content_path.length > 0)
         add_content_file(self, source, item);
-    if (copy->exists && !copy_has(copy, row.hash))
+    if (copy->exists && !copy_has(copy, item->row.hash))
         source_add_row(self, source,
             (struct message_item){ .path = row.path,
                 .seq = copy->seq,
                 .size = may_be_encrypted(self, source) ? SIZE_UNKNOWN : copy->stored.size,
                 .mode = row.kind == PUT ? row.mode : 0600,
                 .mtime_ns = copy->mtime_ns,
-                .hash = content_hash_view(copy->hash),
+                .hash = key_if_plain(self, item, content_hash_view(copy->hash), &keyed),
                 .excluded = true,
                 .state = ITEM_APPLIED },
             role_of_copy(self, item, role), COPY_POSSIBLE, item->path);

@@ -185,17 +185,6 @@ take_escaping(const struct recovery *self, const struct conf *conf, struct bucke
     }
 }
 
-/* Believe the backup's guard, or else the old settings. */
-static bool
-is_backup_encrypted(const struct recovery *self, const struct conf *old)
-{
-    const struct conf_backend *configured = old ? settings_find_backup(self, old) : NULL;
-
-    if (self->place.shape != SHAPE_UNKNOWN)
-        return self->place.shape == SHAPE_ENCRYPTED;
-    return configured ? configured->is_encrypted : self->draft.encrypts;
-}
-
 /* Give the settings the keys, which lie in no file. The primary stays plain. */
 static void
 complete_settings(struct recovery *self, const struct conf *old)
@@ -206,7 +195,7 @@ complete_settings(struct recovery *self, const struct conf *old)
     conf->allows_plain = self->is_unverified;
     conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
     conf->backups[0].is_read_only = true;
-    conf->backups[0].is_encrypted = is_backup_encrypted(self, old);
+    conf->backups[0].is_encrypted = self->draft.encrypts && self->place.shape != SHAPE_PLAIN;
     origin_share_bucket(self, conf);
     if (conf->backups[0].bucket && !self->configured)
         take_escaping(self, old, conf->backups[0].bucket);

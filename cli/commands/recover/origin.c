@@ -119,6 +119,23 @@ origin_open(struct recovery *self)
     return outcome == DONE ? open_draft(self) : outcome;
 }
 
+/*
+ * If the backup has no guard, let the settings of its server say whether it is encrypted. That
+ * trusts them no more than a guard, which anybody can forge. `conf` may be NULL.
+ */
+static void
+assume_shape(struct recovery *self, const struct conf *conf)
+{
+    const struct conf_backend *backup = conf ? settings_find_backup(self, conf) : NULL;
+
+    if (self->place.shape != SHAPE_UNKNOWN || !backup)
+        return;
+    if (conf->allows_plain)
+        self->place.shape = SHAPE_MIXED;
+    else
+        self->place.shape = backup->is_encrypted ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+}
+
 /* Return the backup that --to reads from; or NULL, with the reason in the report. */
 static const struct conf_backend *
 choose_configured(struct recovery *self, const struct conf *conf, const struct conf_backend *named)
@@ -148,6 +165,7 @@ origin_take_configured(struct recovery *self, const struct conf *conf,
 {
     const struct conf_backend *backup = choose_configured(self, conf, named);
     struct draft *draft = &self->draft;
+    enum outcome outcome;
 
     if (!backup)
         return REFUSED;
@@ -167,7 +185,10 @@ origin_take_configured(struct recovery *self, const struct conf *conf,
     self->keys = conf->encrypts || conf->allows_plain ? keys_hold(conf->keys) : NULL;
     self->is_unverified |= conf->allows_plain;
     draft->encrypts = conf->encrypts;
-    return open_draft(self);
+    outcome = open_draft(self);
+    if (outcome == DONE)
+        assume_shape(self, conf);
+    return outcome;
 }
 
 /* ---- the key ------------------------------------------------------------------------------- */
@@ -364,6 +385,12 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
             stderr);
     if (is_encrypted && check_guard(self) != DONE)
         return REFUSED;
+    if (has_no_guard && self->kit.settings) {
+        struct conf *old = settings_of_old_server(self);
+
+        assume_shape(self, old);
+        conf_free(&old);
+    }
     utf8_make_printable(failure.text);
     warn_of_kit(self, &kits, &failure);
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */

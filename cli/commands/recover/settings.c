@@ -470,6 +470,8 @@ write_minimal(struct recovery *self, const char *workspace)
     outcome = draft_text(draft, &self->text, &self->report);
     if (outcome == DONE && draft->encrypts && self->place.shape == SHAPE_PLAIN)
         outcome = set_json(self, "storage.agfs.backups.items[0].encryption.enabled", json_false());
+    if (outcome == DONE && self->is_unverified && self->place.shape == SHAPE_MIXED)
+        outcome = set_json(self, "storage.agfs.knarr.legacy_plaintext", json_string("allow"));
     return outcome;
 }
 
@@ -590,7 +592,8 @@ settings_show(const struct recovery *self)
     recovery_say(self, "    workspace   %s", conf->workspace);
     if (!self->promotes && strcmp(conf->primary.place, usual) != 0)
         recovery_say(self, "    primary     %s", conf->primary.place);
-    recovery_say(self, "    encryption  %s", conf->encrypts ? "on" : "off");
+    recovery_say(self, "    encryption  %s%s", conf->encrypts ? "on" : "off",
+        conf->allows_plain ? "; plain and encrypted files are both accepted" : "");
     for (size_t b = 0; b < conf->backup_count; b++)
         show_backup(self, &conf->backups[b]);
     if (conf->redirect_count > 0)

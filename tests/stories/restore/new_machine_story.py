@@ -203,7 +203,8 @@ def test_an_old_kit_does_not_turn_the_verification_off(site):
 
 
 @pytest.mark.parametrize("was_encrypted", [False, True])
-def test_a_backup_gives_all_files_in_the_middle_of_a_conversion(site, was_encrypted):
+@pytest.mark.parametrize("goes_back", [False, True])
+def test_a_backup_gives_all_files_in_the_middle_of_a_conversion(site, was_encrypted, goes_back):
     """The backup has a plain file and an encrypted one, and so no guard."""
     configure(site, encrypts=was_encrypted)
     site.start()
@@ -214,31 +215,55 @@ def test_a_backup_gives_all_files_in_the_middle_of_a_conversion(site, was_encryp
     site.write("new", "second", "--wait")
     until(lambda: kit_of(site, "a")["allows_plain"], "the kit has the change")
     site.knarr("drill", "--all")
-    key = copy_key(site)
+    then, key = moment(site), copy_key(site)
+    site.knarr("mkdir", "later", "--wait")
     burn(site)
     assert not os.path.exists(site.path("a/backend_meta.json"))
     has(recover(site, "--to", "keyless", code=1), "recovered 1 file", "Without the root key")
     recover(site, "--key", key, "--to", "out", "--unverified")
     assert [content_of(site.path("out", RESOURCES, name)) for name in ("old", "new")] == [b"first", b"second"]
-    recover(site, "--key", key, "--unverified")
+    has(recover(site, "--key", key, "--unverified", *["--at", then] * goes_back), "plain and encrypted files are both accepted")
     site.start()
     assert [site.knarr("cat", name) for name in ("old", "new")] == ["first", "second"]
+    site.in_sync()
+
+
+def test_a_renamed_file_is_found_by_its_hash_in_the_middle_of_a_conversion(site):
+    """The backup has the content only under the old name, and with another time."""
+    configure(site)
+    site.start()
+    site.write("old", "content", "--wait")
+    assert site.stop() == 0
+    configure(site, encrypts=True, knarr={"legacy_plaintext": "allow"})
+    site.start()
+    site.in_sync()
+    site.knarr("backup", "pause", "a")
+    site.write("new", "content")
+    site.knarr("rm", "old")
+    assert site.stop() == 0
+    shutil.rmtree(site.path("machine/data/viking"))
+    site.knarr("recover")
+    site.start()
+    assert site.knarr("cat", "new") == "content"
 
 
 @pytest.mark.parametrize("is_encrypted", [False, True])
 def test_a_backup_that_has_lost_its_guard_gives_all_files(site, is_encrypted):
-    configure(site, backup("a", site.path("a"), encryption={"enabled": is_encrypted}), encrypts=True)
+    configure(site, backup("a", site.path("a"), keep_days=7, encryption={"enabled": is_encrypted}), encrypts=True)
     site.start()
     site.write("x", "secret", "--wait")
-    site.in_sync()
-    key = copy_key(site)
-    burn(site)
+    then, key = moment(site), copy_key(site)
+    site.knarr("mkdir", "later", "--wait")
+    assert site.stop() == 0
     os.remove(site.path("a/backend_meta.json"))
+    site.knarr("recover", "--to", "beside")
+    shutil.rmtree(site.path("machine"))
     replace(site.path("wrong.key"), "ab" * 32)
     said = recover(site, "--key", "wrong.key", code=1)
     assert "the right key" in said and "not encrypted" not in said and not os.path.exists(site.path("machine"))
     recover(site, "--key", key, "--to", "out")
-    assert content_of(site.path("out", RESOURCES, "x")) == b"secret"
+    recover(site, "--key", key, "--to", "then", "--at", then)
+    assert {content_of(site.path(name, RESOURCES, "x")) for name in ("beside", "out", "then")} == {b"secret"}
     recover(site, "--key", key)
     site.start()
     assert site.knarr("cat", "x") == "secret"
