@@ -321,6 +321,7 @@ def test_the_s3_api_accepts_the_links(site):
         site.url = url
         assert ask(site, "GET", link).body == uri.encode()
     assert ask(site, "GET", link.replace("Expires=86400", "Expires=86401")).status == 403
+    site.in_sync()
     has(site.knarr("doctor"), "accepts connections")
 
 

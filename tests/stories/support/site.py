@@ -15,7 +15,7 @@ import tempfile
 import time
 import traceback
 
-from support.expect import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, same
+from support.expect import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, same, until
 from support.files import content_of, files_in, project_path, replace
 
 LINK_PROTOCOL = 1  # as in transport/link.h
@@ -81,6 +81,7 @@ class Site:
         self.as_user = {}  # arguments of Popen; see run_as_nobody()
         self.wrapper = []  # a command that runs the server
         self.disks = []
+        self.items = []  # the backups of the last configure()
         # buckets.primary_in_bucket() replaces these two.
         self.primary = {"backend": "local"}
         self.on_primary = lambda: files_in(self.path("data/viking/default/resources"))
@@ -106,6 +107,7 @@ class Site:
             items = [backup("b1", self.path("b1"))]
         if AT_WORKERS:
             items = self.workers.take(items)
+        self.items = items
         both = {**self.primary, "knarr": settings, **(agfs or {})}
         if items:
             both["backups"] = {"retry_interval_ms": 50, "retry_backoff_base_ms": 10,
@@ -145,6 +147,9 @@ class Site:
         subprocess.run([DISK, file_system, path], check=True, stdout=subprocess.DEVNULL)
 
     def start(self, name="knarrd"):
+        """Start a server, and wait until it is ready. An empty new installation has also filled its new backups by then.
+        That takes only a moment, but during it the status, the doctor and a drill would rightly complain."""
+        new_backups = [] if self.logged() or self.wrapper or self.server_environment else self.new_backups()
         server = self.spawn(name)
         end = time.monotonic() + TIMEOUT_SECONDS
         output = b""
@@ -154,7 +159,17 @@ class Site:
             more = os.read(server.stdout.fileno(), 4096)
             assert more, "the server ended: %s" % self.log_tail()
             output += more
+        if re.search(r"new_workspace .* adopted directories=\d+ files=0\n", self.logged(), re.DOTALL):
+            for new in new_backups:
+                until(lambda: re.search("backup_(filled|down) backup=%s " % re.escape(new), self.logged()), new + " is filled")
         return server
+
+    def new_backups(self):
+        """Return the names of the ordinary backups for which the server will make a directory at the top of the site."""
+        conf = content_of(self.conf).decode(errors="replace") if self.items else ""
+        places = {item["name"]: item["local"]["local_dir"] for item in self.items if "local" in item and "operations" not in item}
+        return [name for name, place in places.items()
+                if json.dumps(place) in conf and os.path.dirname(place) == self.directory and not os.path.lexists(place)]
 
     def stop(self, how=signal.SIGTERM):
         """Stop the newest server, and return its exit status. The status is not 0 if the stop took over ten seconds."""
