@@ -512,6 +512,31 @@ destination_put_file(struct attempt *attempt)
     return true;
 }
 
+/* Forget what the catalog knows of the path besides its row. Returns false if there is no row. */
+static bool
+forget_details(struct catalog *catalog, const char *path)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(catalog, path, &row))
+        return false;
+    catalog_finding_delete(catalog, 0, path);
+    if (row.kind != MKDIR)
+        catalog_redirected_forget(catalog, path);
+    return true;
+}
+
+/*
+ * Replace the old row directly. After a tombstone, the new row would name no predecessor, and a
+ * backup that has missed the earlier change would conclude that the directory did not exist then.
+ */
+static void
+put_directory_row(struct attempt *attempt)
+{
+    forget_details(attempt->run->destination->catalog, attempt->path);
+    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+}
+
 /* Make a directory and its row. It gets its final mode and time at the end, after its children. */
 void
 destination_put_directory(struct attempt *attempt)
@@ -522,8 +547,7 @@ destination_put_directory(struct attempt *attempt)
 
     attempt_fill_row(attempt);
     if (in_place_vouches(attempt)) {
-        destination_remove_row(run, attempt->path);
-        catalog_row_put(run->destination->catalog, &attempt->row);
+        put_directory_row(attempt);
         return;
     }
     if (!clear_directory(attempt, view_of(attempt->path)))
@@ -531,11 +555,12 @@ destination_put_directory(struct attempt *attempt)
     outcome = change_primary(run, attempt->fiber,
         (struct change){ .kind = MKDIR, .path = attempt->path, .mode = attempt->row.mode | 0700 },
         &report);
-    destination_remove_row(run, attempt->path);
+    if (outcome != DONE)
+        destination_remove_row(run, attempt->path);
     if (outcome != DONE && report.cause == CAUSE_INVALID_PATH) {
         summary_note(run, NOTE_MISSING, attempt->path, report.text);
     } else if (run_check(run, outcome, &report)) {
-        catalog_row_put(run->destination->catalog, &attempt->row);
+        put_directory_row(attempt);
         if (!run->destination->extraction)
             inventory_add_later(run->inventory, attempt->path);
     }
@@ -623,15 +648,9 @@ destination_put_missing(struct attempt *attempt)
 void
 destination_remove_row(struct recovery_run *self, const char *path)
 {
-    struct catalog_row row;
-
-    if (!catalog_row_get(self->destination->catalog, path, &row))
-        return;
-    catalog_finding_delete(self->destination->catalog, 0, path);
-    if (row.kind != MKDIR)
-        catalog_redirected_forget(self->destination->catalog, path);
-    catalog_row_put(self->destination->catalog,
-        &(struct catalog_row){ .path = path, .kind = REMOVE });
+    if (forget_details(self->destination->catalog, path))
+        catalog_row_put(self->destination->catalog,
+            &(struct catalog_row){ .path = path, .kind = REMOVE });
 }
 
 /* ---- the end ------------------------------------------------------------------------------- */

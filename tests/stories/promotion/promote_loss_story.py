@@ -9,6 +9,7 @@ import subprocess
 
 from support import Site, backup, content_of, encryption, has, needs_private_mounts, replace, tree, until
 from support.promotion import FILES, backups, begin, fill, inodes, is_healthy, serves_files, stored, two_backups
+from support.versions import moment, now
 
 
 def lose(site, what="data"):
@@ -383,3 +384,31 @@ def test_the_same_command_goes_on_after_a_kill(site):
     site.start()
     serves_files(site)
     is_healthy(site)
+
+
+def miss_a_mode(site):
+    """The disk "late" is away, and misses the first mode of a directory. Returns a time with that mode. No checkpoint follows."""
+    site.configure([backup(name, site.path(name), keep_days=7) for name in ("new", "late")], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    site.write("other", "other")
+    moment(site)
+    os.rename(site.path("late"), site.path("away"))
+    site.write("other", "again")
+    until(lambda: site.status("late")["state"] == "down", "the disk is missed")
+    site.write("d/file", "file")
+    site.knarr("wait", "--on", "new")
+    then = now()
+    site.knarr("chmod", "700", "d")
+    site.knarr("wait", "--on", "new")
+    return then
+
+
+def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_mode(site):
+    then = miss_a_mode(site)
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data/viking"))
+    os.rename(site.path("away"), site.path("late"))
+    site.knarr("promote", "new", "--yes")
+    site.start()
+    site.in_sync()
+    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
