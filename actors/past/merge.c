@@ -179,6 +179,26 @@ first_successor(const struct merge *self)
 }
 
 /*
+ * Return the latest predecessor that any backup names for this change, whatever date it has there.
+ * The row with the earliest date may know the least:
+ *
+ *     1. A backup misses a version, and gets the next change, which names that version.
+ *     2. A replay gives that change a slightly earlier time, and then the catalog is lost.
+ *     3. A new backup gets the change with the earlier time, and without a predecessor.
+ */
+static uint64_t
+latest_predecessor(const struct merge *self, const struct message_item *change)
+{
+    uint64_t seq = change->previous_seq;
+
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++)
+        if (rows->next && history_is_same_change(rows->next, change) &&
+            rows->next->previous_seq < rows->next->seq)
+            seq = MAX(seq, rows->next->previous_seq);
+    return seq;
+}
+
+/*
  * Return true if a backup knows that the path changed between the chosen view and the time, but no
  * longer has the row of that change.
  */
@@ -201,6 +221,7 @@ has_gap(const struct merge *self, const struct past_rows *chosen)
 {
     const struct past_rows *successor = first_successor(self);
     const struct message_item *live = live_row(chosen), *next;
+    uint64_t previous_seq;
 
     if (has_lost_successor(self, chosen))
         return true;
@@ -211,10 +232,11 @@ has_gap(const struct merge *self, const struct past_rows *chosen)
         return false;
     if (next_ns(successor, self->query->at_ns) == UINT64_MAX || !names_predecessor(successor))
         return true;
+    previous_seq = latest_predecessor(self, next);
     /* A lower seq is a gap too: after a forgotten tombstone, the next row names no predecessor. */
     if (live)
-        return next->previous_seq != live->seq;
-    return next->previous_seq > MAX(chosen->span->point.seq, chosen->last ? chosen->last->seq : 0);
+        return previous_seq != live->seq;
+    return previous_seq > MAX(chosen->span->point.seq, chosen->last ? chosen->last->seq : 0);
 }
 
 /*

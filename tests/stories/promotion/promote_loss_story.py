@@ -403,6 +403,23 @@ def miss_a_mode(site):
     return then
 
 
+def test_a_later_backup_does_not_hide_that_a_version_was_missed(site):
+    """The backup "fresh" gets the chmod with an earlier time because of the replay, and without a predecessor because of the loss."""
+    then = miss_a_mode(site)
+    os.rename(site.path("away"), site.path("late"))
+    site.in_sync()
+    site.stop(signal.SIGKILL)
+    site.start()
+    site.in_sync()
+    finish_manifests(site)
+    lose(site)
+    site.knarr("promote", "new", "--yes")
+    site.start()
+    site.knarr("backup", "add", "fresh", site.path("fresh"))
+    site.in_sync()
+    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
+
+
 def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_mode(site):
     then = miss_a_mode(site)
     assert site.stop() == 0
