@@ -164,6 +164,7 @@ struct recovery_point {
     uint64_t least_seq;  /* no earlier state can become a moment: we lack one of its versions */
     uint64_t pinned_seq; /* of the last OFFERED with `pins` */
     uint64_t snapshot_arrival;    /* of the first list of OpenViking's snapshot; or 0 */
+    uint64_t given_up_arrival;    /* of the last end of a row without a tombstone; or 0 */
     struct message_segment saved; /* the last durable head */
     bool is_reached, is_saved;    /* this session has reached a point; that point is durable */
     bool lacks_room;              /* the place has run out of space since the last recovery point */

@@ -278,6 +278,8 @@ follow_present(struct job *job, struct message_item old)
     put_old_row(job->backup, old, new);
     if (new->kind == REMOVE)
         put_old_row(job->backup, *new, new);
+    else if (new->kind == NO_ROW)
+        job->backup->point.given_up_arrival = new->arrival;
 }
 
 /*
@@ -450,6 +452,8 @@ end_point(struct backup *self)
  * because the first versions need a base. The same goes for the first point with OpenViking's
  * snapshot, and for every point while the term is zero, since the operator may set one at any time.
  * The first point of a series stays, too: only it shows that the rows left behind are gone.
+ * And so does the first point without a missing file that the server has given up, because no
+ * tombstone follows such a row either.
  */
 static void
 begin_point(struct backup *self, const struct moment *reached)
@@ -457,9 +461,11 @@ begin_point(struct backup *self, const struct moment *reached)
     struct message_segment *head = &self->manifest.head;
     const bool has_first_snapshot = head->point_arrival < self->point.snapshot_arrival &&
         self->point.snapshot_arrival <= reached->arrival;
+    const bool shows_given_up = head->point_arrival < self->point.given_up_arrival &&
+        self->point.given_up_arrival <= reached->arrival;
     const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
         head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
-        has_first_snapshot;
+        has_first_snapshot || shows_given_up;
 
     if (reached->arrival <= head->point_arrival)
         return;

@@ -6,8 +6,9 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 
-from support import ROOT, backup, content_of, has, manifest, project_path, replace, tree, until
+from support import AT_WORKERS, ROOT, LeftOut, backup, clocks, content_of, has, manifest, project_path, replace, tree, until
 from support.encryption import configure as encrypt
 from support.history import BEFORE, LOG, backups_go_on, clients_read, primary_has, two_states
 from support.recovery import lose_primary
@@ -117,6 +118,40 @@ def test_lost_content_an_unseen_version_and_a_late_time_are_named(site):
                         (end, ["no backup reaches"])):
         lose_primary(site, catalog=True)
         has(site.knarr("recover", "--at", when, code=1), *lines)
+
+
+def test_a_missing_file_that_the_server_has_given_up_casts_no_doubt_on_later_times(site):
+    """Such a file has no tombstone. So only the next point shows that it is gone, and that point must outlast its hour."""
+    def items():
+        return manifest.items_of(site.path("b"))
+
+    def has_no_point_of_a_second():
+        site.knarr("write", ROOT + "later", "--content", "later", "--wait")
+        site.in_sync()
+        return not any(item.get("period_ns") == 10 ** 9 and item["since_ns"] < stopped_ns for item in items().values())
+
+    if not clocks.LIBRARIES or AT_WORKERS:
+        raise LeftOut("needs libfaketime, and a backup in the server")
+    site.configure([disk(site)])
+    site.start()
+    for name in "stays", "missing":
+        site.write(ROOT + name, name)
+    site.in_sync()
+    assert site.stop() == 0
+    os.remove(site.path("b/default/resources/missing"))
+    lose_primary(site, catalog=True)
+    has(site.knarr("recover", code=1), "missing (1)")
+    site.start()
+    until(lambda: items()["/default/resources/missing"]["kind"] == manifest.NO_ROW, "the server gives the file up")
+    given_up = moment(site)
+    site.write(ROOT + "later", "first")
+    site.in_sync()
+    assert site.stop() == 0
+    stopped_ns = time.time_ns()
+    clocks.start(site, "+2h")
+    until(has_no_point_of_a_second, "the points are thinned out")
+    site.knarr("get", "-r", ROOT, site.path("past"), "--at", given_up)
+    assert tree(site.path("past")) == {b"stays": b"stays"}
 
 
 def test_a_revoked_key_does_not_return(site):
