@@ -108,8 +108,16 @@ def verify_finds_nothing(life):
         life.fail("verify fails", text)
 
 
-def loss_is_within_the_lag(life, found):
-    """After a recovery, each path has a state from the time since all backups were last complete."""
+def undone_removals(life, survivors, found, text):
+    """Until a checkpoint, the primary's disk lags too, and only the journal can repeat a removal that a power cut has undone.
+    Without the journal, such a file looks like a write that no backup has. A recovery must keep it, and report it."""
+    if not re.search(r"^unknown \(", text, re.M):
+        return set()
+    return {path for path in survivors if path not in life.model.files and (path, found.get(path)) in life.earlier}
+
+
+def loss_is_within_the_lag(life, found, undone):
+    """After a recovery, each path has a state from the time since all backups were last complete, or its removal is undone."""
     for path, difference in life.model.files.differences(found).items():
-        if not is_recent_state(life, path, found):
+        if path not in undone and not is_recent_state(life, path, found):
             life.fail("loss exceeds the lag", "%s is %s" % (path, difference))

@@ -53,7 +53,7 @@ def has_arrived(life):
 
 
 def settle(life, may_be_held=False):
-    """Only a recovery from lagging backups justifies `accept`."""
+    """Only a recovery from lagging backups, or from a lagging primary, justifies `accept`."""
     def is_mirrored():
         if has_arrived(life):
             return True

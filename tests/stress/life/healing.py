@@ -90,6 +90,7 @@ def heal(life):
     checks.clients_see_the_model(life)
     life.has_damage = life.is_reconfigured = False
     life.remedies = {words for words in life.remedies if "prune" in words and words[-1] not in life.model.backups}  # for its return
+    life.earlier.update(*(files.items() for files in life.recent))
     life.recent = [Files(life.model.files)]
 
 

@@ -13,6 +13,7 @@ class Life:
         self.done = []  # the words of each step so far, without skipped steps
         self.marks = []
         self.recent = []  # each state of the files since all backups were last complete
+        self.earlier = set()  # each path with each content that it had before that
         self.paused = set()
         self.full = set()  # backups
         self.uploads = {}  # the open uploads in parts, by path

@@ -39,9 +39,10 @@ def count_changes(steps, path):
 
 
 def has_only_fair_doubts(life, mark, text):
-    """A backup can miss a change only if a second change follows."""
-    doubted = doubted_paths(text)
-    return doubted and not UNCOVERED.search(text) and all(count_changes(life.done[mark.steps:], path) > 1 for path in doubted)
+    """A backup can miss a change only if a second change follows. If a removal was undone, nobody knows since when the file is there."""
+    doubted, later = doubted_paths(text), life.done[mark.steps:]
+    return doubted and not UNCOVERED.search(text) and all(
+        count_changes(later, path) > 1 or ("undone_removal", path) in later for path in doubted)
 
 
 def is_right_or_says_so(life, mark, result, differences):

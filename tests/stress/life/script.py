@@ -54,6 +54,8 @@ REGRESSIONS = {
         "begin ab plain; write 1.txt 10; promote_after_loss b all settled; promote b settled; damage b 1.txt flip; repair",
     "a version with an unrecorded new key is not damaged":
         "begin ab encrypted; write 1.txt 5000; mark; new_key; interrupt_plan b 1.txt; write 1.txt 10",
+    "a power cut undoes a removal on the primary, and the journal is lost":
+        "begin ab plain images; write 1.txt 10; promote a settled; remove 1.txt; mark; recover catalog settled",
 }
 BUCKET_REGRESSIONS = {
     "knarr key encrypt waits until a returning bucket has retired its removed files": """

@@ -596,6 +596,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     for name in sorted(real.detached):
         healing.attach(life, name)
     real.erase(part)
+    survivors = real.copies("primary") if part == "catalog" and real.has_images and "primary" in real.disks else ()
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete recovery fails", text)
@@ -609,11 +610,13 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
         healing.end_outages(life)
         poll(lambda: set(real.states().values()) <= {"idle", "stalled"}, "all backups answer")
     found = real.files()
-    checks.loss_is_within_the_lag(life, found)
+    undone = checks.undone_removals(life, survivors, found, text)
+    checks.loss_is_within_the_lag(life, found, undone)
+    life.done.extend(("undone_removal", path) for path in sorted(undone))
     if race and is_consistent:
         race.check_recovery_point(found)
     life.model.files, life.is_reconfigured = found, True
-    folder.settle(life, may_be_held=is_lagging)
+    folder.settle(life, may_be_held=is_lagging or bool(undone))
 
 
 def recover(life, part, timing):
