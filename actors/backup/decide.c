@@ -94,9 +94,12 @@ row_is_done(const struct row_facts *f)
     const bool is_redirected = f->old->row.holds || f->row->holds;
     const bool must_report_held_file =
         f->row->kind == NO_ROW || (f->row->kind == REMOVE && f->old->copy.exists);
+    /* A result without that report would end the finding, and then the hidden row. */
+    const bool must_report_lost_file = f->row->kind == PUT && f->offer->lost;
     /* Old rows find content only by its hash, so the copy must follow a new key. */
     const bool has_new_form = !view_equal(f->old->row.hash, f->row->hash);
-    const bool needs_work = is_repair(f) || has_new_form || is_redirected || must_report_held_file;
+    const bool needs_work = is_repair(f) || has_new_form || is_redirected ||
+        must_report_held_file || must_report_lost_file;
 
     return row_has_applied_predecessor(f) && is_same_row && !needs_work;
 }

@@ -193,6 +193,17 @@ only_a_repeated_row_is_done_at_once(void)
         expect(row_is_done(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
 }
 
+/* A path that had failed before the recovery gets its row twice: in turn, and as a retry. */
+static void
+a_repeated_hidden_row_reports_its_file_again(void)
+{
+    struct row_facts facts = *facts_of(REPEATED | NO_COPY | EXCLUDED | WAS_EXCLUDED);
+
+    check(row_is_done(&facts));
+    facts.offer = &(struct message_offer){ .lost = true };
+    check(!row_is_done(&facts));
+}
+
 static void
 only_an_unchanged_object_is_left_to_the_scan(void)
 {
@@ -441,6 +452,8 @@ static const struct test tests[] = {
     { "only a new change of a client is no comparison",
         only_a_new_change_of_a_client_is_no_comparison },
     { "only a repeated row is done at once", only_a_repeated_row_is_done_at_once },
+    { "a repeated hidden row reports its file again",
+        a_repeated_hidden_row_reports_its_file_again },
     { "only an unchanged object is left to the scan",
         only_an_unchanged_object_is_left_to_the_scan },
     { "a file is hashed if the hash matters", a_file_is_hashed_if_the_hash_matters },
