@@ -29,6 +29,8 @@ def follow_advice(life, advice, turn):
             life.fail("remedies do not help", advice)
         remedy = advised[number % len(advised)]
         life.real.run(*remedy, *["--yes"] * ("prune" in remedy))
+        if "accept" in remedy:  # this deletes nothing: the lost files become unknown ones
+            life.remedies.add(("backup", "prune", remedy[-1]))
     elif re.search("that the primary (has lost|never had)", advice):
         life.fail("false alarm", advice)
 
@@ -86,6 +88,10 @@ def heal(life):
     if life.has_damage:
         life.real.run("verify", "--content")
         await_ok(life)
+    if life.missing:  # the next checkpoint ends their hidden rows
+        restart(life)
+        await_ok(life)
+        life.missing = {}
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_reconfigured = False

@@ -1,7 +1,9 @@
 """life - the state of one life: the installation, the model, and the faults in force."""
 
+import re
+
 from installation import Installation
-from model import Model
+from model import Files, Model
 
 
 class Life:
@@ -20,6 +22,7 @@ class Life:
         self.remedies = set()  # the words of each command that a fault justifies; see healing.py
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
+        self.missing = {}  # the contents that each path with a hidden row may have; see past.py
         self.is_reconfigured = False  # backups or rules have changed since all backups were last complete
         self.needs_plan = False  # existing files await `config apply`
 
@@ -46,6 +49,16 @@ class Life:
         """A backup has the file's present content, so no loss may bring an earlier one back."""
         for files in self.recent:
             files[path] = self.model.files[path]
+
+    def note_state(self):
+        self.recent.append(Files(self.model.files))
+        self.missing = {path: contents for path, contents in self.missing.items() if path not in self.model.files}
+
+    def note_missing(self, text):
+        """Takes the output of a recovery."""
+        for lines in re.findall(r"^missing \(.*\n((?:    .*\n)*)", text, re.M):
+            for path in re.findall(r"viking://resources/(\S+)", lines):
+                self.missing[path] = self.missing.get(path, set()) | {files[path] for files in self.recent if path in files}
 
     def forget_past_of(self, name):
         for mark in self.marks:

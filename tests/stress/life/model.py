@@ -98,6 +98,7 @@ class Mark:
     model: Model
     modes: Files
     witnesses: set  # the backups that had caught up at that time, and still have the same disk
+    missing: dict  # as in Life, at that time
 
     def unrecoverable(self, backups):
         """Returns the files of that time that none of these backups has seen."""

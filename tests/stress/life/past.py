@@ -3,6 +3,8 @@
     a path differs     the command ends with 1, and names the path, or says that no backup reaches the time
     with a witness     a backup had caught up at that time. Then only the files that no witness has got may differ,
                        and a doubt needs a reason: the witness may have missed the next change of that path
+    a missing file     a recovery could not bring it back, but no client has removed it. Clients do not see it, but until its
+                       hidden row ends, it belongs to the past: the command may deliver it, or name it and end with 1
 """
 
 import re
@@ -45,11 +47,13 @@ def has_only_fair_doubts(life, mark, text):
         count_changes(later, path) > 1 or ("undone_removal", path) in later for path in doubted)
 
 
-def is_right_or_says_so(life, mark, result, differences):
+def is_right_or_says_so(life, mark, result, found, differences):
     code, text = result
+    differences = {path: how for path, how in differences.items() if found.get(path) not in mark.missing.get(path, ())}
     has_witness = mark.witnesses & life.model.backups
     unrecoverable = mark.unrecoverable(life.model.backups) | {
         path for path, content in mark.model.files.items() if content and any(lost.startswith(content) for lost in life.endangered)}
+    unrecoverable |= {path for path in mark.missing if is_announced(path, text)}
     for path, difference in differences.items():
         # A download cannot look into a directory that it doubts and lacks, so it names only that directory.
         missing_parents = [other for other in differences if differences[other] == "missing" and is_within(path, other)]
@@ -68,7 +72,8 @@ def differences_from(mark, files, modes):
 def download(life, mark):
     target = life.real.site.path("past")
     result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
-    is_right_or_says_so(life, mark, result, differences_from(mark, files_below(target), modes_below(target)))
+    files = files_below(target)
+    is_right_or_says_so(life, mark, result, files, differences_from(mark, files, modes_below(target)))
     shutil.rmtree(target, ignore_errors=True)
 
 
@@ -85,7 +90,7 @@ def restore_in_place(life, mark):
     assert not refusals or (code == 1 and folder.is_watched(life)), text
     result = 0 if refusals and "knarr: " not in text else code, text
     life.model.files = real.files()
-    is_right_or_says_so(life, mark, result, {**modes.differences(real.modes()), **files.differences(life.model.files)})
+    is_right_or_says_so(life, mark, result, life.model.files, {**modes.differences(real.modes()), **files.differences(life.model.files)})
 
 
 def recover_without_primary(life, mark):
@@ -99,4 +104,4 @@ def recover_without_primary(life, mark):
     if not re.search("nothing can be recovered|keeps no versions", result[1]):
         real.start()
         files, modes = real.files(), real.modes()
-    is_right_or_says_so(life, mark, result, differences_from(mark, files, modes))
+    is_right_or_says_so(life, mark, result, files, differences_from(mark, files, modes))

@@ -10,8 +10,10 @@ import contextlib
 import dataclasses
 import datetime
 import errno
+import itertools
 import json
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -420,7 +422,7 @@ def mark_at_once(life, witnesses=()):
     """Notes the time and the files, for --at. The backups may never see this state."""
     modes = life.real.modes()
     now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}))
+    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}, dict(life.missing)))
 
 
 def mark(life):
@@ -600,6 +602,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete recovery fails", text)
+    life.note_missing(text)
     if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
         life.remedies.update(("backup", "accept", name) for name in life.model.backups)
     real.start()
@@ -621,6 +624,21 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
 
 def recover(life, part, timing):
     lose(life, part, timing, lambda: life.real.run("recover"))
+
+
+def recover_torn(life, *paths):
+    """The worst that a power cut leaves of new files that full backups have announced: an empty copy, or none of an empty file."""
+    def command():
+        for name, path in itertools.product(life.full, paths):
+            copy = pathlib.Path(life.real.stored_path(name, path))
+            copy.unlink(missing_ok=True)
+            if life.model.files[path]:
+                copy.touch()
+        return life.real.run("recover")
+
+    require(life.full == life.model.backups and all(path in life.model.files for path in paths))
+    poll(lambda: set(life.real.states().values()) == {"stalled"}, "the backups have the rows, and no room for the content")
+    lose(life, "all", "lagging", command)
 
 
 def recover_consistent(life, timing):
@@ -748,7 +766,7 @@ def promote_after_loss(life, name, part, timing, *flags):
 @dataclasses.dataclass
 class Row:
     theme: str  # every life has "clients" and "checks", and a few other themes
-    weight: int  # within the theme; 0: only after another step
+    weight: int  # within the theme; 0: only after another step, or in a fixed life
     step: object
     words: str = ""  # script.py draws a value for each {name}
     later: str = ""  # a step that may follow at some time, with the same values
@@ -823,6 +841,7 @@ STEPS = [
     Row("losses", 1, recover, "all {timing}"),
     Row("losses", 1, recover, "files {timing}"),
     Row("losses", 1, recover_consistent, "{timing}"),
+    Row("losses", 0, recover_torn),
     Row("losses", 1, lose_catalog),
     Row("takeovers", 1, take_over, "{backup} {timing}"),
     Row("promotions", 3, promote, "{backup} {timing}", later="promote {backup} {timing}"),
@@ -837,5 +856,5 @@ STEPS = [
     Row("disasters", 1, lose_in_outage, "{backup} catalog"),
 ]
 IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
-IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "mount_excluded", "mount_disk"]
+IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "recover_torn", "mount_excluded", "mount_disk"]
 BY_NAME = {step.__name__: step for step in [begin, end, *(row.step for row in STEPS)]}
