@@ -21,6 +21,7 @@
 #include <sys/param.h>
 
 enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
+enum { LATER_NAMES = 64 }; /* limits the search among many files with the same content */
 
 #define NEVER_NS ((uint64_t) INT64_MAX)
 
@@ -194,6 +195,38 @@ is_unfinished(struct backup *self, const char *path)
 }
 
 /*
+ * Return true if the old row's content may lie under a later name, whose path is unfinished. The
+ * row must then stay as well:
+ *
+ *     1. A client renames /a to /b. We link /b, and remove /a without a prior.
+ *     2. The place is full, so a restart loses the item of /b's copy.
+ *     3. The next row of /a succeeds while /b still waits. We would find no content for the old
+ *        row of /a, and remove it.
+ */
+static bool
+has_unfinished_name(struct backup *self, const struct message_item *row)
+{
+    struct item later = { .row.arrival = row->arrival };
+    uint8_t hash[CONTENT_HASH_BYTES];
+    bool is_found;
+
+    if (row->hash.length == 0)
+        return false;
+    content_hash_from(hash, row->hash);
+    is_found = manifest_wants(&self->manifest, row->hash, "");
+    for (int i = 0; i < LATER_NAMES && !is_found &&
+         history_row_with(&self->manifest, hash, later.row.arrival, &later);
+         i++) {
+        char *path = view_dup(later.row.origin);
+
+        is_found = is_unfinished(self, path);
+        free(path);
+    }
+    item_fini(&later);
+    return is_found;
+}
+
+/*
  * Return the time until which an old row stays. Before we believe that it has no content, we look
  * for priors without an item, once in each session. Otherwise:
  *
@@ -222,9 +255,9 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
             is_within_term && is_outermost(self, path, &old->row, history_row_before, &may_change);
         facts.is_last = is_within_term && !facts.is_first &&
             is_outermost(self, path, &old->row, history_row_after, &may_change);
-    } else if (!facts.is_passed && is_unfinished(self, path)) {
-        return next_review_ns(
-            r); /* the content may still arrive, or lie at the path without an item */
+    } else if (!facts.is_passed &&
+        (is_unfinished(self, path) || has_unfinished_name(self, &old->row))) {
+        return next_review_ns(r); /* the content may still arrive, or lie there without an item */
     } else if (!self->expiry.has_adopted) {
         expiry_note_vanished(self);
         return next_review_ns(r);
