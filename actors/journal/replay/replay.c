@@ -32,6 +32,7 @@
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/checkpoint.h"
 #include "actors/journal/cluster/node.h"
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/health/health.h"
@@ -163,6 +164,41 @@ renumber_uncertain_rows(struct journal *self, uint64_t position)
     catalog_rows_after(self->catalog, position, renumber_if_uncertain, self);
 }
 
+/* Return true if a crash may have undone an inspection. A standby's rows are the leader's. */
+static bool
+may_lack_inspections(struct journal *self)
+{
+    const bool has_crashed = catalog_number(self->catalog, STOPPED) + 1 != self->epoch;
+
+    return has_crashed && !self->standby && catalog_has_uncertain(self->catalog);
+}
+
+/* Give an uncertain row of the last run a new seq and position. A lost row must stay hidden. */
+static void
+renew_if_uncertain(void *journal, const struct catalog_row *old)
+{
+    struct journal *self = journal;
+    struct catalog_row row = *old;
+
+    if (row.seq >= journal_done_seq(self) || row.position <= self->lost_position)
+        return;
+    row.position = 0;
+    renumber_if_uncertain(self, &row);
+}
+
+/*
+ * Have all uncertain rows offered again. A refusal leaves a row at its position, which the backups
+ * have passed. So a backup would keep the row of an undone inspection, and its next recovery point
+ * would have other files than those that the MAC covers.
+ */
+static void
+renew_uncertain_rows(struct journal *self, uint64_t position)
+{
+    renumber_uncertain_rows(self, position);
+    catalog_rows_incomplete(self->catalog, "", INT64_MAX, renew_if_uncertain, self);
+    self->next_seq++; /* another version that an inspection finds needs another seq */
+}
+
 /*
  * Bring the rows up to the end of the log, and mark the maps of released files as outdated. A
  * repeated removal of a directory also removes a map that the checkpoint has written.
@@ -186,7 +222,9 @@ note_all_again(struct journal *self)
         if (op->content_id != 0)
             map_changes(self, op->to ? op->to : op->path);
     }
-    if (has_refusals)
+    if (may_lack_inspections(self))
+        renew_uncertain_rows(self, position);
+    else if (has_refusals)
         renumber_uncertain_rows(self, position);
 }
 

@@ -58,11 +58,42 @@ a_place_that_had_another_name_keeps_its_cursor(void)
     journal_end();
 }
 
+static uint64_t
+offered_position(struct message_feed feed, const char *path)
+{
+    journal_send((struct message){ .tag = PROGRESS,
+        .progress = { .session = feed.session, .state = PLACE_OPEN } });
+    return backup_await_offer(to_backup, path).position;
+}
+
+/* The backup may have the row of an inspection, and the crash may have undone that inspection. */
+static void
+an_uncertain_row_moves_past_the_cursor_after_a_crash(void)
+{
+    struct message_feed feed;
+    uint64_t session, cursor;
+
+    journal_begin();
+    session = assigned_session();
+    journal_commit((struct message_commit){ .request = 1, .kind = PUT, .path = view_of("/f") });
+    gate_refuse(gate_change(), CAUSE_NETWORK);
+    check(journal_receive(to_router)->committed.outcome != DONE);
+    feed = follow(session, 0, 0, true); /* its checkpoint saves the uncertain row */
+    cursor = offered_position(feed, "/f");
+    journal_stop();
+    journal_start();
+    feed = follow(assigned_session(), feed.series, 0, false);
+    check(offered_position(feed, "/f") > cursor);
+    journal_end();
+}
+
 static const struct test tests[] = {
     { "a cursor counts only in a series of this catalog",
         a_cursor_counts_only_in_a_series_of_this_catalog },
     { "a place that had another name keeps its cursor",
         a_place_that_had_another_name_keeps_its_cursor },
+    { "an uncertain row moves past the cursor after a crash",
+        an_uncertain_row_moves_past_the_cursor_after_a_crash },
 };
 
 TEST_MAIN(tests)
