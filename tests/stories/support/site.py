@@ -167,9 +167,9 @@ class Site:
     def new_backups(self):
         """Return the names of the ordinary backups for which the server will make a directory at the top of the site."""
         conf = content_of(self.conf).decode(errors="replace") if self.items else ""
-        places = {item["name"]: item["local"]["local_dir"] for item in self.items if "local" in item and "operations" not in item}
-        return [name for name, place in places.items()
-                if json.dumps(place) in conf and os.path.dirname(place) == self.directory and not os.path.lexists(place)]
+        places = {item["name"]: item.get("local", {}).get("local_dir", "") for item in self.items if "operations" not in item}
+        return [name for name, place in places.items() if json.dumps(name) in conf and json.dumps(place) in conf
+                and os.path.dirname(place) == self.directory and not os.path.lexists(place)]
 
     def stop(self, how=signal.SIGTERM):
         """Stop the newest server, and return its exit status. The status is not 0 if the stop took over ten seconds."""
