@@ -5,6 +5,7 @@ import json
 import os
 import random
 import shutil
+import subprocess
 import signal
 import sys
 import threading
@@ -331,14 +332,20 @@ def test_roots_recovery_creates_the_primarys_directory_on_a_new_disk(site):
 
 
 def test_a_full_primary_beside_an_empty_workspace_only_refuses_writes(site):
+    def stays_full():
+        """ext4 may free a block of the last write only after we have filled the disk, and then small writes fit again."""
+        use_up(site.path("disk/filler"), "blocks")
+        has(site.refused("write", ROOT + "b", "--content", "b" * 9000), "space")
+        subprocess.run(["sync", "-f", site.path("disk")], check=True)
+        return os.statvfs(site.path("disk")).f_bavail == 0
+
     needs_root()
     site.disk("ext4", site.path("disk"))
     site.configure(disks(site), knarr={"primary_dir": site.path("disk/files"), "checkpoint_interval_ms": 50})
     site.start()
     put(site, "a", b"a")
     site.in_sync()
-    use_up(site.path("disk/filler"), "blocks")
-    has(site.refused("write", ROOT + "b", "--content", "b" * 9000), "space")
+    until(stays_full, "the disk is full")
     expect(site, "primary_full", "primary")
     assert site.stop() == 0
     site.start()
