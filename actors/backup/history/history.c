@@ -1,8 +1,12 @@
 #include "actors/backup/history/history.h"
 
+#include "backends/place/place.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+enum { LATER_ROWS = 64 }; /* limits the search among many files with the same content */
 
 const char *
 history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES])
@@ -128,6 +132,39 @@ find_nearest(struct manifest *manifest, struct item_search search, const struct 
     bytes_free(&all);
 }
 
+/*
+ * Append the content files that later old rows with the same hash name. The item of such a file may
+ * lack that hash for good:
+ *
+ *     1. A client renames /a to /b, and a new rule moves our copy of /b into a content file.
+ *     2. A crash loses the file's item, so we record the file again with unknown bytes.
+ *     3. The row of /b ends before we have read the file. Now only that old row can tell where the
+ *        content of /a is.
+ */
+static void
+find_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    const struct item_search search = { ITEMS_ROWS_WITH, .number = manifest_key(row->hash),
+        .arrival = row->arrival, .limit = LATER_ROWS };
+    struct bytes rows = { NULL, 0, 0 };
+    struct item later = { .path = NULL }, file = { .path = NULL };
+
+    catalog_items(manifest->index, &search, &rows);
+    for (struct view rest = bytes_view(&rows); item_next(&rest, &later);) {
+        char *path = view_dup(later.row.content_path);
+
+        if (limit > 0 && redirected_id(later.row.content_path) != 0 &&
+            manifest_get(manifest, path, &file) && file.copy.exists) {
+            item_pack(&file, found);
+            limit--;
+        }
+        free(path);
+    }
+    item_fini(&file);
+    bytes_free(&rows);
+}
+
 void
 history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
     struct bytes *found)
@@ -155,6 +192,8 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     find_nearest(manifest,
         (struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, row,
         found);
+    if (found->length == begin && row->hash.length > 0)
+        find_content_files(manifest, row, limit, found);
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);

@@ -441,9 +441,13 @@ add_other_names(struct manifest *manifest, const struct message_item *row, struc
     search.query = ITEMS_ROWS_WITH;
     search.arrival = row->arrival;
     catalog_items(manifest->index, &search, &items);
-    for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
+    for (struct view rest = bytes_view(&items); item_next(&rest, &item);) {
         add_source((struct item){ .row = { .path = item_origin(&item), .kind = NO_ROW } },
             row->hash, found);
+        if (item.row.content_path.length > 0)
+            add_source((struct item){ .row = { .path = item.row.content_path, .kind = NO_ROW } },
+                row->hash, found);
+    }
     bytes_free(&items);
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/past/past.h"
 
+#include "backends/place/place.h"
 #include "tests/check.h"
 
 enum { FILES = 3000 };
@@ -149,7 +150,48 @@ a_late_row_with_a_new_key_hides_no_earlier_removal(void)
     check(lists("/", 25, ""));
 }
 
+static bool
+has_path(struct bytes *take, const char *path)
+{
+    struct item item = { .path = NULL };
+    bool is_found = false;
+
+    for (struct view rest = bytes_view(take); item_next(&rest, &item);)
+        is_found |= view_is(item.row.path, path);
+    bytes_free(take);
+    return is_found;
+}
+
+/* A client has renamed /a to /b, and then to /c. A crash has lost the item of /c's content file. */
+static void
+a_version_finds_the_content_file_of_a_later_name(void)
+{
+    char path[] = REDIRECTED_DIRECTORY "/0000000000000002-0000000000000003";
+    const struct item unknown = { { view_of(path), .kind = NO_ROW, .state = ITEM_APPLIED },
+        { .exists = true, .stored.hash = { 1 } }, path };
+    struct message_item a = row_of("/a", 10), b = row_of("/b", 20), c = row_of("/c", 30);
+    struct bytes found = { NULL, 0, 0 }, sources = { NULL, 0, 0 };
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    begin();
+    content_hash_of(view_of("text"), hash);
+    a.hash = b.hash = c.hash = content_hash_view(hash);
+    c.holds = true;
+    c.content_id = 2;
+    c.content_path = view_of(path);
+    put_row(a, 20);
+    put_row(b, 30);
+    put_row(c, 40);
+    history_sources(&history, &a, &sources);
+    check(has_path(&sources, path));
+    manifest_put(&manifest, &unknown, 0); /* as the next session does */
+    history_find_content(&manifest, &a, 1, &found);
+    check(has_path(&found, path));
+}
+
 static const struct test tests[] = {
+    { "a version finds the content file of a later name",
+        a_version_finds_the_content_file_of_a_later_name },
     { "a late row with a new key hides no earlier removal",
         a_late_row_with_a_new_key_hides_no_earlier_removal },
     { "a listing skips the trees of its children", a_listing_skips_the_trees_of_its_children },
