@@ -72,8 +72,13 @@ record_begin(struct backup *self, const struct message_feed *m)
         head->point_end_ns = MIN(m->recovery_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {
         expiry_finish_series(self);
-        /* Nothing else would show the files that came and went while the place was the primary. */
-        if (self->claim->marker.demoted_seq > 0 && !m->has_tombstones)
+        /*
+         * Nothing else would show the files that came and went while the place was the primary.
+         * But a recovery point since then has all their tombstones, even if a crash has kept the
+         * marker from losing its line `demoted`.
+         */
+        if (marker_was_primary_after(&self->claim->marker, head->recovery_seq) &&
+            !m->has_tombstones)
             head->complete_ns = clock_wall_ns();
         /* Rows of a still earlier series may remain, and their limit with them. */
         head->explained_until = head->series_arrival > 0

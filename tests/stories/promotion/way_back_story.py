@@ -109,6 +109,28 @@ def test_without_the_tombstones_the_history_does_not_claim_the_time_as_the_prima
     site.refused("restore", "--all", "--at", during, "--from", "former-primary", "--dry-run")
 
 
+def test_a_compared_former_primary_keeps_its_history_through_a_lost_catalog(site):
+    """The story puts the line `demoted` back, as if a crash had come just before the marker's renewal."""
+    marker = site.path("data/viking/.knarr-place")
+    site.configure([keeping(site)])
+    site.start()
+    site.write("a", "first", "--wait")
+    promote_and_stop(site, "new")
+    line, = [line for line in content_of(marker).splitlines(True) if line.startswith(b"demoted")]
+    site.start()
+    site.write("a", "second")
+    before = moment(site)
+    site.write("a", "third", "--wait")
+    until(lambda: b"demoted" not in content_of(marker), "the comparison has ended")
+    assert site.stop() == 0
+    with open(marker, "ab") as file:
+        file.write(line)
+    site.rebuild_catalog()
+    site.start()
+    is_clean(site)
+    assert site.knarr("cat", "a", "--at", before) == "second"
+
+
 def test_a_redirected_file_that_was_not_released_yet_leaves_the_former_primary(site):
     """The story puts the file back, as if the promotion had come just before its release."""
     site.configure([backup("new", site.path("new")), backup("cold", site.path("cold"))],
