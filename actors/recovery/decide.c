@@ -140,14 +140,23 @@ recovery_has_unknown_writes(const struct recovery_destination *destination)
  * So a newer file stays, while different bytes with the same time are damage. A later write can
  * also carry an earlier time, after a rename or an upload that preserves it. We keep such a file if
  * knarr wrote it, unless the primary is a snapshot from before the version.
+ *
+ * The version may carry an earlier time as well. So if no checkpoint shows that the primary's disk
+ * had the version, a file is newer only if it dates from after that change. Otherwise:
+ *
+ *     1. A client renames an old file over a younger one, and a backup gets the change.
+ *     2. A power cut undoes the rename on the primary, and the journal is lost.
+ *     3. We keep the replaced file for its time, and it overwrites the version on the backup.
  */
 bool
 recovery_keeps_other_file(const struct recovery_destination *destination,
     const struct other_file_facts *file)
 {
-    const bool is_newer = mtime_is_before(file->version_mtime_ns, file->mtime_ns);
+    const bool had_version = file->version_seq <= destination->place.seq;
+    const bool is_newer = mtime_is_before(file->version_mtime_ns, file->mtime_ns) &&
+        (had_version || mtime_is_before(file->version_changed_ns, file->mtime_ns));
     const bool is_backdated = mtime_is_before(file->mtime_ns, file->version_mtime_ns) &&
-        !file->is_unchecked && file->version_seq <= destination->place.seq;
+        !file->is_unchecked && had_version;
 
     return recovery_has_unknown_writes(destination) && !destination->is_consistent &&
         !file->is_damaged && (is_newer || is_backdated);

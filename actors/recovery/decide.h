@@ -66,7 +66,7 @@ bool recovery_has_unknown_writes(const struct recovery_destination *);
 
 /* The primary has a file that is not the chosen version. */
 struct other_file_facts {
-    uint64_t version_seq, version_mtime_ns;
+    uint64_t version_seq, version_mtime_ns, version_changed_ns;
     uint64_t mtime_ns;
     bool is_damaged;   /* by its own checksums, or because it cannot be decrypted */
     bool is_unchecked; /* it has no valid checksums, so another program may have written it */

@@ -428,6 +428,7 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
     return recovery_keeps_other_file(run->destination,
         &(struct other_file_facts){ .version_seq = attempt->version->seq,
             .version_mtime_ns = attempt->version->mtime_ns,
+            .version_changed_ns = attempt->version->changed_ns,
             .mtime_ns = here->entry.mtime_ns,
             .is_damaged = outcome != DONE && report.cause == CAUSE_DAMAGED,
             .is_unchecked = outcome != DONE || first.is_unchecked });

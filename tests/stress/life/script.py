@@ -58,6 +58,8 @@ REGRESSIONS = {
         "begin ab plain images; write 1.txt 10; promote a settled; remove 1.txt; mark; recover catalog settled",
     "a former primary keeps its history if the catalog is lost just after its comparison":
         "begin a plain images; write 1.txt 10; promote a settled; write 2.txt 10; mark; recover catalog settled",
+    "a power cut undoes a rename over a younger file, and the journal is lost":
+        "begin z plain images; write 1.txt 10; write 2.txt 20; promote z settled; move 1.txt 2.txt; recover catalog settled",
     "missing files belong to the past until the operator gives them up":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; mark",
 }
