@@ -320,6 +320,16 @@ losses_need_recovery(void)
     return self->pending;
 }
 
+/*
+ * Return true if a backup may have files that no manifest lists. After an earlier recovery, a backup
+ * ends the rows of the files that were left out, and only later retires their copies.
+ */
+static bool
+may_have_unlisted_files(void)
+{
+    return self->recovered_seq > 0 || world->promotions.planned + world->promotions.after_loss > 0;
+}
+
 static bool
 on_summary(void *context, const char *text)
 {
@@ -331,8 +341,7 @@ on_summary(void *context, const char *text)
         sim_trace("the recovery says %s", text);
     if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
         self->excused |= ~self->pending->seen; /* an unread backup may have these files */
-    if (json_object_get(notes, "unlisted") &&
-        world->promotions.planned + world->promotions.after_loss > 0)
+    if (json_object_get(notes, "unlisted") && may_have_unlisted_files())
         self->excused = ~0U; /* a recovery that leaves files out explains no other file */
     if (json_object_get(notes, "older") || json_object_get(notes, "backups"))
         world->lacks_attributes |= world->settings.has_redirected ||
