@@ -5,8 +5,8 @@ import json
 import os
 import random
 import shutil
-import subprocess
 import signal
+import subprocess
 import sys
 import threading
 
