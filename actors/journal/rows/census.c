@@ -28,6 +28,7 @@
 
 enum { LARGE_FROM_PART = 4, LARGE_FROM_FILES = 20, ALL_FROM_FILES = 5 };
 enum { SLICE_ROWS = 512 };
+static const uint64_t longest_pause_ns = UINT64_C(60) * 1000000000; /* within a run of removals */
 static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
 
 /* The files with one content. */
@@ -59,6 +60,8 @@ struct census {
     int32_t *present; /* for each tally; NULL before the first scan */
     uint64_t files, lost;
     uint64_t unhashed; /* rows of the last scan; each may be one of the lost files */
+    /* The run of removals that no other change has followed yet. Both are 0 if there is none. */
+    uint64_t first_removal_ns, last_removal_ns;
 
     struct census_scan {
         bool runs, renews, is_provisional;
@@ -466,10 +469,32 @@ note_tree(struct journal *journal, struct census *self, const char *from, const 
         &(struct departure){ self, from, to });
 }
 
+/*
+ * Return the time from which a loss by this change counts. For a removal, that is the start of its
+ * run, because `rm -r` may take files that are younger than the census first, and the command that
+ * undoes the loss must bring them back too. Any other change ends the run, so it is never undone.
+ */
+static uint64_t
+date_change(struct census *self, const struct op *op)
+{
+    const uint64_t changed_ns = op_changed_ns(op);
+
+    if (op->kind == PUT || op->kind == RENAME) {
+        self->first_removal_ns = self->last_removal_ns = 0;
+        return changed_ns;
+    }
+    if (changed_ns > self->last_removal_ns + longest_pause_ns ||
+        changed_ns < self->first_removal_ns)
+        self->first_removal_ns = changed_ns;
+    self->last_removal_ns = changed_ns;
+    return self->first_removal_ns;
+}
+
 static void
 follow(struct journal *journal, struct census *self, const struct op *op)
 {
     const bool had_loss = self->lost > 0;
+    const uint64_t began_ns = date_change(self, op);
 
     if (op->to)
         note_tree(journal, self, op->to, NULL);
@@ -477,7 +502,7 @@ follow(struct journal *journal, struct census *self, const struct op *op)
     if (op->kind == PUT)
         note_file(self, op->path, op->hash, +1);
     if (had_loss != (self->lost > 0))
-        note_number(journal, self, BEFORE_LOSS, had_loss ? 0 : op_changed_ns(op) - 1);
+        note_number(journal, self, BEFORE_LOSS, had_loss ? 0 : began_ns - 1);
 }
 
 void

@@ -491,6 +491,8 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
     make(site, {"d0/later": b"is younger than the census"}, top)
     site.in_sync()
     before = tree(top)
+    os.remove(top + "/d0/later")  # rm -r may begin with this file
+    site.in_sync()
     shutil.rmtree(top + "/d0")
     site.in_sync()
     with stopped(site):
