@@ -241,6 +241,16 @@ catalog_row_note_etag(struct catalog *self, const char *path, uint64_t etag)
 }
 
 void
+catalog_row_note_previous(struct catalog *self, const char *path, uint64_t previous_seq)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_NOTE_PREVIOUS);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, previous_seq);
+    catalog_run_or_break(self, statement);
+}
+
+void
 catalog_row_delete(struct catalog *self, const char *path)
 {
     sqlite3_stmt *statement = catalog_begin(self, FILE_DELETE);

@@ -466,6 +466,24 @@ keeps_present_file(struct attempt *attempt)
     return true;
 }
 
+/*
+ * Store the version's row, with the predecessor that its manifest names. Without it:
+ *
+ *     1. A client creates /a and overwrites it while one disk is away.
+ *     2. The catalog is lost. We promote the other backup, so its history is no longer read.
+ *     3. The disk returns, and gets the second version as if it were the first. A restore to a time
+ *        in between would leave /a out without a word.
+ */
+static void
+put_row(struct attempt *attempt, const struct catalog_row *row)
+{
+    struct catalog *catalog = attempt->run->destination->catalog;
+
+    catalog_row_put(catalog, row);
+    if (attempt->version->previous_seq != 0)
+        catalog_row_note_previous(catalog, row->path, attempt->version->previous_seq);
+}
+
 static bool
 put_on_primary(struct attempt *attempt)
 {
@@ -495,7 +513,7 @@ put_on_primary(struct attempt *attempt)
         note_redirect(attempt, ON_PRIMARY, NO_CONTENT_ID);
     }
     catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
-    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    put_row(attempt, &attempt->row);
     if (attempt->etag != 0)
         catalog_row_note_etag(attempt->run->destination->catalog, attempt->path, attempt->etag);
     return true;
@@ -509,7 +527,7 @@ destination_put_file(struct attempt *attempt)
         return keeps_present_file(attempt) || put_on_primary(attempt);
     attempt->writes = false;
     note_redirect(attempt, ON_PRIMARY, NO_CONTENT_ID);
-    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    put_row(attempt, &attempt->row);
     return true;
 }
 
@@ -535,7 +553,7 @@ static void
 put_directory_row(struct attempt *attempt)
 {
     forget_details(attempt->run->destination->catalog, attempt->path);
-    catalog_row_put(attempt->run->destination->catalog, &attempt->row);
+    put_row(attempt, &attempt->row);
 }
 
 /* Make a directory and its row. It gets its final mode and time at the end, after its children. */
@@ -640,7 +658,7 @@ destination_put_missing(struct attempt *attempt)
         row = attempt->row;
     }
     row.is_uncertain = action == MISSING_KEEP_UNCERTAIN_ROW;
-    catalog_row_put(catalog, &row);
+    put_row(attempt, &row);
 }
 
 /*

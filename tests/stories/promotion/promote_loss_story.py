@@ -7,6 +7,8 @@ import shutil
 import signal
 import subprocess
 
+import pytest
+
 from support import Site, backup, content_of, encryption, has, needs_private_mounts, replace, tree, until
 from support.promotion import FILES, backups, begin, fill, inodes, is_healthy, serves_files, stored, two_backups
 from support.versions import moment, now
@@ -420,10 +422,11 @@ def test_a_later_backup_does_not_hide_that_a_version_was_missed(site):
     has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
 
 
-def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_mode(site):
+@pytest.mark.parametrize("lost", ["data/viking", "data"])
+def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_mode(site, lost):
     then = miss_a_mode(site)
     assert site.stop() == 0
-    shutil.rmtree(site.path("data/viking"))
+    shutil.rmtree(site.path(lost))
     os.rename(site.path("away"), site.path("late"))
     site.knarr("promote", "new", "--yes")
     site.start()
