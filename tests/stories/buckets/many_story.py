@@ -44,6 +44,16 @@ def step(what, server):
     print("    %s: %.0f s, at most %d MiB so far" % (what, time.monotonic() - began, peak_kb(server) >> 10), flush=True)
 
 
+def catch_up(site):
+    """Wait as long as the backlog shrinks, because its duration depends on OBJECTS and on the speed of Ceph."""
+    pending = site.status("store")["pending"]
+    while pending > 0:
+        site.run("wait", "--timeout", str(TIMEOUT_SECONDS), timeout=2 * TIMEOUT_SECONDS)
+        before, pending = pending, site.status("store")["pending"]
+        assert pending < before, site.knarr("status")
+    site.in_sync()
+
+
 def test_very_many_files_are_copied_to_a_bucket_compared_and_removed_in_bounded_memory(site):
     with Ceph() as service:
         expected = make_files(site.path("source"))
@@ -54,7 +64,7 @@ def test_very_many_files_are_copied_to_a_bucket_compared_and_removed_in_bounded_
             site.knarr("put", "-r", site.path("source"), URI)
         service.start_gateway()
         with step("in the store", server):
-            site.in_sync()
+            catch_up(site)
         there = list(service.listed(PREFIX))
         assert {key: tag for key, _, tag, _ in there} == expected, "what is in the store"
 
@@ -66,7 +76,7 @@ def test_very_many_files_are_copied_to_a_bucket_compared_and_removed_in_bounded_
         with step("removed", server):
             site.knarr("rm", "-r", URI)
         with step("gone from the store", server):
-            site.in_sync()
+            catch_up(site)
         assert service.objects(PREFIX) == {}
         assert peak_kb(server) < MEMORY_KB, "%d KiB" % peak_kb(server)
 
