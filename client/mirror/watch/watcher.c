@@ -294,16 +294,29 @@ follow_settings(struct watcher *self, const struct folder *folder)
     }
 }
 
+/*
+ * Correct our count of the primary's free space. The server's number may or may not include the
+ * uploads under way, so it only gives us two bounds. If we always took the lower one, those uploads
+ * could count twice, and we would refuse files that fit.
+ */
+static void
+correct_free_space(struct watcher *self, uint64_t reported_bytes)
+{
+    uint64_t least_bytes = reported_bytes;
+
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        least_bytes -= MIN(least_bytes, lane->path ? lane->size : 0);
+    self->plan.free_bytes = MIN(MAX(self->plan.free_bytes, least_bytes), reported_bytes);
+}
+
 static void
 take_answer(struct watcher *self, const struct folder *folder)
 {
     const struct message_folder *m = &folder->state;
 
     follow_settings(self, folder);
-    self->plan.free_bytes = m->free_bytes;
+    correct_free_space(self, m->free_bytes);
     self->plan.keeps_holes = m->keeps_holes;
-    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->path ? lane->size : 0);
     self->has_new_baseline = false;
     if (m->is_new) {
         self->flushes = self->flushed = self->report_ms = 0;

@@ -919,6 +919,19 @@ def test_a_folder_leaves_a_part_of_the_primarys_disk_free(site):
 
 
 @pytest.mark.slow
+def test_uploads_that_are_under_way_take_their_space_only_once(site):
+    """Each sync is slow, so the server reports its free space while it holds the bytes of unanswered uploads."""
+    site.wrapper = ["strace", "-Dfo/dev/null", "--seccomp-bpf", "-etrace=fdatasync", "-einject=fdatasync:delay_enter=700ms"]
+    with Mounted(site, "data", 100 * MIB):
+        watching(site, {"small": b"s"})
+        make(site, {str(number): os.urandom(10 * MIB) for number in range(7)}, site.path("big"))
+        os.rename(site.path("big"), site.path("source/big"))
+        site.in_sync()
+        assert "no space" not in site.logged()
+        site.stop()
+
+
+@pytest.mark.slow
 def test_a_sparse_image_needs_only_the_space_of_its_blocks_also_on_a_backup_and_in_a_recovery(site):
     """The image is larger than either disk. Its data comes first, so no early hole gives it away."""
     def make_image(name):
