@@ -55,6 +55,7 @@ journal_after_batch(void *arg)
     struct journal *self = arg;
     uint64_t due, dirty_ms;
 
+    journal_begin_turn(self);
     if (self->standby)
         standby_start_rows(self);
     primary_work(self);
@@ -76,6 +77,7 @@ journal_after_batch(void *arg)
         due = 0;
     if (due != UINT64_MAX)
         host_wake_at(self->host, due);
+    journal_end_turn(self);
 }
 
 /* ---- messages for more than one part --------------------------------------------------------- */

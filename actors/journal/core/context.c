@@ -92,6 +92,30 @@ journal_choose_segment_bytes(struct journal *self, const struct conf *conf)
 /* ---- changes in progress --------------------------------------------------------------------- */
 
 uint64_t
+journal_listening_ms(const struct journal *self)
+{
+    return (self->turn_began_ms > 0 ? self->turn_began_ms : clock_ms()) - self->stalled_ms;
+}
+
+void
+journal_begin_turn(struct journal *self)
+{
+    self->turn_began_ms = clock_ms();
+}
+
+/* Short turns count as listening. Otherwise a busy journal would never miss a dead backup. */
+void
+journal_end_turn(struct journal *self)
+{
+    enum { LONG_TURN_MS = 5000 };
+    const uint64_t duration_ms = clock_ms() - self->turn_began_ms;
+
+    if (duration_ms >= LONG_TURN_MS)
+        self->stalled_ms += duration_ms;
+    self->turn_began_ms = 0;
+}
+
+uint64_t
 journal_done_seq(const struct journal *self)
 {
     return self->ops ? self->ops->seq - 1 : self->next_seq - 1;

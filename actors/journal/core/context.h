@@ -49,6 +49,10 @@ struct journal {
     uint64_t newest_seq;    /* the last change that has got a row; at a standby, the leader's seq */
     uint64_t lost_position; /* rows up to here have no file since the last recovery */
 
+    /* See journal_listening_ms(). */
+    uint64_t turn_began_ms; /* 0 between two turns */
+    uint64_t stalled_ms;    /* the sum of all long turns */
+
     /* Modes. */
     uint64_t dirty_ms;  /* since when the catalog needs a checkpoint; or 0 */
     bool awaits_commit; /* see journal_commit_soon() */
@@ -90,6 +94,17 @@ bool journal_is_serving(const struct journal *);
 bool journal_has_less_space(const struct journal *, uint64_t bytes); /* on the log's disk */
 /* Return the size of new segments: the setting, or less on a small or nearly full disk. */
 uint64_t journal_choose_segment_bytes(struct journal *, const struct conf *);
+
+/*
+ * Return a monotonic time that stands still while a long turn keeps the journal from its mailbox.
+ * Measure the silence of others with this clock. With clock_ms():
+ *
+ *     1. The removal of a large tree takes a minute, while the backups' reports wait in the mailbox.
+ *     2. We then judge the health, find no recent report, and announce that all backups are down.
+ */
+uint64_t journal_listening_ms(const struct journal *);
+void journal_begin_turn(struct journal *); /* the work that follows a batch of messages */
+void journal_end_turn(struct journal *);
 
 /* Return the seq up to which the primary has every change. */
 uint64_t journal_done_seq(const struct journal *);

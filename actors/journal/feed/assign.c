@@ -96,7 +96,7 @@ feed_assign(struct journal *self, unsigned b)
 
     assert(feed->session.number == 0);
     feed->assignment = ((self->epoch << 16) + ++self->feeds->assignments) << SESSION_BITS | 1;
-    feed->received_ms = clock_ms();
+    feed->received_ms = journal_listening_ms(self);
     feed->awaits_report = backup->receives;
     form_make_guard(&form, &guard);
     pack_names(self, &names);

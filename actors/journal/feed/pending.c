@@ -10,7 +10,6 @@
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/place/ownership.h"
-#include "base/clock.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -122,11 +121,11 @@ const char *
 feed_down_reason(struct journal *self, unsigned b)
 {
     struct feed *feed = &self->feeds->at[b];
-    const uint64_t due_ms = feed->received_ms + REPORT_MS;
+    const uint64_t due_ms = feed->received_ms + REPORT_MS, now_ms = journal_listening_ms(self);
 
-    if (feed->received_ms > 0 && clock_ms() >= due_ms + SILENT_MS) {
+    if (feed->received_ms > 0 && now_ms >= due_ms + SILENT_MS) {
         report_set(&feed->down, RETRY, CAUSE_TIMEOUT, "%.200s has not answered for %" PRIu64 " s",
-            self->backups[b].args.place, (clock_ms() - due_ms) / 1000);
+            self->backups[b].args.place, (now_ms - due_ms) / 1000);
         feed_log_state(self, b);
     }
     if (feed_is_promoted(self, b))

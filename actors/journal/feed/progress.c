@@ -238,8 +238,8 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
 {
     struct feed *feed = &self->feeds->at[b];
 
-    feed->received_ms = clock_ms();
-    feed->probe_ms = feed->received_ms + m->probe_ms;
+    feed->received_ms = journal_listening_ms(self);
+    feed->probe_ms = clock_ms() + m->probe_ms;
     if (m->state == PLACE_OPEN)
         note_versions(&feed->versions, m);
     snprintf(feed->lifecycle.expiry, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->expiry));

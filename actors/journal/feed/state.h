@@ -95,8 +95,9 @@ struct feed {
     bool is_place_unsaved; /* the catalog has not committed the id of this place yet */
     uint64_t failed;       /* paths in the catalog */
     struct suspect *suspects;
-    uint64_t behind_ms; /* the backup had all rows until this clock_ms(); 0: unknown */
-    uint64_t received_ms, probe_ms;
+    uint64_t behind_ms;   /* the backup had all rows until this clock_ms(); 0: unknown */
+    uint64_t received_ms; /* by journal_listening_ms() */
+    uint64_t probe_ms;
     char address[48];                     /* as in LAG */
     struct version_usage versions;        /* as in PROGRESS */
     struct lifecycle lifecycle;           /* the same */

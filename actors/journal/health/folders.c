@@ -61,7 +61,7 @@ struct watched_folder {
     uint64_t large_ms; /* since when the census shows a large loss; or 0 */
     struct version_gap version_gap;
     uint64_t missing_after; /* the content id at which the search for lost content goes on */
-    uint64_t expected_ms;   /* the watcher should have reported by then */
+    uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
     uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
     bool has_reported; /* to this process */
@@ -243,7 +243,7 @@ folder_new(struct journal *self, const char *path)
     folder->confirmed_key = memory_print(CONFIRMED "%s", path);
     folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
     folder->census = census_new(self, folder->path);
-    folder->expected_ms = clock_ms() + FOLDER_SILENCE_MS;
+    folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
 }
 
@@ -350,11 +350,11 @@ folders_close(struct journal *self)
 /* ---- the state of a folder --------------------------------------------------------------------- */
 
 static enum watcher_state
-watcher_state_of(const struct watched_folder *folder)
+watcher_state_of(const struct journal *self, const struct watched_folder *folder)
 {
-    if (clock_ms() < folder->alive_until_ms)
+    if (journal_listening_ms(self) < folder->alive_until_ms)
         return WATCHER_ALIVE;
-    return clock_ms() < folder->expected_ms ? WATCHER_STARTING : WATCHER_SILENT;
+    return journal_listening_ms(self) < folder->expected_ms ? WATCHER_STARTING : WATCHER_SILENT;
 }
 
 uint64_t
@@ -363,7 +363,7 @@ folders_lag_ns(const struct journal *self)
     uint64_t oldest_ns = UINT64_MAX;
 
     for (const struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
-        if (clock_ms() >= folder->lags_ms || watcher_state_of(folder) == WATCHER_SILENT)
+        if (clock_ms() >= folder->lags_ms || watcher_state_of(self, folder) == WATCHER_SILENT)
             oldest_ns = MIN(oldest_ns, MAX(folder->current_ns, (uint64_t) FOLDER_NEVER_CURRENT));
     return oldest_ns == UINT64_MAX ? 0 : oldest_ns;
 }
@@ -372,7 +372,8 @@ void
 folders_note_stop(struct journal *self)
 {
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
-        note_at_stop(self, folder, watcher_state_of(folder) == WATCHER_ALIVE && !*folder->trouble);
+        note_at_stop(self, folder,
+            watcher_state_of(self, folder) == WATCHER_ALIVE && !*folder->trouble);
 }
 
 void
@@ -404,7 +405,7 @@ static void
 pack_folder(struct journal *self, const struct watched_folder *folder, struct message_folder extra,
     struct bytes *packed)
 {
-    const bool is_alive = watcher_state_of(folder) == WATCHER_ALIVE;
+    const bool is_alive = watcher_state_of(self, folder) == WATCHER_ALIVE;
     const bool has_trouble = is_alive && *folder->trouble;
     char lost_in[FOLDER_LIST_BYTES] = "";
     struct bytes excludes = { NULL, 0, 0 };
@@ -419,7 +420,7 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .directory = view_of(folder->conf->path),
                 .excludes = bytes_view(&excludes),
                 .is_external = folder->conf->is_external,
-                .watcher = watcher_state_of(folder),
+                .watcher = watcher_state_of(self, folder),
                 .code = view_of(has_trouble ? health_kinds[folder->code].code : ""),
                 .trouble = view_of(has_trouble ? folder->trouble : ""),
                 .held = is_alive ? folder->held : 0,
@@ -559,8 +560,8 @@ take_report(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
     folder->watcher = m->watcher;
-    folder->alive_until_ms = m->ends ? 0 : clock_ms() + FOLDER_SILENCE_MS;
-    folder->expected_ms = m->ends ? clock_ms() + RESTART_MS : 0;
+    folder->alive_until_ms = m->ends ? 0 : journal_listening_ms(self) + FOLDER_SILENCE_MS;
+    folder->expected_ms = m->ends ? journal_listening_ms(self) + RESTART_MS : 0;
     folder->code = is_new ? HEALTH_FOLDER_COMPARING : code_of(m->code);
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
         VIEW(is_new ? view_of("the watcher is starting") : m->trouble));
@@ -609,7 +610,7 @@ on_folder_report(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     struct watched_folder *folder = find(self->health->folders, m->uri);
     const bool is_new = folder && folder->watcher != m->watcher;
-    const bool has_other_watcher = is_new && watcher_state_of(folder) == WATCHER_ALIVE;
+    const bool has_other_watcher = is_new && watcher_state_of(self, folder) == WATCHER_ALIVE;
     struct message_page_response page = { .request = m->id, .outcome = REFUSED };
     struct bytes packed = { NULL, 0, 0 };
 
@@ -687,7 +688,7 @@ describe_loss(struct watched_folder *folder)
 static struct folder_facts
 facts_of(struct journal *self, struct watched_folder *folder)
 {
-    const enum watcher_state state = watcher_state_of(folder);
+    const enum watcher_state state = watcher_state_of(self, folder);
     struct version_gap *gap = &folder->version_gap;
     struct folder_facts facts = { .uri = folder->conf->uri,
         .directory = folder->conf->path,

@@ -182,7 +182,7 @@ send_order(struct journal *self, unsigned place)
 
     message.scan.ticket = scan->running ? scan->order.ticket : 0;
     message.scan.after = view_of(scan->after);
-    scan->received_ms = clock_ms();
+    scan->received_ms = journal_listening_ms(self);
     if (place > 0)
         feed_post(self, place - 1, message, NULL);
     else
@@ -305,10 +305,11 @@ scan_work(struct journal *self, unsigned place)
     if (scan->running && feed && feed->session.number != scan->order.session) {
         scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the storage was closed");
         scan->due_ms = 0;
-    } else if (scan->running == ASKED_SCAN && clock_ms() > scan->received_ms + SILENT_MS) {
+    } else if (scan->running == ASKED_SCAN &&
+        journal_listening_ms(self) > scan->received_ms + SILENT_MS) {
         scan_give_up(self, place, "the disk or bucket does not answer");
     } else if (scan->running == ASKED_SCAN &&
-        clock_ms() > self->scans->verifying.asked_ms + ABANDONED_MS) {
+        journal_listening_ms(self) > self->scans->verifying.asked_ms + ABANDONED_MS) {
         scan_give_up(self, place, "the client has stopped asking");
     } else if (scan->running == SCHEDULED_SCAN && place == 0 && self->has_scan_gap) {
         scan->running = NO_SCAN; /* and begins again from the saved path */

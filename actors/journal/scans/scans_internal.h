@@ -18,7 +18,8 @@ struct scanning {
     char after[PATH_BYTES_MAX + 1];
     bool ends_fill; /* the scan began after the first pass of the backup */
     enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
-    uint64_t received_ms, failed_ms;
+    uint64_t received_ms; /* by journal_listening_ms() */
+    uint64_t failed_ms;
     uint64_t failover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
     uint64_t due_ms, epoch; /* for the next check of the schedule */
 
@@ -47,9 +48,10 @@ struct verifying {
     char tree[PATH_BYTES_MAX + 1]; /* for the remedies */
     uint64_t backups;              /* the set that takes part, beside the primary */
     uint64_t epoch, position;      /* of the journal and the catalog, when the work began */
-    uint64_t began_ms, asked_ms, worked_ms;
-    bool has_saved; /* the work has asked for its checkpoint */
-    bool is_busy;   /* in the last answer */
+    uint64_t began_ms, worked_ms;
+    uint64_t asked_ms; /* by journal_listening_ms() */
+    bool has_saved;    /* the work has asked for its checkpoint */
+    bool is_busy;      /* in the last answer */
 };
 
 struct scans {

@@ -250,7 +250,7 @@ advance(struct journal *self)
 {
     struct verifying *run = &self->scans->verifying;
 
-    run->asked_ms = clock_ms();
+    run->asked_ms = journal_listening_ms(self);
     run->is_busy = false;
     if (remedies_are_busy(self))
         run->worked_ms = clock_ms();
@@ -288,7 +288,8 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
 {
     struct verifying *run = &self->scans->verifying;
 
-    if (m->run != run->run && run->run != 0 && clock_ms() < run->asked_ms + CLAIM_MS)
+    if (m->run != run->run && run->run != 0 &&
+        journal_listening_ms(self) < run->asked_ms + CLAIM_MS)
         return report_set(report, RETRY, CAUSE_BUSY, "another client runs a scan");
     if (m->work == VERIFY_KEYS && !self->conf->keys)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,

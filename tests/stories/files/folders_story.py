@@ -932,6 +932,20 @@ def test_uploads_that_are_under_way_take_their_space_only_once(site):
 
 
 @pytest.mark.slow
+def test_a_long_removal_makes_neither_a_backup_nor_the_watcher_look_dead(site):
+    """One slow call stands for the many that a large tree needs."""
+    slow = site.path("data/viking/default/resources/slow")
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", slow, "-etrace=unlinkat", "-einject=unlinkat:delay_enter=40s:when=1"]
+    watching(site, {"a": b"a"})
+    site.write("slow/file", "content", "--wait")
+    before = len(site.logged())
+    site.knarr("rm", "slow/file")
+    is_exact(site)
+    assert b"DELAYED" in content_of(site.path("calls"))
+    assert re.findall("backup_down.*|health code=folder.*", site.logged()[before:]) == []
+
+
+@pytest.mark.slow
 def test_a_sparse_image_needs_only_the_space_of_its_blocks_also_on_a_backup_and_in_a_recovery(site):
     """The image is larger than either disk. Its data comes first, so no early hole gives it away."""
     def make_image(name):
