@@ -545,8 +545,11 @@ def test_the_primary_may_be_in_a_bucket(site, service):
     assert (site.knarr("read", ROOT + "a"), site.knarr("read", ROOT + "b.zip")) == ("hello again", "zzz")
     assert tree(site.path("b1/default/resources")) == \
         {b"a": b"hello again", b"b.zip": b"zzz", b"d": None, b"d/large": b"x" * 20 * MIB}
-    has(site.run("doctor", name="knarrd").stdout.decode(), "Primary speed", "MiB/s up", "0 unfinished",
-        "Primary service", "in parts, checksums, conditional writes; its clock is 0 s ahead")
+    began = int(time.time())
+    report = site.run("doctor", name="knarrd").stdout.decode()
+    has(report, "Primary speed", "MiB/s up", "0 unfinished", "Primary service", "in parts, checksums, conditional writes; its clock is")
+    # The service dates its answer in whole seconds, and the next second may begin before knarr reads it.
+    assert began - int(time.time()) <= int(re.search(r"its clock is (-?\d+) s ahead", report)[1]) <= 0
 
 
 def test_a_bucket_behind_two_addresses_is_one_place(site, service):

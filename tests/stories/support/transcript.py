@@ -33,7 +33,7 @@ from support import END_SECONDS, TIMEOUT_SECONDS, until
 VARYING = re.compile("|".join([
     r"(?<!\S)\S{40}(?!\S)",  # keys
     r"\d{4}-\d\d-\d\d", r"\d+:\d\d(:\d\d(\.\d{9}([-+]\d{4})?)?)?\b",  # dates and times
-    r"[\d.]+ m?s\b",  # durations
+    r"-?[\d.]+ m?s\b",  # durations
     r"\b\d+\.\d+\.\d+\b",  # versions
 ]))
 NEXT_PROBE = re.compile(r"^ +next try in .*\n", re.M)  # missing during a probe
