@@ -623,9 +623,13 @@ def test_the_block_hashes_of_removed_and_replaced_files_are_removed(site, servic
         until(lambda: len(objects(service, NOTES)) == 3, "each has its hashes")
         site.knarr("rm", ROOT + "gone")
         site.write(ROOT + "replaced", "small")
+        site.in_sync()
+        # Each period of six hours checks other hashes. Begin with a period, so that the real clock makes us skip none.
+        period = 6 * 3600
+        to_next_period = period - int(time.time()) % period
         for i in range(1, 29):
             proxy.count()
-            clocks.set_clock(site, "+%dh" % (6 * i))
+            clocks.set_clock(site, "+%d" % (to_next_period + i * period))
             site.write(ROOT + "a", str(i), "--wait")
             until(lambda: any("uploads=" in request for request in proxy.count()), "the cleanup has run")
         until(lambda: len(objects(service, NOTES)) == 1, "one is left")
