@@ -333,7 +333,7 @@ manifest_save(struct manifest *self, struct report *report)
     if (outcome != DONE || !self->is_erasing || !is_rewritten)
         return outcome;
     self->is_erasing = false;
-    catalog_erase_log(self->index);
+    catalog_erase_remnants(self->index);
     catalog_note_number(self->index, "secrets", false);
     return catalog_checkpoint(self->index, self->saved, report);
 }

@@ -196,8 +196,8 @@ void catalog_backups(struct catalog *, void (*each)(void *context, const struct 
  * this call, an encrypted hash reads as unknown. `keys` may be NULL.
  */
 enum outcome catalog_use_keys(struct catalog *, struct keys *, bool encrypts, struct report *);
-/* Commit, and empty the write-ahead file, whose old pages have secrets in their old form. */
-void catalog_erase_log(struct catalog *);
+/* Commit, and erase what is left of replaced rows in the database and in its write-ahead file. */
+void catalog_erase_remnants(struct catalog *);
 /* Convert between the plain and the stored form. A secret that cannot be read becomes empty. */
 void catalog_encrypt(const struct catalog *, struct view plain, struct attributes *stored);
 void catalog_decrypt(const struct catalog *, struct view stored, struct attributes *plain);

@@ -47,8 +47,8 @@ static void
 count_change(void *self, sqlite3 *db, int operation, const char *schema, const char *table,
     sqlite3_int64 old_id, sqlite3_int64 new_id)
 {
-    (void) db, (void) schema, (void) old_id, (void) new_id;
-    if (strcmp(table, "file") != 0)
+    (void) db, (void) old_id, (void) new_id;
+    if (strcmp(table, "file") != 0 || strcmp(schema, "main") != 0) /* a VACUUM fills a copy */
         return;
     if (operation != SQLITE_INSERT)
         count_row(self, sqlite3_preupdate_old, -1);

@@ -2,6 +2,8 @@
 
 #include "actors/catalog/catalog_internal.h"
 
+#include "base/log.h"
+
 #include <sys/param.h>
 
 #define KEY_ID "key"         /* a number: the root key of all secrets; 0: the secrets are plain */
@@ -78,11 +80,31 @@ catalog_rekey(sqlite3_context *context, int count, sqlite3_value **values)
         sqlite3_result_blob(context, stored.bytes, (int) stored.length, SQLITE_TRANSIENT);
 }
 
+/*
+ * Write the database anew. SQLite's secure_delete alone is not enough:
+ *
+ *     1. A page splits, and a row moves to another one. Its bytes stay in the old page's free space.
+ *     2. We replace the row, and SQLite overwrites only the copy that it knows of.
+ *
+ * The temporary copy may be too large for the memory, so it goes to a file without a name. A failure
+ * changes nothing, and must not keep a server with a full disk from starting.
+ */
+static void
+vacuum(struct catalog *self)
+{
+    if (sqlite3_exec(self->db, "PRAGMA temp_store = FILE; VACUUM", NULL, NULL, NULL) != SQLITE_OK)
+        LOG(WARN, "old_hashes_not_erased", "in=%s reason=%s", log_quote(self->file),
+            log_quote(sqlite3_errmsg(self->db)));
+    sqlite3_exec(self->db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+}
+
 void
-catalog_erase_log(struct catalog *self)
+catalog_erase_remnants(struct catalog *self)
 {
     catalog_lock(self);
     if (catalog_run_or_break(self, catalog_begin(self, COMMIT))) {
+        if (self->is_index || self->head > 0) /* a new catalog has nothing to hide */
+            vacuum(self);
         sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
         catalog_run_or_break(self, catalog_begin(self, BEGIN));
     }
@@ -103,7 +125,7 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
         return DONE;
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });
     catalog_run_or_break(self, catalog_begin(self, SECRETS_REKEY));
-    catalog_erase_log(self);
+    catalog_erase_remnants(self);
     outcome = catalog_set_number(self, KEY_ID, key_id, report);
     return outcome == DONE ? catalog_commit(self, report) : outcome;
 }
