@@ -29,6 +29,7 @@ class Operator:
         for name in NAMES:
             self.provide_home(name)
             rig.start_etcd(name)
+        until(lambda: all(map(rig.is_etcd_ready, NAMES)), "etcd has a leader")
         self.etcd = ",".join("http://" + rig.address(name, "etcd") for name in NAMES)
 
     def provide_home(self, name):

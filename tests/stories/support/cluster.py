@@ -16,6 +16,7 @@ import signal
 import subprocess
 import threading
 import time
+import urllib.request
 
 import knarr
 from one_machine import NAMES, Cluster
@@ -53,6 +54,14 @@ class Rig(Cluster):
 
     def signal(self, name, number, program="knarrd"):
         os.killpg(self.processes[program, name].pid, number)
+
+    def is_etcd_ready(self, name):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            with self.net.inside("out"), opener.open("http://%s/health" % self.address(name, "etcd"), timeout=10) as answer:
+                return json.load(answer)["health"] == "true"
+        except OSError:
+            return False
 
     def others(self, name):
         return [other for other in NAMES if other != name]
