@@ -143,7 +143,7 @@ stage_copies_work(struct journal *journal, struct stage_copies *self, struct rep
         has_failure |= copy->state == FAILED;
         has_copy |= copy->state == COPIED;
     }
-    if (leader_is_alone(journal->leader))
+    if (leader_is_alone(journal))
         return leader_refuse_alone(report);
     if (is_pending || leader_defers(journal))
         return RETRY;

@@ -165,8 +165,7 @@ fault_of(const struct journal *self)
         return "the disk refuses changes";
     if (self->standby && self->node->keys.failure.text[0])
         return "worker_curve_dir refuses changes";
-    return self->leader && leader_is_cut_off(self->leader) ? "no standby with all changes answers"
-                                                           : "";
+    return self->leader && leader_is_cut_off(self) ? "no standby with all changes answers" : "";
 }
 
 static void
@@ -369,7 +368,7 @@ steer_changes(struct journal *self)
     struct report report;
 
     leader_review_writable(self);
-    if (leader_is_alone(self->leader)) {
+    if (leader_is_alone(self)) {
         leader_refuse_alone(&report);
         changes_refuse_deferred(self, &report);
     } else if (has_deferred && !leader_defers(self)) {

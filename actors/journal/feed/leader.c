@@ -25,8 +25,8 @@ struct peer {
     uint64_t session, token, base;
     bool has_other_changes, is_told; /* which this leader lacks; the standby has got that answer */
     uint64_t promotion;              /* as in FOLLOW */
-    uint64_t received_ms;
-    struct throttle throttle; /* while it catches up */
+    uint64_t received_ms;            /* by journal_listening_ms() */
+    struct throttle throttle;        /* while it catches up */
 };
 
 /* A message for a backup, until its position is stable. */
@@ -46,7 +46,8 @@ struct leader {
     bool is_writable, is_throttled;
     uint64_t stable, announced_stable;
     uint64_t acknowledged_seq, announced_seq;
-    uint64_t writable_ms, received_ms, released_ms; /* the last times */
+    uint64_t writable_ms, received_ms; /* the last times, by journal_listening_ms() */
+    uint64_t released_ms;              /* the last time */
     struct queued *queued;
 };
 
@@ -197,7 +198,7 @@ leader_take_progress(struct journal *self, unsigned b, const struct message_prog
 {
     struct peer *peer = peer_of(self, b);
 
-    peer->received_ms = clock_ms();
+    peer->received_ms = journal_listening_ms(self);
     if (peer->state != CATCHING_UP)
         return;
     if (m->complete_ms > 0 && m->complete >= catalog_head(self->catalog) && !self->ops)
@@ -213,7 +214,7 @@ leader_find_silent(struct journal *self)
     uint64_t silent = 0;
 
     if (leader->received_ms == 0) /* the first call */
-        leader->received_ms = leader->writable_ms = clock_ms();
+        leader->received_ms = leader->writable_ms = journal_listening_ms(self);
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {
         const uint64_t received_ms = peer_of(self, b)->received_ms;
 
@@ -228,9 +229,9 @@ leader_find_silent(struct journal *self)
 }
 
 bool
-leader_is_cut_off(const struct leader *self)
+leader_is_cut_off(const struct journal *self)
 {
-    return clock_ms() >= self->received_ms + SILENT_MS;
+    return journal_listening_ms(self) >= self->leader->received_ms + SILENT_MS;
 }
 
 /* ---- the members --------------------------------------------------------------------------- */
@@ -310,9 +311,9 @@ is_writable(const struct journal *self)
 }
 
 bool
-leader_is_alone(const struct leader *self)
+leader_is_alone(const struct journal *self)
 {
-    return clock_ms() >= self->writable_ms + MEMBER_TIMEOUT_MS;
+    return journal_listening_ms(self) >= self->leader->writable_ms + MEMBER_TIMEOUT_MS;
 }
 
 enum outcome
@@ -355,7 +356,7 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
     struct report *report)
 {
     if (!is_writable(self))
-        return report_set(report, leader_is_alone(self->leader) ? REFUSED : RETRY, CAUSE_QUORUM,
+        return report_set(report, leader_is_alone(self) ? REFUSED : RETRY, CAUSE_QUORUM,
             "no second node has confirmed the change, so a failover may undo it. See knarr cluster "
             "status");
     if (with_all_earlier && self->leader->stable < position)
@@ -393,7 +394,7 @@ leader_review_writable(struct journal *self)
         if (peer_of(self, b)->state == CATCHING_UP)
             leader->is_throttled |= throttle_review(&peer_of(self, b)->throttle, clock_ms());
     if (leader->is_writable)
-        leader->writable_ms = clock_ms();
+        leader->writable_ms = journal_listening_ms(self);
 }
 
 /* ---- backups ------------------------------------------------------------------------------- */

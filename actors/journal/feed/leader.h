@@ -43,9 +43,9 @@ void leader_take_follow(struct journal *, unsigned backup, const struct message_
 bool leader_has_admitted(const struct journal *, unsigned backup); /* the standby gets rows */
 void leader_take_members(struct journal *, const uint64_t tokens[NODES_MAX], bool is_first);
 const uint64_t *leader_wanted_members(const struct leader *); /* for etcd */
-bool leader_is_cut_off(const struct leader *);                /* no standby in step answers */
+bool leader_is_cut_off(const struct journal *);               /* no standby in step answers */
 bool leader_is_first(const struct leader *);                  /* and acknowledges alone */
-bool leader_is_alone(const struct leader *); /* for so long that changes are refused */
+bool leader_is_alone(const struct journal *); /* for so long that changes are refused */
 enum outcome leader_refuse_alone(struct report *);
 void leader_charge(struct journal *, uint64_t rows, uint64_t bytes); /* as in throttle.h */
 bool leader_prepay(struct journal *, unsigned backup, uint64_t bytes, uint64_t *paid_bytes);

@@ -127,7 +127,7 @@ collect_cluster(struct journal *self, struct collection *all)
     all->facts.node_count = cluster->node_count;
     for (unsigned node = 0; node < cluster->node_count; node++)
         all->nodes[node] = node_assess(self, node, &all->differences[node]);
-    all->facts.is_leader_alone = leader_is_alone(self->leader);
+    all->facts.is_leader_alone = leader_is_alone(self);
     all->facts.is_first_leader = leader_is_first(self->leader);
     all->facts.silent_etcd = all->silent_etcd;
     for (unsigned i = 0; i < ETCD_WATCHED_MAX && members[i]; i++)

@@ -239,7 +239,7 @@ find_obstacle(struct journal *self, unsigned b, const char *path)
 
     if (limits_is_paused(self, b))
         return "the backup is paused";
-    if (self->leader && leader_is_alone(self->leader))
+    if (self->leader && leader_is_alone(self))
         return "only the leader has all changes";
     if (catalog_failed_get(self->catalog, self->ids[b], path, &failed) &&
         (failed.is_refused || failed.failures >= STALLED_FAILURES))

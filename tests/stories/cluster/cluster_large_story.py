@@ -4,11 +4,12 @@ import contextlib
 import io
 import os
 import signal
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from support import has, until
+from support import content_of, has, until
 from support.cluster import cut_links, in_cluster, with_encryption
 
 LARGE = 8 << 20
@@ -228,3 +229,28 @@ def test_a_standby_catches_up_under_a_steady_load_of_large_files_and_the_clients
 @in_cluster()
 def test_a_standby_catches_up_under_a_steady_load_of_small_files_too(rig):
     steady_load(rig, 60 << 10)
+
+
+@contextlib.contextmanager
+def slow_calls(rig, name, calls, delay_ms, *options):
+    """Delay these system calls of a node, and list them in the file "calls"."""
+    with subprocess.Popen(["strace", "-fo", rig.path("calls"), "-p", str(rig.processes["knarrd", name].pid), *options,
+                           "-etrace=" + calls, "-einject=%s:delay_enter=%dms" % (calls, delay_ms)], stderr=subprocess.PIPE) as tracer:
+        try:
+            has(tracer.stderr.readline().decode(), "attached")
+            yield
+        finally:
+            tracer.terminate()
+
+
+@in_cluster()
+def test_a_leader_does_not_blame_its_standbys_for_its_own_slow_changes(rig):
+    """Each removal keeps the leader from its mailbox for longer than a standby may be silent."""
+    leader = rig.await_complete()
+    for number in range(3):
+        rig.write("slow/%d" % number, b"1")
+    with slow_calls(rig, leader, "unlinkat", 2200, "-P", rig.file(leader, "slow")), ThreadPoolExecutor() as pool:
+        for number in range(3):
+            pool.submit(rig.knarr, "rm", "slow/%d" % number)
+            until(lambda: content_of(rig.path("calls")).count(b"unlinkat(") > number or "resigned" in rig.log(leader), "a removal begins")
+    assert "no standby with all changes answers" not in rig.log(leader)
