@@ -460,17 +460,23 @@ sweep_partials(struct journal *self)
             .has_failed_paths = true });
 }
 
+/*
+ * Decide only once whether this turn has a heartbeat. A busy standby spends nearly all its time in
+ * standby_work(), so a second look at the clock would keep postponing a heartbeat that it never sent.
+ */
 uint64_t
 node_work(struct journal *self)
 {
     struct node *node = self->node;
+    bool is_beat;
 
     if ((!self->leader && !self->standby) || self->replay || self->is_broken)
         return UINT64_MAX;
     settings_work(self);
-    (self->leader ? leader_work : standby_work)(self, clock_ms() >= node->beat_ms);
+    is_beat = clock_ms() >= node->beat_ms;
+    (self->leader ? leader_work : standby_work)(self, is_beat);
     node_keys_work(self);
-    if (clock_ms() >= node->beat_ms) {
+    if (is_beat) {
         node->beat_ms = clock_ms() + BEAT_MS;
         send_facts(self);
         log_acknowledged(self);

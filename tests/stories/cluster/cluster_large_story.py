@@ -254,3 +254,15 @@ def test_a_leader_does_not_blame_its_standbys_for_its_own_slow_changes(rig):
             pool.submit(rig.knarr, "rm", "slow/%d" % number)
             until(lambda: content_of(rig.path("calls")).count(b"unlinkat(") > number or "resigned" in rig.log(leader), "a removal begins")
     assert "no standby with all changes answers" not in rig.log(leader)
+
+
+@in_cluster()
+def test_a_standby_whose_disk_is_slower_than_its_link_stays_a_member(rig):
+    """It spends nearly all its time on the download, and must still send its heartbeats."""
+    leader = rig.await_complete()
+    slow = rig.others(leader)[0]
+    before = len(rig.log(leader))
+    with slow_calls(rig, slow, "/^pwrite", 100):
+        rig.client(leader, 300).put(io.BytesIO(b"x" * LARGE), "large")
+    assert "node_incomplete" not in rig.log(leader)[before:]
+    assert content_of(rig.path("calls")).count(b"DELAYED") > 50
