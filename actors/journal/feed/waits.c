@@ -196,7 +196,7 @@ is_permanent(enum cause cause)
 /*
  * Return true if the backup must still save a recovery point, and ask the backup to do so now.
  * After `wait`, a recovery must find the recovery point that the backup has reached, and no file may
- * depend on the intake log.
+ * depend on the intake log. That also holds if the wait fails because of a name that never fits.
  */
 static bool
 awaits_recovery_point(struct journal *self, const struct wait *wait, unsigned b)
@@ -222,9 +222,12 @@ review(struct journal *self, struct wait *wait, unsigned b)
     wait->refusing &= ~backup;
     if (lacking && (wait->pending & backup) && has_passed(self, wait, b)) {
         const struct obstacle obstacle = find_obstacle(self, wait, b);
+        const bool is_refused = is_permanent(obstacle.report.cause);
 
-        lacking = obstacle.is_found || awaits_recovery_point(self, wait, b);
-        wait->refusing |= is_permanent(obstacle.report.cause) ? backup : 0;
+        if ((obstacle.is_found && !is_refused) || awaits_recovery_point(self, wait, b))
+            return;
+        lacking = obstacle.is_found;
+        wait->refusing |= is_refused ? backup : 0;
     }
     if (!lacking)
         wait->pending &= ~backup;

@@ -106,6 +106,24 @@ def test_a_name_that_the_service_refuses_fails_alone(site, service):
             site.knarr("verify", "--content")
 
 
+def test_a_wait_that_fails_for_a_refused_name_still_saves_the_recovery_point(site, service):
+    """Otherwise a recovery right afterwards brings back the removed file."""
+    with Proxy(service) as proxy:
+        habit(proxy, lambda method, path, ask: "refused" in path and error(400, "XMinioInvalidObjectName"))
+        site.configure([store(proxy, keep_days=30)], sync_type="async")
+        site.start()
+        site.write("old", "x", "--wait")
+        site.write("refused", "has no copy")
+        site.refused("wait")
+        site.knarr("rm", "old")
+        site.write("later", "x")
+        has(site.refused("wait"), "XMinioInvalidObjectName")
+        site.stop(signal.SIGKILL)
+        os.rename(site.path("data"), site.path("lost"))
+        site.knarr("recover", code=1)
+        assert os.listdir(site.path("data/viking/default/resources")) == ["later"]
+
+
 def refused_files(site, service, methods, status, code):
     """A firewall dislikes some names, and does not say what is wrong."""
     def refuse(method, path, ask):
