@@ -88,6 +88,7 @@ struct backend {
     uint64_t losses;     /* requests without a response, which may still take effect */
     struct fence *fence; /* or NULL */
     bool is_fence_renewing;
+    uint64_t fence_renewals;     /* that have ended */
     struct report fence_failure; /* of the last renewal; or an empty text */
 
     struct path_locks *locks; /* locks on the paths of changes */

@@ -359,20 +359,30 @@ is_fenced_off(const struct job *job)
         clock_boot_ms() + FENCE_MARGIN_MS >= job->place->fence->until_ms;
 }
 
-/* Have the fence renewed. Jobs that come meanwhile share the result. */
+/*
+ * Have the fence renewed. Jobs that come meanwhile share the result, even if the next renewal has
+ * begun by the time they wake up. If they waited for that one, too:
+ *
+ *     1. The link fails while one job removes a thousand old copies, one after the other.
+ *     2. After each failed renewal, that job starts the next one before any other job has run.
+ *     3. The manifest's segment waits for hours, and only its failure shows that the backup is down.
+ */
 static enum outcome
 renew_fence(struct job *job)
 {
     struct backend *self = job->place;
+    const uint64_t ended = self->fence_renewals;
 
     if (!self->is_fence_renewing) {
         self->is_fence_renewing = true;
-        if (self->fence->renew(self->fence, job->waiter.fiber, &self->fence_failure) == DONE)
-            self->fence_failure.text[0] = '\0';
+        if (self->fence->renew(self->fence, job->waiter.fiber, &job->report) == DONE)
+            job->report.text[0] = '\0';
+        self->fence_failure = job->report;
+        self->fence_renewals++;
         self->is_fence_renewing = false;
         jobs_wake_all(self);
     }
-    while (self->is_fence_renewing)
+    while (self->fence_renewals == ended)
         if (job_wait(job, NO_DEADLINE) != DONE)
             return RETRY;
     job->report = self->fence_failure;

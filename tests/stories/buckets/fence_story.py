@@ -3,9 +3,11 @@
 import os
 import time
 
+from proxy import Proxy
 from services import Ceph
 from support import Site, until
-from support.buckets import content, objects, store
+from support.buckets import content, error, objects, store
+from support.trees import make
 
 FENCE_SECONDS = 10  # as promised in I13
 
@@ -37,3 +39,37 @@ def test_an_idle_server_reads_the_marker_before_its_next_change(site):
         site.refused("write", "other", "--content", "from the old server", "--wait", "--timeout", "2")
         until(lambda: "server_replaced" in site.logged(), "the old server notices its successor")
         assert objects(service, "openviking/") == before
+
+
+def test_a_bucket_that_fails_during_a_long_cleanup_is_soon_down(site, service):
+    """Each removal of an old copy reads the marker anew. The manifest, whose failure ends the session, must not wait for them all."""
+    removals, reads = [], []
+
+    def remove_slowly(ask):
+        removals.append(ask)
+        time.sleep(1)
+        return ask()
+
+    def fail_slowly(ask):
+        reads.append(ask)
+        time.sleep(1)
+        return error(403, "AccessDenied")
+
+    def choose_fault(method, path):
+        if removals and path.endswith("/.knarr-place"):
+            return fail_slowly
+        return remove_slowly if method == "DELETE" and ".knarr-prior" in path else None
+
+    with Proxy(service) as proxy:
+        proxy.choose_fault = choose_fault
+        site.configure([store(proxy, keep_days=0)], sync_type="async")
+        site.start()
+        for version in b"old", b"newer":
+            make(site, {str(number): b"%s %d" % (version, number) for number in range(100)})
+            site.knarr("put", "-r", site.path("source"), "d")
+            site.in_sync()
+        until(lambda: len(reads) > 3, "the fence has run out")
+        site.write("later", "needs a segment")
+        before = len(reads)
+        until(lambda: "backup_down" in site.logged() or len(reads) > before + 20, "the backup is down")
+        assert "backup_down" in site.logged()
