@@ -89,7 +89,7 @@ journal_choose_segment_bytes(struct journal *self, const struct conf *conf)
     return wanted < limit ? wanted : limit;
 }
 
-/* ---- changes in progress --------------------------------------------------------------------- */
+/* ---- turns ----------------------------------------------------------------------------------- */
 
 uint64_t
 journal_listening_ms(const struct journal *self)
@@ -114,6 +114,8 @@ journal_end_turn(struct journal *self)
         self->stalled_ms += duration_ms;
     self->turn_began_ms = 0;
 }
+
+/* ---- changes in progress --------------------------------------------------------------------- */
 
 uint64_t
 journal_done_seq(const struct journal *self)
