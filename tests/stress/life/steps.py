@@ -76,9 +76,10 @@ def end(life):
 
 
 def check_refusal(life, reason):
-    """A change may fail only if the change needs content that is damaged, or is redirected to an absent backup."""
+    """A change may fail only if the change needs content that is damaged, redirected to an absent backup, or missing since a recovery."""
     life.transcript.append("    refused: " + reason)
-    if not life.has_damage and not (life.has_done("redirect") and "redirected to a backup" in reason):
+    is_missing = "missing on the primary" in reason and reason.partition("viking://resources/")[2] in life.missing
+    if not life.has_damage and not is_missing and not (life.has_done("redirect") and "redirected to a backup" in reason):
         life.fail("change is refused", reason)
 
 
