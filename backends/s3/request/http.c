@@ -5,6 +5,7 @@
 #include "base/system/thread.h"
 
 #include <curl/curl.h>
+#include <sys/socket.h>
 
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
@@ -146,6 +147,23 @@ on_sending(void *context, char *to, char *from, int to_port, int from_port)
     return CURL_PREREQFUNC_OK;
 }
 
+/*
+ * Have the kernel drop what it has not sent when the socket is closed, even by a crash. Otherwise:
+ *
+ *     1. The link fails during a PUT. We give up, and close the connection.
+ *     2. The link returns, and we write a newer object under that key.
+ *     3. The kernel is still retransmitting the old request, which now replaces that object.
+ */
+static int
+on_new_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+    const struct linger reset = { .l_onoff = 1, .l_linger = 0 };
+
+    (void) context, (void) purpose;
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    return CURL_SOCKOPT_OK;
+}
+
 static void
 set_all(const struct http *http, struct transfer *transfer)
 {
@@ -161,6 +179,7 @@ set_all(const struct http *http, struct transfer *transfer)
     curl_easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_sending);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, transfer);
+    curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_PATH_AS_IS, 1L);
 #if CURL_AT_LEAST_VERSION(7, 85, 0)
