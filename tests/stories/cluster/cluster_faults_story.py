@@ -1,6 +1,6 @@
 """Random faults under load lose no acknowledged change, and tear no move.
 
-KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them. In the first story, an even seed turns encryption on.
+KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them. In the first two stories, the backup is at a worker.
 In the other two, the backup is a bucket of Ceph, large files are redirected, and the leader's requests come late.
 """
 
@@ -18,7 +18,6 @@ from support.cluster import NAMES, Load, cut_links, freeze, in_cluster, kill, pa
 
 FAULTS = int(os.environ.get("KNARR_FAULTS", 4))
 SEED = int(os.environ.get("KNARR_SEED", 1))
-ENCRYPTION = [with_encryption] * (SEED % 2 == 0)
 
 
 @contextlib.contextmanager
@@ -56,9 +55,7 @@ def inject_faults(rig, load, chance, leader):
     return ["%s %s" % (fault.__name__, "leader" if name == leader else "standby") for fault, name in faults]
 
 
-@in_cluster(with_worker, *ENCRYPTION, disks=True)
-def test_faults_under_load_lose_nothing(rig):
-    chance = random.Random(SEED)
+def survive_faults(rig, chance):
     count = changes = 0
     rig.start_worker()
     leader = rig.await_complete()
@@ -85,6 +82,17 @@ def test_faults_under_load_lose_nothing(rig):
     has(rig.knarr("drill", "--all"), "a recovery point")
     assert sum(rig.log(name).count("backup_filled backup=far") for name in NAMES) == 1, "comparisons of the backup"
     print("    %d faults, %d acknowledged changes" % (count, changes))
+
+
+@in_cluster(with_worker, disks=True)
+def test_faults_under_load_lose_no_plain_file(rig):
+    survive_faults(rig, random.Random(SEED))
+
+
+@pytest.mark.slow
+@in_cluster(with_worker, with_encryption, disks=True)
+def test_faults_under_load_lose_no_encrypted_file(rig):
+    survive_faults(rig, random.Random("encrypted %d" % SEED))
 
 
 def hold_requests(proxy, held):
