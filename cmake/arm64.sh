@@ -59,11 +59,12 @@ install_packages()
 }
 
 # The entry of binfmt_misc matches the header of an ELF file for arm64, and ends with the namespace.
+# The flag P keeps argv[0], as in Debian's own entry: knarr passes some commands to knarrd under its own name.
 enter='
     system=$1 root=$2
     shift 2
     mount -t binfmt_misc none "$system/mnt"
-    printf %s ":arm64:M:18:\xb7\x00::$system/usr/bin/qemu-aarch64:F" >"$system/mnt/register"
+    printf %s ":arm64:M:18:\xb7\x00::$system/usr/bin/qemu-aarch64:FP" >"$system/mnt/register"
     mount -t proc none "$system/proc"
     for path in /dev /sys /etc/resolv.conf /etc/hosts; do mount --rbind $path "$system$path"; done
     mount --rbind "$root" "$system/knarr"
