@@ -42,9 +42,9 @@ def programs(pytestconfig):
 
 
 @pytest.fixture(scope="session")
-def build(programs):
-    """The directory of the build, in which cpack makes the package."""
-    return os.path.dirname(programs)
+def build(pytestconfig):
+    """The directory of the build. It may have no programs: some stories build their own, and only keep a bare system here."""
+    return os.path.dirname(os.path.abspath(pytestconfig.getoption("programs")))
 
 
 @pytest.fixture
