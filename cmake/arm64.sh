@@ -79,5 +79,5 @@ mkdir -p "$root/build/arm64/build"
 [ -d "$system" ] || make_system
 [ "$(cat "$system/packages" 2>/dev/null)" = "$(echo $packages)" ] || install_packages
 exec unshare --map-root-user --mount --pid --fork --kill-child sh -euc "$enter" sh "$system" "$root" \
-    env -u TMPDIR PATH=/usr/sbin:/usr/bin HOME=/tmp LC_ALL=C.UTF-8 DEB_HOST_ARCH=arm64 \
+    env -u TMPDIR -u CMAKE_C_COMPILER_LAUNCHER PATH=/usr/sbin:/usr/bin HOME=/tmp LC_ALL=C.UTF-8 DEB_HOST_ARCH=arm64 \
     CC=aarch64-linux-gnu-gcc CXX=aarch64-linux-gnu-g++ PKG_CONFIG=aarch64-linux-gnu-pkg-config "$@"
