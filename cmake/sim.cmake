@@ -58,5 +58,7 @@ else()
   simulation(first_losses quick knarr-sim --scenario losses --seeds 20 --from 1)
   simulation(first_promotions quick knarr-sim --scenario promotions --seeds 15 --from 1)
   simulation(more_fixed_seeds sim knarr-sim --seeds 420 --from 81)
-  simulation(fresh_seeds sim ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 2000)
+  foreach(batch RANGE 5) # the simulator uses one processor
+    simulation(fresh_seeds_${batch} worlds ${tests}/fresh_seeds.sh $<TARGET_FILE:knarr-sim> 500 ${batch})
+  endforeach()
 endif()
