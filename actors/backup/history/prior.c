@@ -49,6 +49,21 @@ prior_row(struct backup *self, const char *path, uint64_t until)
         .end_use_ns = record_use_ns(self) };
 }
 
+/*
+ * Return true if the old rows of a content file have the hash of its item. That is certain only if
+ * a row has brought or used the file:
+ *
+ *     1. We write a content file, and a crash loses its item.
+ *     2. The row comes again with a new key, and so with another hash. We find the file outdated,
+ *        and record it under the hash of its encrypted bytes.
+ *     3. No old row has that hash, so the file would go after an hour, and its version with it.
+ */
+static bool
+has_hash_of_row(const struct copy *copy)
+{
+    return copy_is_known(copy) && copy->seq > 0;
+}
+
 void
 prior_retire(struct backup *self, const struct item *file, uint64_t until)
 {
@@ -57,7 +72,7 @@ prior_retire(struct backup *self, const struct item *file, uint64_t until)
     prior.row.origin = file->row.origin;
     prior.row.moved = file->row.series != prior.row.series;
     prior.row.series = file->row.series;
-    if (!copy_is_known(&file->copy)) /* no old row finds the file, so the file stays for the term */
+    if (!has_hash_of_row(&file->copy)) /* no old row may find the file, so it stays for the term */
         prior.row.end_ns = UNKNOWN_NS;
     manifest_put(&self->manifest, &prior, 0);
     expiry_note_prior(self, until);
