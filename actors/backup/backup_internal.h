@@ -490,6 +490,8 @@ struct change content_change(struct job *, uint64_t stored_size); /* the PUT for
 void content_record(struct job *, struct fingerprint stored);
 /* Give a file a second, internal name, whatever its bytes are. A refused COPY becomes an upload. */
 enum outcome content_link(struct job *, const char *from, char *to, struct report *);
+/* Write the file at the job's path again, with its own bytes and metadata instead of the row's. */
+enum outcome content_rewrite_as_it_is(struct job *, struct report *);
 /* Each of these writes the row's file, and sets job->item.copy. */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);

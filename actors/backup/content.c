@@ -299,6 +299,23 @@ content_rewrite(struct job *job, const char *path, const struct copy *copy, stru
     return outcome;
 }
 
+enum outcome
+content_rewrite_as_it_is(struct job *job, struct report *report)
+{
+    struct attributes attributes;
+    struct lookup found = { .path = job->item.path, .attributes = &attributes };
+    const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
+    struct job writer = { .backup = job->backup, .fiber = job->fiber, .item.path = job->item.path };
+
+    if (outcome != DONE)
+        return outcome;
+    writer.item.row = (struct message_item){ .mode = found.entry.mode,
+        .mtime_ns = found.entry.mtime_ns,
+        .attributes = attributes_view(&attributes) };
+    return content_rewrite(&writer, found.path, &(struct copy){ .stored.size = found.entry.size },
+        report);
+}
+
 /* Download an object, and upload its bytes under a second name. */
 static enum outcome
 upload_again(struct job *job, const char *from, char *to, struct report *report)

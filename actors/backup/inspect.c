@@ -207,12 +207,24 @@ is_unrecorded(const struct job *job, const struct occupant *here)
     return was_unfinished || was_held(job) || job->offer.moved;
 }
 
-/* Make the file the path's recorded copy, so that it ends like any other version. */
+/*
+ * Make the file the path's recorded copy, so that it ends like any other version. If an unfinished
+ * row has left it on a disk, we write it again first, as far as space and its mode allow. Otherwise:
+ *
+ *     1. We write /a, and the flush fails. The kernel drops the write, but still shows the bytes.
+ *     2. A client removes /a. The next session hashes the file, and renames it to its prior.
+ *     3. After a power cut, that version is damaged.
+ */
 static enum outcome
 recognize_file(struct job *job, struct occupant *here, struct report *report)
 {
-    const enum outcome outcome = moved_identify(job, &here->entry, report);
+    const bool may_be_unflushed = job->old.row.state != ITEM_APPLIED &&
+        backup_has(job->backup, HAS_NO_NETWORK) && record_resembles_old_row(job, &here->entry);
+    enum outcome outcome = may_be_unflushed ? content_rewrite_as_it_is(job, report) : DONE;
 
+    if (outcome == RETRY && report->cause == CAUSE_IO)
+        return outcome;
+    outcome = moved_identify(job, &here->entry, report);
     if (copy_has_same_bytes(&here->copy, &job->old.copy)) /* with encryption, its hash differs */
         here->copy = job->old.copy;
     return outcome;
