@@ -613,8 +613,12 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
 }
 
 /*
- * Replay the items of MANIFEST_REDONE, unless they are outdated. The round that writes the next
- * segment also empties the log, so any segment after that one is newer than the file.
+ * Replay the items of MANIFEST_REDONE, unless a segment has followed. That segment has these rows,
+ * too, and may have later ones. If we replayed them on top of it:
+ *
+ *     1. We redo version 1 of /a after a crash. The disk is full, so the next segment has to wait.
+ *     2. Version 2 arrives and fails. When the segment fits at last, it has both rows.
+ *     3. We crash before we have removed the file. Version 1 would be the present row again.
  */
 static void
 replay_redone(struct manifest *self, struct view items)
@@ -623,7 +627,7 @@ replay_redone(struct manifest *self, struct view items)
 
     self->has_redone = items.length > 0;
     if (!self->has_redone || !message_next(&items, &logged) || logged.tag != SEGMENT ||
-        self->head.number > logged.segment.number + 1)
+        self->head.number > logged.segment.number)
         return;
     items.length = index_replay(self, items);
     bytes_add(&self->ready, items);

@@ -76,7 +76,7 @@ search_logged(struct search *self, struct view items)
     struct message logged;
 
     if (items.length == 0 || !message_next(&items, &logged) || logged.tag != SEGMENT ||
-        self->head.number > logged.segment.number + 1)
+        self->head.number > logged.segment.number)
         return;
     if (logged.segment.series == self->head.series &&
         logged.segment.recovery_seq >= self->head.recovery_seq) {

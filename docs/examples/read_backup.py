@@ -40,7 +40,7 @@ def segments(directory):
         yield segment.series, items
     if (directory / "redone").exists():
         segment, items = parse((directory / "redone").read_bytes())
-        yield head.series, items if head.number < segment.number + 2 else []
+        yield head.series, items if head.number <= segment.number else []
 
 
 def old_row_stays(old, new, series):

@@ -49,8 +49,7 @@ read_redone(const struct point_source *place, struct message_segment *head, stru
 
     if (rest.length == 0 && place->read(place->context, SEGMENTS "/redone", &file))
         rest = bytes_view(&file);
-    if (rest.length > 0 && message_next(&rest, &logged) &&
-        head->number <= logged.segment.number + 1) {
+    if (rest.length > 0 && message_next(&rest, &logged) && head->number <= logged.segment.number) {
         bytes_add(items, rest);
         if (logged.segment.series == head->series &&
             logged.segment.recovery_seq >= head->recovery_seq)

@@ -426,6 +426,39 @@ an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement(void)
     end();
 }
 
+/* Write MANIFEST_REDONE with one applied row, as the redo of the intake log does. */
+static void
+write_redone(uint64_t file, uint64_t position)
+{
+    struct change put = { .kind = PUT, .path = MANIFEST_REDONE, .seq = 1, .mode = 0600 };
+    struct bytes redone = { NULL, 0, 0 };
+
+    message_append(&(struct message){ .tag = SEGMENT, .segment.number = manifest.head.number },
+        &redone);
+    note(file, position, ITEM_APPLIED);
+    bytes_add(&redone, bytes_view(&manifest.fresh));
+    put.size = redone.length;
+    check(blocking_change(place, &put, redone.at, &report) == DONE);
+    bytes_free(&redone);
+}
+
+static void
+redone_rows_do_not_replace_those_of_a_later_segment(void)
+{
+    begin();
+    write_segments(1, 1);
+    write_redone(1, 8);
+    reopen_after("true");
+    check(has(1) && found.row.position == 8);
+    note(1, 9, ITEM_FAILED);
+    manifest_seal(&manifest); /* a round of a full disk, without a segment */
+    manifest_flushed(&manifest);
+    run_round();
+    reopen_after("test -e " SEGMENTS "/redone");
+    check(has(1) && found.row.position == 9);
+    end();
+}
+
 static void
 garbage_is_an_empty_manifest(void)
 {
@@ -452,6 +485,8 @@ static const struct test tests[] = {
     { "a segment that the listing lacks is no gap", a_segment_that_the_listing_lacks_is_no_gap },
     { "a start with an index reads only the later segments",
         a_start_with_an_index_reads_only_the_later_segments },
+    { "redone rows do not replace those of a later segment",
+        redone_rows_do_not_replace_those_of_a_later_segment },
     { "a lost index is built again", a_lost_index_is_built_again },
     { "a torn last segment is written again", a_torn_last_segment_is_written_again },
     { "a gap ends the series until a sweep is complete",
