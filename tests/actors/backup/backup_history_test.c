@@ -524,7 +524,35 @@ config_apply_keeps_an_unrecorded_version(void)
     end_backup();
 }
 
+/*
+ * Only with a new key does such a file get a hash that its old row lacks. Here, the file has another
+ * mode instead, so that the row identifies it, but does not use it.
+ */
+static void
+a_content_file_that_no_row_has_used_stays_for_the_term(void)
+{
+    struct message_item row;
+
+    begin();
+    stop_backup();
+    check(in_place("mkdir .knarr-kept && cd .knarr-kept && printf only >0000000000000002-1 && "
+                   "chmod 700 *"));
+    start_backup();
+    row = row_at(++position, "/x", PUT);
+    row.content_id = 2;
+    row.holds = true;
+    offer_row(row, "only", inlined);
+    check(result_of(position) == DONE);
+    pass_days(2);
+    check(in_place("test -e .knarr-kept/0000000000000002-1"));
+    pass_days(4);
+    check(in_place("test ! -e .knarr-kept/0000000000000002-1 && grep -qx only x"));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a content file that no row has used stays for the term",
+        a_content_file_that_no_row_has_used_stays_for_the_term },
     { "config apply keeps a version whose item a crash has lost",
         config_apply_keeps_an_unrecorded_version },
     { "a version without an item survives a later session",
