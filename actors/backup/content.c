@@ -148,7 +148,7 @@ await_round(void *job, struct report *report)
  * also covers their priors (see keep_as_file()).
  *
  * But only the running job of a row can wait. A logged change has no fiber. And the stand-in jobs
- * of history/repair.c and upload_again() are in no list, so a round would never wake them.
+ * of history/repair.c and of this file are in no list, so a round would never wake them.
  */
 struct change
 content_change(struct job *job, uint64_t stored_size)

@@ -436,6 +436,34 @@ a_full_place_keeps_the_rows_of_its_intake_log(void)
     end_backup();
 }
 
+/* Rows with the same content are versions even if they fail, and no segment records their ends. */
+static void
+a_full_place_only_delays_the_thinning(void)
+{
+    struct item old = { .path = NULL };
+    unsigned versions = 0;
+
+    begin();
+    tick();
+    fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
+    for (int i = 0; i < 4 * DAILY_VERSIONS; i++) {
+        skipped_ns += SECOND_NS;
+        offer_file(++position, "/a", "old", plain);
+        check(result_of(position) == RETRY);
+    }
+    fault_plan(NULL);
+    change("/a", "new");
+    pass_days(3);
+    for (old = oldest_row("/a"); old.path; versions++) {
+        const uint64_t arrival = old.row.arrival;
+
+        item_fini(&old);
+        old = first_saved((struct item_search){ ITEMS_LATER, .path = "/a", .arrival = arrival });
+    }
+    check(versions == 2 * DAILY_VERSIONS);
+    end_backup();
+}
+
 /* The server names the worker as a former target, and later as no target. No change follows. */
 static void
 redirected_content_stays_for_the_term(void)
@@ -553,6 +581,7 @@ a_content_file_that_no_row_has_used_stays_for_the_term(void)
 static const struct test tests[] = {
     { "a content file that no row has used stays for the term",
         a_content_file_that_no_row_has_used_stays_for_the_term },
+    { "a full place only delays the thinning", a_full_place_only_delays_the_thinning },
     { "config apply keeps a version whose item a crash has lost",
         config_apply_keeps_an_unrecorded_version },
     { "a version without an item survives a later session",
