@@ -436,6 +436,20 @@ a_full_place_keeps_the_rows_of_its_intake_log(void)
     end_backup();
 }
 
+/* The shell leaves the file as a failed flush does, and later empties its inode as a power cut does. */
+static void
+an_unflushed_file_is_written_again_before_it_becomes_a_version(void)
+{
+    begin();
+    check(offer_pulls(++position, "/b", "first"));
+    stop_backup();
+    check(in_place("printf first >b && touch -d @1 b && ln b unflushed"));
+    start_backup();
+    change("/b", NULL);
+    check(in_place(": >unflushed") && keeps("first"));
+    end_backup();
+}
+
 /* Rows with the same content are versions even if they fail, and no segment records their ends. */
 static void
 a_full_place_only_delays_the_thinning(void)
@@ -599,6 +613,8 @@ static const struct test tests[] = {
         a_held_file_becomes_a_version_when_a_client_replaces_it },
     { "after a lost catalog, the predecessor of a row is unknown",
         after_a_lost_catalog_the_predecessor_of_a_row_is_unknown },
+    { "an unflushed file is written again before it becomes a version",
+        an_unflushed_file_is_written_again_before_it_becomes_a_version },
     { "a lone row costs one sync", a_lone_row_costs_one_sync },
     { "the intake log keeps the versions of awaited changes",
         the_intake_log_keeps_the_versions_of_awaited_changes },
