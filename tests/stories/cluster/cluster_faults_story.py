@@ -89,7 +89,6 @@ def test_faults_under_load_lose_no_plain_file(rig):
     survive_faults(rig, random.Random(SEED))
 
 
-@pytest.mark.slow
 @in_cluster(with_worker, with_encryption, disks=True)
 def test_faults_under_load_lose_no_encrypted_file(rig):
     survive_faults(rig, random.Random("encrypted %d" % SEED))
