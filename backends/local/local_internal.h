@@ -249,6 +249,11 @@ void notes_add_change(struct backend *, const struct change *);
 void notes_drop_removed(struct backend *);
 void notes_give_up(struct backend *); /* until the next flush */
 
+/*
+ * Take the result of syncing a published file outside a flush, and return it. The kernel reports a
+ * lost write only once, so after a failure the next flush must fail, too.
+ */
+int local_note_sync(struct backend *, int result);
 enum outcome local_flush(struct backend *, struct fiber *, struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);

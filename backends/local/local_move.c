@@ -77,7 +77,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
 
 /* Sync the source before it replaces a file. Otherwise a power cut could leave that path torn. */
 static int
-sync_if_replacing(const struct backend *self, int from_dir, int to_dir, const struct change *change)
+sync_if_replacing(struct backend *self, int from_dir, int to_dir, const struct change *change)
 {
     int fd, result;
 
@@ -87,7 +87,7 @@ sync_if_replacing(const struct backend *self, int from_dir, int to_dir, const st
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0)
         return -1;
-    result = disk->datasync(fd);
+    result = local_note_sync(self, disk->datasync(fd));
     disk->close(fd);
     return result;
 }

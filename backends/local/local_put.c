@@ -366,11 +366,11 @@ local_drop(struct backend *self, struct draft *draft)
 
 /* Remove the checksums durably. A power cut must not leave new bytes with old checksums. */
 static int
-drop_sums(int fd)
+drop_sums(struct backend *self, int fd)
 {
     const int dropped = sums_drop(fd);
 
-    return dropped > 0 ? disk->sync(fd) : dropped;
+    return dropped > 0 ? local_note_sync(self, disk->sync(fd)) : dropped;
 }
 
 /* Overwrite bytes in place. All bytes are in the first sector, which a disk writes atomically. */
@@ -390,7 +390,7 @@ local_patch(struct backend *self, const char *path, uint64_t version, const void
         outcome = report_set(report, RETRY, CAUSE_CONFLICT, "%s: %s was replaced meanwhile",
             self->name, path_excerpt(path).text);
     if (outcome == DONE &&
-        (drop_sums(fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
+        (drop_sums(self, fd) != 0 || disk_write_all(fd, bytes, length, 0) != 0 ||
             local_set_time(fd, found.st_mtim) != 0))
         outcome = local_failed(self, errno, "write", path, report);
     notes_add(self, view_of(path));

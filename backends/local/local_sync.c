@@ -174,6 +174,14 @@ notes_add_change(struct backend *self, const struct change *change)
 
 /* ---- syncs ---------------------------------------------------------------------------------- */
 
+int
+local_note_sync(struct backend *self, int result)
+{
+    if (result != 0)
+        self->sync_error = errno;
+    return result;
+}
+
 /* Fail if any sync of this handle has failed. Only one of two concurrent syncs may see an error. */
 static enum outcome
 check_syncs(struct backend *self, struct report *report)

@@ -268,6 +268,21 @@ failed_flush_is_remembered(void)
 }
 
 static void
+a_failed_sync_in_a_patch_fails_the_next_flush(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, &subject);
+    check(put(&scene, "/f", "x") == DONE && lookup(&scene, "/f") == DONE);
+    fault_plan("call=sync when=1 do=EIO");
+    check(scene.kind->patch(scene.backend, "/f", scene.entry.version, "y", 1, &scene.report) ==
+        RETRY);
+    fault_plan(NULL);
+    check(flush(&scene) == RETRY);
+    scene_end(&scene);
+}
+
+static void
 flush_syncs_only_changes(void)
 {
     struct scene scene;
@@ -321,9 +336,10 @@ with_never_tears_only_synced_content_replaces_a_file(void)
     check(link_file(&scene, "/new", "/g") == DONE && fault_count("datasync") == 3);
     fault_plan("call=datasync when=1 do=EIO");
     check(put(&scene, "/g", "lost") == RETRY && is_file(&scene, "/g", "z"));
-    check(put(&scene, "/lost", "lost") == DONE);
+    check(flush(&scene) == DONE && put(&scene, "/lost", "lost") == DONE);
     fault_plan("call=datasync when=1 do=EIO");
     check(link_file(&scene, "/lost", "/g") == RETRY && is_file(&scene, "/g", "z"));
+    check(flush(&scene) == RETRY); /* the kernel may have dropped the bytes of /lost */
     fault_plan(NULL);
     scene_end(&scene);
 }
@@ -544,6 +560,8 @@ static const struct test tests[] = {
     { "a put that outlives another change's flush is synced by its own",
         long_puts_outlive_a_flush },
     { "a failed flush stays failed until the place is opened anew", failed_flush_is_remembered },
+    { "a failed sync in a patch fails the next flush",
+        a_failed_sync_in_a_patch_fails_the_next_flush },
     { "a tree whose removal fails is whole or gone", a_tree_whose_removal_fails_is_whole_or_gone },
     { "a failed change puts the occupant back", a_failed_change_puts_the_occupant_back },
     { "leftover trash is deleted when the place is opened",

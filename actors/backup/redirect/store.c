@@ -161,21 +161,15 @@ identify(struct job *job, struct item *file, struct report *report)
 
 /*
  * Return true if we must read the file, because its item is not proof enough. That is so if the
- * file may soon be the place's last copy, and also after an I/O error:
- *
- *     1. We write a content file. Its sync fails, but its item reaches the manifest.
- *     2. A power cut leaves the file with other bytes.
- *     3. The next attempt would trust the item, and the recovery point would have a damaged file.
+ * file may soon be the place's last copy.
  */
 static bool
 needs_hash(const struct job *job, const struct copy *copy, const struct entry *entry)
 {
     const bool has_second_copy = job->old.copy.exists && !job->old.row.holds;
-    const bool has_failed_sync =
-        job->old.row.state != ITEM_APPLIED && view_is(job->old.row.cause, cause_name(CAUSE_IO));
 
-    return job->offer.checks || has_second_copy || has_failed_sync ||
-        entry->size != copy->stored.size || (copy->etag != 0 && !copy_matches_object(copy, entry));
+    return job->offer.checks || has_second_copy || entry->size != copy->stored.size ||
+        (copy->etag != 0 && !copy_matches_object(copy, entry));
 }
 
 /* Examine a file that exists. DAMAGED: the file does not have the row's content. */
