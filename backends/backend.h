@@ -226,6 +226,7 @@ struct lookup {
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
     bool only_files;               /* a hint: a directory may count as NOT_FOUND */
+    bool awaits_late_requests;     /* in a bucket: first wait until none can change the path */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);

@@ -43,6 +43,13 @@ job_may_have_directory(const struct job *job)
         job_has_items_below(job, ITEMS_BELOW);
 }
 
+/*
+ * In a bucket, we look only once no late request can change the path. Otherwise:
+ *
+ *     1. The upload of version 2 gets no answer, and the next lookup still finds version 1.
+ *     2. The upload arrives after all.
+ *     3. We keep the object, or copy it to a prior, and record it as version 1.
+ */
 enum outcome
 inspect_look_up(struct job *job, struct inspection *here, struct report *report)
 {
@@ -50,6 +57,7 @@ inspect_look_up(struct job *job, struct inspection *here, struct report *report)
         copy_has(&job->old.copy, job->item.row.hash) || job->old.row.state != ITEM_APPLIED;
     struct lookup lookup = { .path = job->item.path,
         .attributes = may_stay ? &here->attributes : NULL,
+        .awaits_late_requests = true,
         .only_files = backup_is_bucket(job->backup) && job->item.row.kind == PUT &&
             !job_may_have_directory(job) };
     enum outcome outcome = blocking_lookup(job_place(job), &lookup, report);

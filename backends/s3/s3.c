@@ -75,6 +75,17 @@ s3_close(struct backend **backend)
 }
 
 static enum outcome
+await_late_requests(struct job *job, const char *path)
+{
+    char *key = key_of(job->place, path, false, &job->report);
+    const enum outcome outcome =
+        key ? job_sleep(job, uncertain_until_ms(job->place, key)) : REFUSED;
+
+    free(key);
+    return outcome;
+}
+
+static enum outcome
 s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
     struct reading reading = { .path = lookup->path,
@@ -84,7 +95,9 @@ s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, stru
     enum outcome outcome;
 
     job_init(&job, self, waiting_fiber(self, fiber));
-    outcome = object_lookup(&job, &reading);
+    outcome = lookup->awaits_late_requests ? await_late_requests(&job, lookup->path) : DONE;
+    if (outcome == DONE)
+        outcome = object_lookup(&job, &reading);
     lookup->entry = reading.entry;
     return job_fini(&job, outcome, report);
 }

@@ -17,6 +17,7 @@ from services import Ceph, Swift, free_ports
 from support import MIB, ROOT, SEED, backup, content_of, has, project_path, tree, until
 from support.buckets import (NOTES, READS, MetadataService, content, not_sent_again, notes, objects, start_with_keys_of, store,
                              with_tokens)
+from support.costs import DENIED
 from support.encryption import configure, damage, key_of
 from support.envelope import decrypt
 from support.marks import on
@@ -185,6 +186,30 @@ def test_a_very_late_put_does_not_overwrite_a_newer_version(site, service):
         site.write(ROOT + "a", "newest", "--wait")
         time.sleep(proxy.late_seconds + 1)
         assert content(service, "a") == b"newest"
+
+
+def test_a_late_put_is_not_taken_for_the_object_that_it_replaces(site, service):
+    """The third write has the content of the first, so the object seems to need only a new time."""
+    with Proxy(service) as proxy:
+        proxy.late_seconds = 3
+        first, attempts = os.urandom(2 * MIB), []
+
+        def deny_second(ask):
+            return DENIED if ask.headers["Content-Length"] == str(len("second")) else ask()
+
+        def choose_fault(method, path):
+            if method != "PUT" or not path.endswith("/a"):
+                return None
+            attempts.append(path)
+            return "late" if len(attempts) == 1 else deny_second
+        site.configure([store(proxy)])
+        site.start()
+        site.knarr("put", "-", ROOT + "a", "--wait", stdin=first)
+        proxy.choose_fault = choose_fault
+        site.write(ROOT + "a", "second")
+        until(lambda: attempts, "the request was sent")
+        site.knarr("put", "-", ROOT + "a", "--wait", stdin=first)
+        assert content(service, "a") == first
 
 
 def test_a_damaged_response_is_not_served(site, service):
