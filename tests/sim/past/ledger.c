@@ -82,8 +82,10 @@ note_item(struct ledger *self, const struct item *item)
     if (row->kind >= REMOVE)
         return;
     version = version_of(self, item_origin(item), row->seq, row->arrival);
-    /* A full backup may see the whole term pass without a segment, and note the end again later. */
-    if (item_is_prior(item) && (version->end_ns == 0 || !(world->filled >> (self - ledgers) & 1)))
+    /* A full backup may lose an end, and note it again with another clock. The earlier one counts. */
+    if (item_is_prior(item) &&
+        (version->end_ns == 0 || row->end_use_ns < version->end_ns ||
+            !(world->filled >> (self - ledgers) & 1)))
         version->end_ns = row->end_use_ns;
     else if (!item_is_prior(item) && row->state == ITEM_APPLIED && row->kind == PUT &&
         !row->excluded)
