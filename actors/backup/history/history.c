@@ -133,8 +133,33 @@ find_nearest(struct manifest *manifest, struct item_search search, const struct 
 }
 
 /*
- * Append the content files that later old rows with the same hash name. The item of such a file may
- * lack that hash for good:
+ * Append the content files with the row's id. Their items may lack the row's hash for good, and the
+ * row may not name them:
+ *
+ *     1. A crash loses the item of /a's content file, so we record it again with unknown bytes.
+ *     2. A client renames /a to /b. We announce a new name for the content, but then use that file.
+ *     3. A second crash loses that result, and the row of /b ends with the announced name.
+ */
+static void
+find_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    char prefix[REDIRECTED_PATH_BYTES];
+    const struct item_search search = { ITEMS_BELOW, REDIRECTED_DIRECTORY,
+        .after = redirected_path(prefix, row->content_id), .limit = limit };
+    struct bytes files = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+
+    if (row->holds)
+        catalog_items(manifest->index, &search, &files);
+    for (struct view rest = bytes_view(&files); item_next(&rest, &file);)
+        if (redirected_id(file.row.path) == row->content_id && file.copy.exists)
+            item_pack(&file, found);
+    bytes_free(&files);
+}
+
+/*
+ * Append the content files of later old rows with the same hash, since only they may have the id:
  *
  *     1. A client renames /a to /b, and a new rule moves our copy of /b into a content file.
  *     2. A crash loses the file's item, so we record the file again with unknown bytes.
@@ -142,26 +167,19 @@ find_nearest(struct manifest *manifest, struct item_search search, const struct 
  *        content of /a is.
  */
 static void
-find_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
+find_later_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
     struct bytes *found)
 {
     const struct item_search search = { ITEMS_ROWS_WITH, .number = manifest_key(row->hash),
         .arrival = row->arrival, .limit = LATER_ROWS };
+    const size_t begin = found->length;
     struct bytes rows = { NULL, 0, 0 };
-    struct item later = { .path = NULL }, file = { .path = NULL };
+    struct item later = { .path = NULL };
 
     catalog_items(manifest->index, &search, &rows);
-    for (struct view rest = bytes_view(&rows); item_next(&rest, &later);) {
-        char *path = view_dup(later.row.content_path);
-
-        if (limit > 0 && redirected_id(later.row.content_path) != 0 &&
-            manifest_get(manifest, path, &file) && file.copy.exists) {
-            item_pack(&file, found);
-            limit--;
-        }
-        free(path);
-    }
-    item_fini(&file);
+    for (struct view rest = bytes_view(&rows); item_next(&rest, &later);)
+        if (found->length == begin)
+            find_content_files(manifest, &later.row, limit, found);
     bytes_free(&rows);
 }
 
@@ -192,8 +210,9 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     find_nearest(manifest,
         (struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, row,
         found);
+    find_content_files(manifest, row, limit, found);
     if (found->length == begin && row->hash.length > 0)
-        find_content_files(manifest, row, limit, found);
+        find_later_content_files(manifest, row, limit, found);
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);

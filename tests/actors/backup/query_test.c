@@ -189,7 +189,33 @@ a_version_finds_the_content_file_of_a_later_name(void)
     check(has_path(&found, path));
 }
 
+/* The row has ended with its announced name, which no file has got. */
+static void
+a_version_finds_its_content_file_by_the_id(void)
+{
+    char path[] = REDIRECTED_DIRECTORY "/0000000000000002-0000000000000003";
+    const struct item unknown = { { view_of(path), .kind = NO_ROW, .state = ITEM_APPLIED },
+        { .exists = true, .stored.hash = { 1 } }, path };
+    struct message_item row = row_of("/a", 10);
+    struct bytes found = { NULL, 0, 0 };
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    begin();
+    manifest_put(&manifest, &unknown, 0);
+    content_hash_of(view_of("text"), hash);
+    row.hash = content_hash_view(hash);
+    row.holds = true;
+    row.content_id = 1;
+    history_find_content(&manifest, &row, 1, &found);
+    check(found.length == 0);
+    row.content_id = 2;
+    row.content_path = view_of(REDIRECTED_DIRECTORY "/0000000000000002-0000000000000004");
+    history_find_content(&manifest, &row, 1, &found);
+    check(has_path(&found, path));
+}
+
 static const struct test tests[] = {
+    { "a version finds its content file by the id", a_version_finds_its_content_file_by_the_id },
     { "a version finds the content file of a later name",
         a_version_finds_the_content_file_of_a_later_name },
     { "a late row with a new key hides no earlier removal",
