@@ -6,7 +6,7 @@ add_executable(knarr-sim ${sources} tests/programs/workload/plan.c)
 target_link_libraries(knarr-sim PRIVATE knarr_history knarr_server)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/parts.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=redirected_check) # tests/sim/checks/releases.c
-target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point) # tests/sim/past/ledger.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point,--wrap=point_note_offered) # tests/sim/past/ledger.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/checks/points.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end) # tests/sim/promotions/planned.c
 target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c

@@ -150,6 +150,7 @@ struct rounds {
 struct moment {
     uint64_t seq, wall_ns;             /* as in OFFERED */
     uint64_t arrival, since_ns;        /* as in a row */
+    uint64_t newest_seq;               /* above `seq` if later changes had ended out of order */
     uint64_t end_ns;                   /* the time of the next change; 0: unknown */
     uint64_t position, mac, folder_ns; /* as in OFFERED */
 };
@@ -161,8 +162,8 @@ struct recovery_point {
     struct moment offered, announced; /* the last moment; the last with only announced rows */
     uint64_t newest_seq;              /* the highest seq of all offered rows */
     uint64_t newest_ns;               /* the latest date of these rows */
-    uint64_t least_seq;  /* no earlier state can become a moment: we lack one of its versions */
-    uint64_t pinned_seq; /* of the last OFFERED with `pins` */
+    uint64_t least_seq;   /* no earlier state can become a moment: we lack one of its versions */
+    struct moment pinned; /* of the last OFFERED with `pins` */
     uint64_t snapshot_arrival;    /* of the first list of OpenViking's snapshot; or 0 */
     uint64_t given_up_arrival;    /* of the last end of a row without a tombstone; or 0 */
     struct message_segment saved; /* the last durable head */

@@ -43,7 +43,24 @@ moments_of(const struct recovery_point *self, size_t *count)
     return (void *) self->moments.at;
 }
 
-/* Append a moment. If there are many, the new moment may replace the last moment. */
+/*
+ * Return true if the moment needs the version between these changes. In the history, a point has
+ * every row that arrived before it, so it also needs the changes that ended out of order:
+ *
+ *     1. Change 8 is slow, and change 9 overwrites /a. We get its row, and a moment at change 7.
+ *     2. That moment would become a point at once, and we might then skip the version of change 9.
+ *     3. Thinning keeps that row for the point, and frees the earlier version. The point lacks /a.
+ */
+static bool
+needs_version(const struct moment *moment, uint64_t from_seq, uint64_t before_seq)
+{
+    return from_seq <= moment->newest_seq && moment->seq < before_seq;
+}
+
+/*
+ * Append a moment. If there are many, the new moment may replace the last moment. So does a moment
+ * with the same seq, unless it needs more versions.
+ */
 static void
 add_moment(struct recovery_point *self, struct moment new)
 {
@@ -51,9 +68,11 @@ add_moment(struct recovery_point *self, struct moment new)
     const struct moment *moments = moments_of(self, &count);
     const bool is_repeated = count > 0 && moments[count - 1].seq == new.seq;
     const bool is_too_dense = count >= DENSE_MOMENTS &&
-        moments[count - 1].seq != self->pinned_seq &&
+        moments[count - 1].seq != self->pinned.seq &&
         new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS;
 
+    if (is_repeated && new.newest_seq > moments[count - 1].newest_seq)
+        return;
     if (count >= MOMENTS_MAX || is_repeated || is_too_dense)
         self->moments.length -= sizeof new;
     bytes_add(&self->moments, (struct view){ (const char *) &new, sizeof new });
@@ -66,7 +85,7 @@ drop_moments(struct recovery_point *self, uint64_t from_seq, uint64_t before_seq
     struct moment *moments = moments_of(self, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (moments[i].seq < from_seq || moments[i].seq >= before_seq)
+        if (!needs_version(&moments[i], from_seq, before_seq))
             moments[kept++] = moments[i];
     self->moments.length = kept * sizeof *moments;
 }
@@ -115,8 +134,8 @@ point_note_offered(struct backup *backup, const struct message_offered *m)
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
     self->offered = (struct moment){ m->seq, m->wall_ns, record_arrival(backup),
-        record_since_ns(backup, m->wall_ns), .position = m->position, .mac = m->mac,
-        .folder_ns = m->folder_ns };
+        record_since_ns(backup, m->wall_ns), .newest_seq = MAX(m->seq, self->newest_seq),
+        .position = m->position, .mac = m->mac, .folder_ns = m->folder_ns };
     moment = self->offered;
     /* A history begins as early as possible: with the change that has led to its first point. */
     if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
@@ -124,7 +143,7 @@ point_note_offered(struct backup *backup, const struct message_offered *m)
         moment.since_ns = self->newest_ns;
     add_moment(self, moment);
     if (m->pins)
-        self->pinned_seq = m->seq;
+        self->pinned = moment;
 }
 
 /* Note when the first change after a moment or a point has come. That state has held until then. */
@@ -148,9 +167,9 @@ point_note_change(struct backup *self, const struct message_item *row)
 bool
 point_may_skip(const struct backup *self, const struct item *old, const struct item *new)
 {
-    const uint64_t pinned = self->point.pinned_seq;
+    const struct moment *pinned = &self->point.pinned;
 
-    return pinned == 0 || old->row.seq > pinned || new->row.seq <= pinned;
+    return pinned->seq == 0 || !needs_version(pinned, old->row.seq, new->row.seq);
 }
 
 /* We will never have the old row's version, so no state that includes it can become a point. */
@@ -227,7 +246,7 @@ point_advance(struct backup *self)
             lacking = job->item.row.seq;
     if (lacking == UINT64_MAX) /* space may return without a change */
         self->point.lacks_room = self->rounds.is_full;
-    while (count > 0 && moments[count - 1].seq >= lacking)
+    while (count > 0 && moments[count - 1].newest_seq >= lacking)
         count--;
     if (count > 0 && head->point_arrival == 0 && self->point.first.arrival == 0)
         self->point.first = moments[0];

@@ -339,6 +339,21 @@ a_state_with_a_change_that_was_never_offered_is_no_recovery_point(void)
     end_backup();
 }
 
+/* The history counts the row of change 3 as a part of that state. */
+static void
+a_recovery_point_waits_for_a_change_that_has_ended_out_of_order(void)
+{
+    begin_backup();
+    unended_changes = 1;
+    check(offer_pulls(3, "/b", "third"));
+    unended_changes = 0;
+    check(reported.recovery_seq == 1);
+    supply_content("third");
+    while (reported.recovery_seq < 2)
+        receive_report();
+    end_backup();
+}
+
 static void
 a_new_place_opens_only_with_a_durable_marker(void)
 {
@@ -542,6 +557,8 @@ large_awaited_files_begin_in_their_order(void)
 }
 
 static const struct test tests[] = {
+    { "a recovery point waits for a change that has ended out of order",
+        a_recovery_point_waits_for_a_change_that_has_ended_out_of_order },
     { "a freed prior causes no segment", a_freed_prior_causes_no_segment },
     { "a repeated failure causes no segment, but a newer row does",
         a_repeated_failure_causes_no_segment_but_a_newer_row_does },

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct seqs {
     uint64_t least, most;
@@ -26,7 +27,7 @@ claims_add(struct state_claim *claim)
 static struct seqs
 seqs_of(const struct order *order, const struct state_claim *claim)
 {
-    struct seqs seqs = { claim->seq, claim->seq };
+    struct seqs seqs = { claim->seq, MAX(claim->seq, claim->overtaking_seq) };
 
     for (size_t i = 0; i < order->count && claim->at_ns > 0; i++) {
         const struct op *op = order->ops[i];

@@ -26,7 +26,14 @@ struct noted_point {
     bool is_given_up;
 };
 
+/* A moment that came after the row of a later change. */
+struct overtaken {
+    struct overtaken *next;
+    uint64_t arrival, newest_seq;
+};
+
 static struct ledger {
+    struct overtaken *overtaken;
     struct noted_version *versions;
     struct noted_point *points;     /* the newest first */
     struct message_segment attempt; /* the head at the last write */
@@ -121,6 +128,35 @@ static struct ledger *
 ledger_of(const struct backup *owner)
 {
     return &ledgers[settings_backup_of(view_of(owner->args.backend.name))];
+}
+
+void __real_point_note_offered(struct backup *, const struct message_offered *);
+void __wrap_point_note_offered(struct backup *, const struct message_offered *);
+
+void
+__wrap_point_note_offered(struct backup *owner, const struct message_offered *m)
+{
+    const struct recovery_point *point = &owner->point;
+    const uint64_t last_arrival = point->offered.arrival;
+    struct ledger *self = ledger_of(owner);
+    struct overtaken *moment;
+
+    __real_point_note_offered(owner, m);
+    if (point->offered.arrival == last_arrival || point->newest_seq <= m->seq)
+        return;
+    moment = arena_new(sizeof *moment);
+    *moment = (struct overtaken){ self->overtaken, point->offered.arrival, point->newest_seq };
+    self->overtaken = moment;
+}
+
+uint64_t
+ledger_overtaking_seq(unsigned backup, uint64_t arrival)
+{
+    const struct overtaken *moment = ledgers[backup].overtaken;
+
+    while (moment && moment->arrival != arrival)
+        moment = moment->next;
+    return moment ? moment->newest_seq : 0;
 }
 
 /* A logged group ends a point without a segment. The linker leads these calls here. */

@@ -19,5 +19,7 @@ void ledger_check_thinned(unsigned backup, struct manifest *);
 
 /* True if a full backup has freed the point's files. It may have had no space to say so. */
 bool ledger_has_given_up(unsigned backup, uint64_t arrival);
+/* Return the last change beyond the point's seq whose row came before the point; or 0. */
+uint64_t ledger_overtaking_seq(unsigned backup, uint64_t arrival);
 
 #endif

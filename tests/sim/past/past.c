@@ -130,7 +130,10 @@ is_ended_by_rules(const struct message_item *old)
 static void
 claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
 {
-    struct state_claim claim = { .rule = "history point", .seq = seq, .is_complete = true };
+    struct state_claim claim = { .rule = "history point",
+        .seq = seq,
+        .overtaking_seq = ledger_overtaking_seq(backup, arrival),
+        .is_complete = true };
     const struct message_segment *head = &manifests[backup].head;
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
 
