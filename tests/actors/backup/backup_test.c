@@ -259,8 +259,10 @@ a_rename_writes_an_unflushed_file_again(void)
 {
     begin_with_unflushed_file();
     check(!offer_pulls(3, "/a/blocked", "new") && result_of(3) == RETRY);
+    fault_plan("call=rename path=/b do=ENOSPC"); /* or the tombstone would already write it again */
     offer_file(4, "/b", NULL, (struct message_offer){ .moved = true });
-    check(result_of(4) == RETRY);
+    check(result_of(4) == RETRY && in_place("test b -ef cached"));
+    fault_plan(NULL);
     check(!offer_pulls(5, "/c", "new") && in_place("grep -qx new c && test ! c -ef cached"));
     check(!offer_pulls(6, "/b", "new") && in_place("grep -qx new b && test ! b -ef cached"));
     end_backup();
