@@ -67,10 +67,11 @@ def replay(place):
     return rows, copies
 
 
-def candidates(place, row, copies):
+def candidates(place, row, versions, copies):
     """Return the files that may have the content of the row, perhaps as their head."""
     paths = [path for path, copy in copies.items() if copy and (copy[0] == row.hash or 0 < row.chain == copy[1])]
-    paths += [row.content_path, row.origin or row.path, b"/.knarr-prior/" + row.hash.hex().encode()]
+    paths += [row.content_path, row.origin or row.path]
+    paths += [b"/.knarr-prior/" + other.hash.hex().encode() for other in versions if other is row or 0 < row.chain == other.chain]
     files = [place / os.fsdecode(path).lstrip("/") for path in paths if path and b".." not in path.split(b"/")]
     return [file for file in files + list(place.glob(".knarr-kept/%016x-*" % row.content_id)) if file.is_file()]
 
@@ -93,7 +94,7 @@ def main(directory, path, number=None):
             print(index, time.ctime((row.since_ns or row.changed_ns) / 1e9), row.size, "bytes", "(ended)" * bool(row.origin))
         return
     row = versions[int(number)]
-    for file in candidates(place, row, copies):
+    for file in candidates(place, row, versions, copies):
         digest = hashlib.sha256()
         pass_head(file, row.size, digest.update)
         if digest.digest() == row.hash:

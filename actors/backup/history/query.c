@@ -7,7 +7,7 @@
 #include <sys/param.h>
 
 enum { PAGE_STEPS = 512, PAGE_BYTES = 256 << 10, CHANGES_BYTES = 64 << 10 };
-enum { SOURCES_MAX = 4, FORMS_MAX = 4 };
+enum { SOURCES_MAX = 4, FORMS_MAX = 4, RECENT_ROWS = 64 };
 
 struct history_query
 history_query_of(const struct message_list_past *m, const char *path, const char *after)
@@ -451,22 +451,39 @@ add_other_names(struct manifest *manifest, const struct message_item *row, struc
     bytes_free(&items);
 }
 
+static void
+add_prior(const uint8_t hash[CONTENT_HASH_BYTES], const struct message_item *row,
+    struct bytes *found)
+{
+    char path[PRIOR_PATH_BYTES];
+
+    add_source((struct item){ .row = { .path = view_of(prior_path(hash, path)), .kind = NO_ROW } },
+        row->hash, found);
+}
+
 /*
- * Guess the prior of a copy that has the row as its head. A crash may have come after the copy was
- * replaced or removed, and before the item of its prior.
+ * Guess the prior of a file that has the row as its head. A crash may have come after the file was
+ * replaced or removed, and before the item of its prior. That file was a recorded copy; or, if the
+ * items of the last appends are lost as well, a later version of the chain.
  */
 static void
-add_unlisted_priors(struct view items, const struct message_item *row, struct bytes *found)
+add_unlisted_priors(struct manifest *manifest, struct view items, const struct message_item *row,
+    struct bytes *found)
 {
-    struct item item = { .path = NULL };
-    char prior[PRIOR_PATH_BYTES];
+    const struct history history = { .manifest = manifest };
+    struct item item = { .path = NULL }, later = { .path = NULL };
+    char *path = view_dup(row->path);
 
-    while (row->chain > 0 && item_next(&items, &item))
+    while (item_next(&items, &item))
         if (item.copy.exists && !item_is_prior(&item))
-            add_source((struct item){ .row = { .path = view_of(prior_path(item.copy.hash, prior)),
-                                          .kind = NO_ROW } },
-                row->hash, found);
+            add_prior(item.copy.hash, row, found);
+    for (int i = 0; i < RECENT_ROWS && history_previous(&history, path, &later); i++)
+        if (later.row.chain == row->chain && later.row.size > row->size &&
+            later.row.hash.length > 0)
+            add_prior((const uint8_t *) later.row.hash.at, row, found);
     item_fini(&item);
+    item_fini(&later);
+    free(path);
 }
 
 /*
@@ -479,7 +496,6 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
 {
     struct bytes items = { NULL, 0, 0 };
     struct item item = { .path = NULL };
-    char prior[PRIOR_PATH_BYTES];
 
     if (row->hash.length == 0)
         return;
@@ -489,9 +505,9 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
     item.row.path = row->path;
     add_source(item, row->hash, found);
     add_other_names(manifest, row, found);
-    add_unlisted_priors(bytes_view(&items), row, found);
-    item.row.path = view_of(prior_path((const uint8_t *) row->hash.at, prior));
-    add_source(item, row->hash, found);
+    if (row->chain > 0)
+        add_unlisted_priors(manifest, bytes_view(&items), row, found);
+    add_prior((const uint8_t *) row->hash.at, row, found);
     bytes_free(&items);
 }
 

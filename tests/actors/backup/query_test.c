@@ -214,7 +214,29 @@ a_version_finds_its_content_file_by_the_id(void)
     check(has_path(&found, path));
 }
 
+/* A crash has lost the result of an append, and the item of the prior that a removal has made. */
+static void
+a_version_finds_its_content_in_the_prior_of_a_later_append(void)
+{
+    const uint8_t head[CONTENT_HASH_BYTES] = { 1 }, whole[CONTENT_HASH_BYTES] = { 2 };
+    struct message_item first = row_of("/a", 10), appended = row_of("/a", 20);
+    struct bytes sources = { NULL, 0, 0 };
+    char prior[PRIOR_PATH_BYTES];
+
+    begin();
+    first.chain = appended.chain = 20;
+    first.hash = content_hash_view(head);
+    appended.hash = content_hash_view(whole);
+    appended.size = 1;
+    put_row(first, 20);
+    put_row(appended, 30);
+    history_sources(&history, &first, &sources);
+    check(has_path(&sources, prior_path(whole, prior)));
+}
+
 static const struct test tests[] = {
+    { "a version finds its content in the prior of a later append",
+        a_version_finds_its_content_in_the_prior_of_a_later_append },
     { "a version finds its content file by the id", a_version_finds_its_content_file_by_the_id },
     { "a version finds the content file of a later name",
         a_version_finds_the_content_file_of_a_later_name },
