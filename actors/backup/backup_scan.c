@@ -180,7 +180,8 @@ stands_for_file(struct backup *self, struct view content_path)
 
 /*
  * Describe an internal path. The manifest has its own check, and repairs itself. We skip the priors
- * if the term is zero, because they then come and go faster than we could read them.
+ * if the term is zero, because they then come and go faster than we could read them. The expiry then
+ * looks for files without an item, which a crash leaves between a prior and its record in the log.
  */
 static void
 expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,
@@ -189,6 +190,8 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     if (backup_keeps_versions(self) &&
         (item_is_prior(item) || path_overlaps(path, view_of(PRIOR_DIRECTORY)))) {
         expect_prior(self, path, item, expected);
+    } else if (view_is(path, PRIOR_DIRECTORY)) {
+        self->expiry.is_due = self->expiry.may_have_unlisted = true;
     } else if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
         expected->kind =
             copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;

@@ -58,6 +58,15 @@ def test_a_lagging_backup_keeps_every_file_of_its_recovery_point_also_through_a_
     assert point_files(site) == {"late": b"late", "replaced": b"6", "new": b"3", "d": b"4", "rotated.1": old["rotated"] + b"5"}
 
 
+def test_a_scan_frees_a_prior_that_a_crash_has_left_without_an_item(site):
+    site.configure([steered(site)])
+    site.start()
+    os.makedirs(site.path("b1/.knarr-prior"), exist_ok=True)
+    replace(site.path("b1/.knarr-prior/" + hashlib.sha256(b"deleted").hexdigest()), "deleted")
+    site.knarr("verify")
+    until(lambda: not priors(site), "the prior is gone")
+
+
 def test_an_append_and_a_removal_without_a_lag_need_no_prior(site):
     site.configure()
     site.start()
