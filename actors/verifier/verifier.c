@@ -113,19 +113,33 @@ read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_r
     return outcome;
 }
 
+static bool
+reads_from(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
+    struct reading *reading, const char *path)
+{
+    struct report ignored;
+    enum outcome outcome;
+
+    reading->path = path;
+    reading->got = 0;
+    outcome = read_copy(self, fiber, read, reading, &ignored);
+    reading->path = read->path;
+    return outcome == DONE;
+}
+
 /*
- * Read from the path, from the other paths, or from a prior. If no path has a right copy, the
- * report is about the first path.
+ * Read from the path, from the other paths, or from a prior. At the end we try the path again,
+ * because the backup may just have renamed its copy. If no path has a right copy, the report is
+ * about the first attempt.
  */
 static enum outcome
 read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading, struct report *report)
 {
     const struct view paths = body_view(&read->other_paths);
-    enum outcome outcome = read_copy(self, fiber, read, reading, report);
+    const enum outcome outcome = read_copy(self, fiber, read, reading, report);
     struct fingerprint version = read->wanted;
     char prior[PRIOR_PATH_BYTES];
-    struct report ignored;
 
     if (read->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
@@ -134,20 +148,15 @@ read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct back
                 .bad_copy = { self->route.backup, view_of(reading->path),
                     is_absent(outcome, report) } },
             NULL);
-    for (size_t at = 0; outcome == REFUSED && at < paths.length; at += strlen(paths.at + at) + 1) {
-        reading->path = paths.at + at;
-        reading->got = 0;
-        if (read_copy(self, fiber, read, reading, &ignored) == DONE)
-            return DONE;
-    }
     if (outcome != REFUSED || paths.length == 0)
         return outcome;
+    for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1)
+        if (reads_from(self, fiber, read, reading, paths.at + at))
+            return DONE;
     form_hash(&self->form, read->path, &version);
-    reading->path = prior_path(version.hash, prior);
-    reading->got = 0;
-    outcome = read_copy(self, fiber, read, reading, &ignored) == DONE ? DONE : outcome;
-    reading->path = read->path;
-    return outcome;
+    if (reads_from(self, fiber, read, reading, prior_path(version.hash, prior)))
+        return DONE;
+    return !read->content_id && reads_from(self, fiber, read, reading, read->path) ? DONE : outcome;
 }
 
 static enum outcome

@@ -6,7 +6,7 @@ import shutil
 import signal
 import sys
 
-from support import ROOT, backup, content_if_there, content_of, has, tree, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_if_there, content_of, has, tree, until
 from support.catalog import LARGE, create, pdf_to, set_aside
 from support.damage import PRIMARY, at, edit, put
 from support.s3_uris import cause_of, client
@@ -70,6 +70,21 @@ def test_a_file_that_has_vanished_can_be_changed_moved_and_removed(site):
         shutil.rmtree(at(site, PRIMARY, "e"))
         site.knarr("rm", "-r", ROOT + "e")
         assert site.stop() == 0
+
+
+def test_a_read_finds_a_copy_that_the_backup_renames_meanwhile(site):
+    """The story renames the copy for the paused backup, just as the read turns to the old name."""
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", "default/resources/d/below", "-etrace=/^openat",
+                    "-einject=/^openat:delay_enter=500ms"]
+    begin(site, {"d/below": b"content"})
+    site.knarr("backup", "pause", "b1")
+    shutil.rmtree(at(site, PRIMARY, "d"))
+    site.knarr("mv", ROOT + "d", ROOT + "e")
+    seen = len(content_of(site.path("calls")))
+    reader = site.start_client("cat", ROOT + "e/below")
+    until(lambda: b"below" in content_of(site.path("calls"))[seen:], "the read tries the old name")
+    os.renames(at(site, "b1", "d/below"), at(site, "b1", "e/below"))
+    assert reader.wait(TIMEOUT_SECONDS) == 0
 
 
 def test_an_edit_stays_on_the_disk_and_clients_get_the_recorded_version(site):
