@@ -25,6 +25,7 @@
 
 enum {
     ANSWER_MS = 1000, /* for open requests */
+    CHANGE_MS = 2500, /* for changes that wait only for the disk. All that a stop can spare */
     APPLY_MS = 8000,  /* in a restart, for the changes that the journal has got */
     DELIVER_MS = 500, /* for clients that read slowly */
 };
@@ -37,7 +38,9 @@ grace_ms(const struct request *r)
 
     if (!r->session || r->tag == WAIT_SYNC || (r->waits && !is_restarting))
         return 0;
-    return is_restarting && r->is_committed && r->seq == 0 ? APPLY_MS : ANSWER_MS;
+    if (is_restarting)
+        return r->is_committed && r->seq == 0 ? APPLY_MS : ANSWER_MS;
+    return r->has_lock && !r->is_upload && r->seq == 0 ? CHANGE_MS : ANSWER_MS;
 }
 
 static void

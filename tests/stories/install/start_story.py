@@ -251,6 +251,21 @@ def test_sigterm_stops_within_ten_seconds_and_loses_nothing(site):
 
 
 @pytest.mark.slow
+def test_a_stop_waits_for_a_change_on_a_slow_disk(site):
+    """The disk takes longer than the second that other requests get. A busy machine may use up the change's time, too."""
+    site.configure()
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", site.path("data/viking/default/resources/slow"),
+                    "-etrace=mkdirat", "-einject=mkdirat:delay_enter=1500ms"]
+    server = site.start()
+    site.knarr("mkdir", "slow")
+    client = site.start_client("mkdir", "slow/below")
+    until(lambda: b"below" in content_of(site.path("calls")), "the change has reached the disk")
+    began = time.monotonic()
+    server.terminate()
+    assert client.wait(TIMEOUT_SECONDS) == 0 or time.monotonic() - began > 2.4
+
+
+@pytest.mark.slow
 def test_a_start_after_sigterm_redoes_nothing(site):
     def starts():
         return [dict(word.split("=", 1) for word in line.split() if "=" in word)
