@@ -289,6 +289,8 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
         note_failure(&self, copy->is_recorded, &report);
     else if (!has_hash && self.source->backup)
         summary_note(attempt->run, NOTE_UNVERIFIED, attempt->path, self.source->name);
+    else if (attempt->writes && self.attributes.length > 0 && attempt->row.attributes.length == 0)
+        summary_note(attempt->run, NOTE_ATTRIBUTES, attempt->path, self.source->name);
     self.source->has_supplied |= outcome == DONE;
     stream_free(&self.stream);
     bytes_free(&self.piece);

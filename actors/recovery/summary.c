@@ -38,6 +38,8 @@ static const struct {
     [NOTE_ARCHIVED] = { "archived",
         "retrieve these objects with the service's RestoreObject, then repeat the command" },
     [NOTE_UNVERIFIED] = { "unproved", "taken as they are, because no hash is recorded" },
+    [NOTE_ATTRIBUTES] = { "attributes",
+        "recovered without their attributes, because no backup has a signed record of them" },
     [NOTE_RETURNED] = { "returned", "removed after the last recovery point, and kept to be safe" },
     [NOTE_DISPLACED] = { "displaced",
         "left out, because a newer file has the name of their removed directory" },

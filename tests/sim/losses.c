@@ -346,6 +346,8 @@ on_summary(void *context, const char *text)
     if (json_object_get(notes, "older") || json_object_get(notes, "backups"))
         world->lacks_attributes |= world->settings.has_redirected ||
             (world->settings.excludes && world->settings.encrypts); /* no MAC covers a copy's own */
+    if (json_object_get(notes, "attributes"))
+        world->lacks_attributes |= world->settings.encrypts;
     if (json_object_get(notes, "forged"))
         world_fail("forged", "the recovery says %s", text);
     json_decref(summary);

@@ -158,7 +158,7 @@ def test_attributes_come_from_a_row_and_not_from_a_copy(site):
     lose_primary(site)
     os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
     add_segment(site, [forgotten(last_items(site)[TOP + "files/file.zip"])])
-    has(site.knarr("recover", code=1), "the recovery point of 'c'")
+    has(site.knarr("recover", code=1), "the recovery point of 'c'", "without their attributes", "files/file.zip (c)")
     site.start()
     site.knarr("get", "-r", "files", "back")
     assert [os.path.islink(site.path("back", name)) for name in ("link.zip", "file.zip")] == [True, False]
