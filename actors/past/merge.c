@@ -241,7 +241,7 @@ has_gap(const struct merge *self, const struct past_rows *chosen)
 
 /*
  * Compare two rows of one change. One may lack the hash, which can come later than the row, and a
- * backup that excludes the file lacks its attributes.
+ * backup that excludes the file may lack its attributes.
  */
 static bool
 has_more_detail(const struct message_item *row, const struct message_item *other)

@@ -48,7 +48,7 @@ has_same_content(const struct message_item *a, const struct message_item *b)
     return is_same_write || view_equal(a->hash, b->hash);
 }
 
-/* An excluded row lacks its attributes, so take them from the best row with the same content. */
+/* If an excluded row lacks its attributes, take them from the best row with the same content. */
 static void
 complete_attributes(const struct choice *self, struct message_item *row)
 {

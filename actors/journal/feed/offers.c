@@ -56,7 +56,9 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     struct catalog_redirected file;
     const bool is_redirected = is_file && catalog_redirected_get(self->catalog, row->path, &file);
     const bool is_holder = is_redirected && catalog_is_holder(file.holders, self->ids[b]);
-    const struct view plain = is_excluded && !is_holder ? view_of("") : row->attributes;
+    /* A recovery believes only signed attributes, and an excluded row may be the last one left. */
+    const bool gets_attributes = !is_excluded || is_holder || form.encrypts;
+    const struct view plain = gets_attributes ? row->attributes : view_of("");
     const uint64_t label = form_label(&form, row->path, plain);
     struct message message;
 

@@ -164,6 +164,23 @@ def test_attributes_come_from_a_row_and_not_from_a_copy(site):
     assert [os.path.islink(site.path("back", name)) for name in ("link.zip", "file.zip")] == [True, False]
 
 
+def test_the_excluded_row_of_an_encrypted_backup_has_the_attributes(site):
+    """Only c has the content, and only `a` a row, as when c has just been the primary."""
+    configure(site, backup("a", site.path("a"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["zip"]}]),
+              backup("c", site.path("c")))
+    site.start()
+    os.mkdir(site.path("files"))
+    os.symlink("anywhere", site.path("files/link.zip"))
+    site.knarr("put", "-r", "files", "files")
+    site.in_sync()
+    lose_primary(site)
+    add_segment(site, [forgotten(last_items(site)[TOP + "files/link.zip"])])
+    site.knarr("recover", code=1)
+    site.start()
+    site.knarr("get", "-r", "files", "back")
+    assert os.path.islink(site.path("back/link.zip"))
+
+
 def test_to_writes_nothing_through_a_link(site):
     """Without encryption, c can invent rows below a link."""
     configure(site, backup("c", site.path("c")), on=False)
