@@ -215,6 +215,27 @@ has_lost_successor(const struct merge *self, const struct past_rows *chosen)
     return false;
 }
 
+/*
+ * Return true if the path was removed at some time after the chosen view, given that no backup has
+ * a later row. The chosen backup may never have heard of that:
+ *
+ *     1. A file reaches two disks, and one of them is unplugged.
+ *     2. A client removes the file. In the end, the other disk forgets the file and its tombstone.
+ *     3. The first disk now has the only row, and still takes it for current.
+ */
+static bool
+has_lost_tombstone(const struct merge *self, const struct past_rows *chosen)
+{
+    for (const struct past_rows *rows = self->begin; rows < self->end; rows++) {
+        const struct message_item *live = live_row(rows);
+        const bool is_gone = !live || live->end_arrival > 0;
+
+        if (is_gone && (rows == chosen || rows->span->reached_ns >= known_ns(chosen)))
+            return true;
+    }
+    return false;
+}
+
 /* Return true if the path may have had another version between the chosen view and the time. */
 static bool
 has_gap(const struct merge *self, const struct past_rows *chosen)
@@ -226,7 +247,7 @@ has_gap(const struct merge *self, const struct past_rows *chosen)
     if (has_lost_successor(self, chosen))
         return true;
     if (!successor)
-        return live && live->end_arrival > 0;
+        return live && has_lost_tombstone(self, chosen);
     next = successor->next;
     if (live && history_is_same_change(live, next))
         return false;

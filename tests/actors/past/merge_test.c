@@ -16,7 +16,8 @@ static const struct history_span none, current = { { 50, 5, 50, 0 }, .reached_ns
                                        away = { { 20, 2, 20, 0 }, .reached_ns = 200 },
                                        quiet = { { 50, 5, 50, 110 }, .reached_ns = 200 },
                                        between = { { 50, 5, 50, 0 }, { 120, 7, 120, 0 }, 200 },
-                                       mirror = { .reached_ns = 200 };
+                                       mirror = { .reached_ns = 200 },
+                                       unplugged = { { 55, 5, 55, 0 }, .reached_ns = 55 };
 
 static const struct {
     const char *reason;
@@ -55,6 +56,12 @@ static const struct {
     { "another backup has that successor", 6, false,
         { &current, ROW(1, 10, 0, UNTIL(70)), ROW(9, 150, 6) },
         { &away, ROW(6, 70, 1, UNTIL(150)), ROW(9, 150, 6) } },
+    { "another backup has forgotten the file and its tombstone", 6, true,
+        { &unplugged, ROW(6, 60, 0), NULL }, { &between, NULL, NULL } },
+    { "another backup has kept only an older version of the removed file", 6, true,
+        { &unplugged, ROW(6, 60, 1), NULL }, { &between, ROW(1, 10, 0, UNTIL(60)), NULL } },
+    { "a backup that was unplugged before the file came casts no doubt", 6, false,
+        { &unplugged, ROW(6, 60, 0), NULL }, { &unplugged, NULL, NULL } },
     { "a new series has ended the row", 1, true, { &current, ROW(1, 10, 0, UNTIL(150)), NULL },
         { &none, NULL, NULL } },
     { "a lost catalog knows no predecessor", 1, true,
