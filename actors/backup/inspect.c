@@ -280,14 +280,17 @@ correct_record(struct job *job, struct occupant *here, struct report *report)
     return outcome;
 }
 
-/* Return true if an interrupted row may have given the copy a new key. Size and time then stay. */
+/*
+ * Return true if an interrupted row may have given the copy a new key. Size and time then stay. A
+ * failed row counts too, because it may have replaced an interrupted one without looking at the file.
+ */
 static bool
 may_have_new_key(const struct job *job)
 {
     const struct backup *self = job->backup;
 
-    return job->old.row.state == ITEM_ANNOUNCED && job->old.copy.exists &&
-        !backup_is_bucket(self) && is_encrypting(&self->args.backend.encrypted);
+    return job->old.row.state != ITEM_APPLIED && job->old.copy.exists && !backup_is_bucket(self) &&
+        is_encrypting(&self->args.backend.encrypted);
 }
 
 /*
