@@ -292,13 +292,18 @@ can_become_version(const struct row_facts *f, const struct occupant *here)
     return f->head->keep_days > 0 && is_recorded_copy(f, here);
 }
 
-/* Return true if the item is explained, and the file is its copy, or may be its upload. */
+/*
+ * Return true if the item is explained, and the file is its copy, or may be its upload. If we have
+ * the tombstone, a damaged copy counts too: it has the right size and time, but other bytes.
+ */
 static bool
 is_explained_file(const struct row_facts *f, const struct occupant *here)
 {
     const bool may_be_upload = f->old->row.state != ITEM_APPLIED && f->old->row.kind != NO_ROW;
+    const bool may_be_damaged = f->row->kind == REMOVE && occupant_looks_like(here, &f->old->copy);
 
-    return item_is_explained(f->old, f->head) && (is_recorded_copy(f, here) || may_be_upload);
+    return item_is_explained(f->old, f->head) &&
+        (is_recorded_copy(f, here) || may_be_upload || may_be_damaged);
 }
 
 /* Return true if a recovery has gone back to a version from before this file. */

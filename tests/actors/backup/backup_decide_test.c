@@ -320,6 +320,8 @@ an_explained_file_becomes_a_version_or_is_set_aside(void)
         { WITHOUT_ROW, 0, 11, 30, DISPOSAL_DESTROY, "a client has removed the file" },
         { WITHOUT_ROW, 0, 11, 0, DISPOSAL_SET_ASIDE, "a term of zero" },
         { WITHOUT_ROW | FOREIGN, 0, 11, 30, DISPOSAL_HOLD, "another program has edited the copy" },
+        { TOMBSTONE | FOREIGN, 20, 11, 30, DISPOSAL_SET_ASIDE, "a removed file's copy is damaged" },
+        { TOMBSTONE | FOREIGN | LATER_TIME, 20, 11, 30, DISPOSAL_HOLD, "or it has been edited" },
         { WITHOUT_ROW, 0, 10, 30, DISPOSAL_HOLD, "the recovery has not seen the change" },
         { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, DISPOSAL_SET_ASIDE, "an unrecorded upload" },
         { LATER_TIME, 5, 11, 30, DISPOSAL_DESTROY, "the operator has gone back" },
