@@ -18,7 +18,7 @@
 
 enum {
     TRIES = 4,
-    PATIENCE_S = 60,    /* for one stage, until the server stops */
+    PATIENCE_S = 60,    /* without progress, until the server stops */
     SWAP_CHANGES = 60,  /* of disks, from the record to its removal; roughly */
     FIRST_ID = 1 << 20, /* above those of operator.c */
 };
@@ -32,7 +32,8 @@ static struct {
     bool renames, is_at_rest, is_waiting, has_work_begun;
     uint64_t id;               /* of the last request */
     uint64_t began_ns, due_ns; /* of this try; and of its next step */
-    uint64_t entered_ns;       /* of this stage */
+    uint64_t advanced_ns;      /* when this stage began, or its scan got further */
+    uint64_t scanned_files;
     char refusal[REPORT_TEXT_BYTES];
 } * self;
 
@@ -84,7 +85,8 @@ static void
 enter(enum stage stage)
 {
     self->stage = stage;
-    self->entered_ns = sim_now_ns();
+    self->advanced_ns = sim_now_ns();
+    self->scanned_files = 0;
     self->has_work_begun = self->is_waiting = false;
 }
 
@@ -174,11 +176,19 @@ static void
 on_verified(struct view places)
 {
     bool is_busy = false;
+    uint64_t files = 0;
     struct message m;
 
     self->has_work_begun = true;
     while (self->stage != ENDING && message_next(&places, &m))
-        is_busy |= m.tag == VERIFIED && m.verified.is_busy;
+        if (m.tag == VERIFIED) {
+            is_busy |= m.verified.is_busy;
+            files += m.verified.files;
+        }
+    if (files > self->scanned_files) {
+        self->scanned_files = files;
+        self->advanced_ns = sim_now_ns();
+    }
     if (!is_busy)
         enter(self->stage + 1);
 }
@@ -242,7 +252,7 @@ planned_poll(void)
 {
     if (must_refuse)
         world_fail("half promoted", "a server has started in the middle of a promotion");
-    else if (self->stage <= ASKING && sim_now_ns() > self->entered_ns + PATIENCE_S * SECOND_NS)
+    else if (self->stage <= ASKING && sim_now_ns() > self->advanced_ns + PATIENCE_S * SECOND_NS)
         world_fail("no answer", "a promotion has got nowhere in %d s", PATIENCE_S);
     else if (self->stage == AWAITING)
         look_for_record();
