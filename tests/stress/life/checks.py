@@ -33,10 +33,10 @@ def lagging_in_a_pause(life, found):
     return {path for path in life.model.files.differences(found) if is_recent_state(life, path, found)}
 
 
-def names_a_paused_new_disk(life, text):
-    """A pause may come before a new disk has a manifest. A recovery must then name that backup, and end with 1."""
-    return life.is_reconfigured and any(life.has_done("replace_disk", name) and "the manifest of '%s' is missing" % name in text
-                                      for name in life.paused)
+def names_a_paused_new_place(life, text):
+    """A pause may come before a new place has a manifest. A recovery must then name that backup, and end with 1."""
+    new = [name for name in life.paused if life.has_done("replace_disk", name) or life.has_done("promote_after_loss", name)]
+    return life.is_reconfigured and any("the manifest of '%s' is missing" % name in text for name in new)
 
 
 def misses_only_pending_files(life, text):
@@ -60,7 +60,7 @@ def backups_restore_the_model(life):
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
-    if code != 0 and not optional and not names_a_paused_new_disk(life, text) and not misses_only_pending_files(life, text):
+    if code != 0 and not optional and not names_a_paused_new_place(life, text) and not misses_only_pending_files(life, text):
         life.fail("complete recovery fails", text)
 
 

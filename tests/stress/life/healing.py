@@ -95,7 +95,8 @@ def heal(life):
     life.real.site.in_sync()
     checks.clients_see_the_model(life)
     life.has_damage = life.is_reconfigured = False
-    life.remedies = {words for words in life.remedies if "prune" in words and words[-1] not in life.model.backups}  # for its return
+    life.uncompared -= life.model.backups
+    life.remedies = {words for words in life.remedies if "backup" in words and words[-1] not in life.model.backups}  # for its return
     life.earlier.update(*(files.items() for files in life.recent))
     life.recent = [Files(life.model.files)]
 

@@ -18,6 +18,7 @@ class Life:
         self.earlier = set()  # each path with each content that it had before that
         self.paused = set()
         self.full = set()  # backups
+        self.uncompared = set()  # backups that may still have files which a recovery has given up
         self.uploads = {}  # the open uploads in parts, by path
         self.remedies = set()  # the words of each command that a fault justifies; see healing.py
         self.has_damage = False  # a stored file is damaged, and the server may not know

@@ -331,9 +331,12 @@ def has_missed_encryption(life, name):
 def finish_encryption(life):
     words = "key", "encrypt", *(["--force"] if life.has_done("replace_disk") else [])
     code, text = life.real.run(*words)
-    if code != 0:
-        assert life.has_promoted() and "knarr backup prune primary --yes" in text, life.real.transcript[-1]
-        prune(life, "primary")
+    if code != 0:  # a promotion leaves versions on the primary, and a recovery or a repair may set files aside
+        places = set(re.findall(r"knarr backup prune (\S+) --yes", text))
+        is_justified = life.has_had_loss() or life.has_done("damage") or (life.has_promoted() and places == {"primary"})
+        assert places and is_justified, life.real.transcript[-1]
+        for place in sorted(places):
+            prune(life, place)
         life.real.knarr(*words)
 
 
@@ -588,6 +591,13 @@ def prepare_loss(life, timing):
     life.uploads.clear()  # only the primary has their parts
 
 
+def erase(life, part):
+    """Only the catalog knows which backups the last recovery has read. If one of them was removed before its comparison, it
+    still has the files that the recovery gave up. Without the catalog, it must report them as lost when it returns."""
+    life.real.erase(part)
+    life.remedies.update(("backup", "accept", name) for name in life.uncompared - life.model.backups)
+
+
 def lose(life, part, timing, command, is_consistent=False, fenced=None):
     """Loses a part of the workspace, runs the command, and continues with the files that come back."""
     real = life.real
@@ -598,12 +608,14 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     is_lagging = bool(race) or any(files != life.model.files for files in life.recent)
     for name in sorted(real.detached):
         healing.attach(life, name)
-    real.erase(part)
+    erase(life, part)
     survivors = real.copies("primary") if part == "catalog" and real.has_images and "primary" in real.disks else ()
     code, text = command()
     if code != 0 and not is_lagging:
         life.fail("complete recovery fails", text)
     life.note_missing(text)
+    if is_lagging:
+        life.uncompared |= life.model.backups
     if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
         life.remedies.update(("backup", "accept", name) for name in life.model.backups)
     real.start()
@@ -663,7 +675,7 @@ def take_over(life, name, timing):
 def lose_catalog(life):
     heal(life)
     life.real.stop()
-    life.real.erase("catalog")
+    erase(life, "catalog")
     code, text = life.real.run("recover")
     if code != 0:
         life.fail("complete recovery fails", text)
@@ -678,7 +690,7 @@ def lose_in_outage(life, name, part):
     heal(life)
     real.stop()
     real.detach(name)
-    real.erase(part)
+    erase(life, part)
     life.uploads.clear()
     _, text = real.run("recover")
     real.start()
