@@ -77,23 +77,22 @@ def test_a_missed_quorum_is_reported_in_time_with_the_state_of_each_backup(site)
     site.steer("control", "change fail retry io")
 
     def write():
-        """The timeout is never early. Return the result if it came in time with two acks, which a busy machine may
-        miss."""
+        """The timeout is never early. Return the result if it came in time, and after all three backups had answered,
+        which a busy machine may miss."""
         began = time.monotonic()
         done = site.run("write", "viking://resources/a", "--content", "a", "--json")
         took = time.monotonic() - began
         assert done.returncode == 1
         assert took > 0.55, took
-        return took < 2 and json.loads(done.stdout)["acked"] == 2 and done
+        return took < 2 and json.loads(done.stdout)["acked"] == 2 and b"was told to fail" in done.stdout and done
 
-    done = until(write, "an answer in time, with both acknowledgements")
+    done = until(write, "an answer in time, with both acknowledgements and the error of the third backup")
     answer = json.loads(done.stdout)
     assert (answer["required"], answer["acked"]) == (3, 2)
     states = {copy["name"]: copy["state"] for copy in answer["backups"]}
     assert (states["b1"], states["b2"]) == ("acked", "acked")
     assert states["slow"] in ("pending", "failed"), states
     has(done.stderr.decode(), "primary", "2", "3", "slow")
-    has(json.dumps(answer), "was told to fail")
     # The primary has the change.
     assert site.knarr("read", "viking://resources/a") == "a"
     site.steer("control", "")
