@@ -370,15 +370,15 @@ bool claim_is_at_path(const struct backup *, struct backend *); /* false without
 /* Why the place denies us its marker or its manifest; or "". */
 const char *claim_refusal(const struct backup *);
 /*
- * Write the marker now, if the place was too full for it when the session began. Call this before
- * each segment. Otherwise:
+ * Write the marker if the next segment depends on it: if it would void the segment's recovery point,
+ * or if the place was too full for it when the session began. In the second case, without this:
  *
  *     1. The server restarts. The disk is full, so its marker does not get the new run.
  *     2. Some space is freed, and we write segments with the changes of that run.
  *     3. The primary dies. A recovery finds changes from a run that the marker does not list, takes
  *        them for those of another server, and refuses.
  */
-enum outcome claim_add_run(struct backup *, struct blocking, struct report *);
+enum outcome claim_prepare_segment(struct backup *, struct blocking, struct report *);
 uint64_t claim_due_ms(const struct backup *);
 void claim_want_read(struct backup *); /* read the marker again at once */
 fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */

@@ -357,13 +357,20 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
+/* Return true if the marker is written before each segment. The renewals then only read it. */
+static bool
+precedes_segments(const struct claim *self)
+{
+    return self->lacks_run || self->marker.demoted_seq == DEMOTED_UNKNOWN;
+}
+
 /* Return true if the marker needs a higher seq, or may lose its line `demoted`. */
 static bool
 has_news(const struct claim *self)
 {
     const bool ends_demotion = self->is_compared && self->marker.demoted_seq > 0;
 
-    return (self->highest > self->marker.seq || ends_demotion) && !self->lacks_run;
+    return (self->highest > self->marker.seq || ends_demotion) && !precedes_segments(self);
 }
 
 /*
@@ -408,6 +415,25 @@ is_our_marker(const struct marker *written, const struct marker *found)
         !is_of_other_server;
 }
 
+/*
+ * Return the seq for the marker's line `demoted`. An unknown one voids every recovery point, so the
+ * first new point must replace it. Otherwise:
+ *
+ *     1. The operator accepts a former primary. It reaches a recovery point, and reports that.
+ *     2. The primary dies before the line has gone, which a single failed path can delay for good.
+ *     3. The recovery takes the point for one from before the place was the primary.
+ */
+static uint64_t
+demoted_seq(const struct backup *self)
+{
+    const uint64_t seq = self->claim->marker.demoted_seq;
+
+    if (self->claim->is_compared)
+        return 0;
+    return seq == DEMOTED_UNKNOWN && self->point.is_reached ? self->manifest.head.recovery_seq + 1
+                                                            : seq;
+}
+
 static enum outcome
 write_marker(struct backup *backup, struct blocking place, struct report *report)
 {
@@ -422,8 +448,7 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
 
     if (self->highest > marker.seq)
         marker.seq = self->highest;
-    if (self->is_compared)
-        marker.demoted_seq = 0;
+    marker.demoted_seq = demoted_seq(backup);
     put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
     outcome = blocking_change(place, &put, text, report);
@@ -436,9 +461,9 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
 }
 
 enum outcome
-claim_add_run(struct backup *self, struct blocking place, struct report *report)
+claim_prepare_segment(struct backup *self, struct blocking place, struct report *report)
 {
-    return self->claim->lacks_run ? write_marker(self, place, report) : DONE;
+    return precedes_segments(self->claim) ? write_marker(self, place, report) : DONE;
 }
 
 /* Read the marker, and renew the fence. Another server's marker ends the session. */

@@ -249,7 +249,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     point_advance(self);
     jobs_announce(self);
     record_point(self);
-    outcome = claim_add_run(self, backup_place(self, fiber), report);
+    outcome = claim_prepare_segment(self, backup_place(self, fiber), report);
     if (outcome == DONE)
         outcome = manifest_write(&self->manifest, backup_place(self, fiber),
             has_logged_changes(self) ? self->intake : NULL, ++self->number, report);

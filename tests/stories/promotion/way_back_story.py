@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import signal
 
 from support import backup, content_of, encryption, has, until
 from support.former_primary import (AS_PRIMARY, AT_LAST, has_honest_history, is_clean, outdate_manifest, overtake,
@@ -129,6 +130,25 @@ def test_a_compared_former_primary_keeps_its_history_through_a_lost_catalog(site
     site.start()
     is_clean(site)
     assert site.knarr("cat", "a", "--at", before) == "second"
+
+
+def test_the_first_recovery_point_of_an_accepted_former_primary_counts_at_once(site):
+    site.configure([keeping(site)])
+    site.start()
+    site.write("a", "first", "--wait")
+    promote_and_stop(site, "new")
+    with away(site, "data/viking"):
+        site.start()
+        assert site.stop() == 0
+    site.knarr("backup", "accept", "former-primary")
+    site.start()
+    site.knarr("wait")
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("new"))
+    shutil.rmtree(site.path("data/.knarr"))
+    has(site.knarr("recover", "--consistent"), "a recovery point")
+    site.start()
+    assert site.knarr("cat", "a") == "first"
 
 
 def test_a_redirected_file_that_was_not_released_yet_leaves_the_former_primary(site):
