@@ -278,12 +278,12 @@ assess_progress(const struct health_facts *facts, const struct backup_facts *bac
     }
 }
 
-/* Add only the worst failure. A stalled backup without pending changes has findings instead. */
+/* Add only the worst failure. A stalled backup without a lag has findings instead. */
 static void
 assess_failures(const struct backup_facts *backup, struct health *health)
 {
     const bool is_down = backup->state == STATE_DOWN;
-    const bool is_stuck = backup->state == STATE_STALLED && backup->pending > 0;
+    const bool is_stuck = backup->state == STATE_STALLED && backup->lag_ms > 0;
 
     if (backup->is_promoted)
         add(health, HEALTH_SERVER_REPLACED, backup->name, NULL,

@@ -54,9 +54,13 @@ absent_state(struct journal *self, unsigned b, struct report *reason)
 static enum backup_state
 open_state(struct journal *self, unsigned b, const struct backlog *backlog)
 {
+    const bool have_all_failed = backlog->faults > 0 && backlog->rows == feed_of(self, b)->failed;
+    const bool lacks_only_point = !backlog->oldest[0] &&
+        catalog_finding_at(self->catalog, self->ids[b], "/") == FINDING_NO_RECOVERY_POINT;
+
     if (feed_is_idle(self, b))
         return findings_have_wrong_copy(self, b) ? STATE_STALLED : STATE_IDLE;
-    if (backlog->faults > 0 && backlog->rows == feed_of(self, b)->failed)
+    if (have_all_failed || lacks_only_point)
         return STATE_STALLED;
     if (feed_is_filling(self, b) || leader_lacks(self, b))
         return STATE_FILLING;

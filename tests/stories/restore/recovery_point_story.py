@@ -136,6 +136,19 @@ def test_a_full_backup_gives_its_recovery_point_up(site):
         assert "no space" not in site.knarr("status")
 
 
+def test_a_backup_without_space_for_its_first_point_is_stalled(site):
+    """The disk fills up just after the file has arrived, so no change is pending."""
+    site.configure([])
+    site.start()
+    put(site, "a", b"1")
+    assert site.stop() == 0
+    site.configure()
+    site.server_environment["KNARR_FAULT"] = "call=write path=/.knarr-manifest after=point:ack do=ENOSPC"
+    site.start()
+    until(lambda: b"no space for a recovery point" in site.run("status").stdout, "the status names the problem")
+    until(lambda: site.status()["state"] == "stalled", "the backup no longer claims to be syncing", 20)
+
+
 def test_a_backup_that_has_space_again_keeps_its_recovery_point(site):
     with Mounted(site, "small", 12 * MIB):
         site.configure([backup("b1", site.path("small/b1"))])
