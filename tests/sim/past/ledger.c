@@ -17,6 +17,7 @@ struct noted_version {
     struct noted_version *next;
     const char *path;
     uint64_t seq, arrival, end_ns;
+    uint64_t last_end_ns; /* as in the last segment, which may be later than `end_ns` */
     bool is_stored;
 };
 
@@ -89,6 +90,8 @@ note_item(struct ledger *self, const struct item *item)
     if (row->kind >= REMOVE)
         return;
     version = version_of(self, item_origin(item), row->seq, row->arrival);
+    if (item_is_prior(item))
+        version->last_end_ns = row->end_use_ns;
     /* A full backup may lose an end, and note it again with another clock. The earlier one counts. */
     if (item_is_prior(item) &&
         (version->end_ns == 0 || row->end_use_ns < version->end_ns ||
@@ -208,14 +211,21 @@ term_of_point(const struct noted_point *point, uint64_t term_ns)
     return point->begin_ns / HOUR_NS < point->end_ns / HOUR_NS ? MIN(2 * DAY_NS, term_ns) : 0;
 }
 
+/* A full backup may have ranked the versions before it lost their ends, or afterwards. */
+static bool
+end_on_same_day(const struct noted_version *one, const struct noted_version *other)
+{
+    return one->end_ns / DAY_NS == other->end_ns / DAY_NS ||
+        one->last_end_ns / DAY_NS == other->last_end_ns / DAY_NS;
+}
+
 static uint64_t
 term_of_version(unsigned backup, const struct noted_version *version, uint64_t term_ns)
 {
     unsigned earlier = 0, later = 0;
 
     for (const struct noted_version *other = ledgers[backup].versions; other; other = other->next)
-        if (other->end_ns / DAY_NS == version->end_ns / DAY_NS &&
-            strcmp(other->path, version->path) == 0) {
+        if (end_on_same_day(other, version) && strcmp(other->path, version->path) == 0) {
             earlier += other->arrival < version->arrival;
             later += other->arrival > version->arrival;
         }
