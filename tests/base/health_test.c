@@ -39,6 +39,7 @@ static const struct {
     { "backup_down", 0, { .state = STATE_DOWN, .lag_ms = DAY_MS, .stuck = 1 } },
     { "server_replaced", 0, { .state = STATE_DOWN, .is_promoted = true } },
     { "copies_failing", 0, { .state = STATE_STALLED, .pending = 1, .lag_ms = 1 } },
+    { "", 0, { .state = STATE_STALLED, .pending = 1 } },
     { "copies_failing", 0, { .state = STATE_SYNCING, .stuck = 1 } },
     { "copies_failing backup_paused", 0, { .state = STATE_PAUSED, .stuck = 1 } },
     { "backup_filling", 0, { .state = STATE_FILLING, .lag_ms = DAY_MS } },
