@@ -90,16 +90,15 @@ note_item(struct ledger *self, const struct item *item)
     if (row->kind >= REMOVE)
         return;
     version = version_of(self, item_origin(item), row->seq, row->arrival);
-    if (item_is_prior(item))
-        version->last_end_ns = row->end_use_ns;
+    if (!item_is_prior(item)) {
+        version->is_stored |= row->state == ITEM_APPLIED && row->kind == PUT && !row->excluded;
+        return;
+    }
+    version->last_end_ns = row->end_use_ns;
     /* A full backup may lose an end, and note it again with another clock. The earlier one counts. */
-    if (item_is_prior(item) &&
-        (version->end_ns == 0 || row->end_use_ns < version->end_ns ||
-            !(world->filled >> (self - ledgers) & 1)))
+    if (version->end_ns == 0 || row->end_use_ns < version->end_ns ||
+        !(world->filled >> (self - ledgers) & 1))
         version->end_ns = row->end_use_ns;
-    else if (!item_is_prior(item) && row->state == ITEM_APPLIED && row->kind == PUT &&
-        !row->excluded)
-        version->is_stored = true;
 }
 
 /* A head counts as durable when the next segment follows. */
