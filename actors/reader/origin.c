@@ -160,8 +160,9 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     const uint64_t renewed_ms = job->all->opening_until_ms;
     uint64_t backups[BACKUPS_MAX + 1];
     const size_t count = order_backups(job, m->holders, backups);
-    enum outcome outcome =
-        report_set(why, RETRY, CAUSE_NETWORK, "no backup is known to keep the content");
+    enum outcome outcome = report_set(why, RETRY, CAUSE_NETWORK,
+        "it is redirected, and no backup has confirmed its copy yet. Run `knarr wait`, and try "
+        "again");
 
     if (m->absent.length > 0)
         report_set(why, RETRY, CAUSE_NETWORK,

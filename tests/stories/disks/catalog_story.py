@@ -432,6 +432,7 @@ def test_a_file_that_a_map_of_openviking_outdates_is_set_aside(site):
     create(at(site, "b1", "a.pdf"), b"newer")
     site.configure(agfs=pdf_to("b1"))
     site.start()
+    site.in_sync()
     assert (read(site, "a.pdf"), set_aside(site, "primary")) == (b"newer", [b"older"])
 
 

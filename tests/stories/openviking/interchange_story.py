@@ -184,8 +184,8 @@ def test_redirected_files_are_found_although_openviking_ignored_params(site):
     site.write_conf(json.dumps({**json.loads(content_of(site.conf)),
                                 "encryption": {"enabled": True, "local": {"key_file": site.path("master.key")}}}))
     site.start()
-    assert site.knarr("read", ROOT + "a.zip") == "the only copy"
     site.in_sync()
+    assert site.knarr("read", ROOT + "a.zip") == "the only copy"
     assert content_of(site.path("b1/default/resources/a.zip")) == b"the only copy"
     assert b"only copy" not in content_of(in_primary(site, "default/resources/a.zip"))
 
@@ -208,6 +208,7 @@ def test_a_redirect_without_content_is_reported(site):
     has(site.refused("openviking", "export"), "has not found the content of every redirected file", ".knarr-lost.redirect.json")
     put(site.path("b1/default/resources/late.zip"), "late")
     site.start()
+    site.in_sync()
     assert site.knarr("read", ROOT + "late.zip") == "late"
     os.remove(in_primary(site, "default/resources/.knarr-lost.redirect.json"))
     restart(site)
@@ -215,6 +216,18 @@ def test_a_redirect_without_content_is_reported(site):
     assert [site.knarr("read", ROOT + name) for name in ("here.zip", "late.zip")] == ["here", "late"]
     site.in_sync()
     site.knarr("doctor", name="knarrd")
+
+
+def test_a_read_before_the_target_has_confirmed_its_copy_says_to_wait(site):
+    """The import of many files takes minutes, and they must not seem lost meanwhile."""
+    put(site.path("b1/default/resources/a.zip"), "the only copy")
+    put_map(site, "a.zip")
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "change fail retry io"))], agfs=ZIP, knarr=QUICK)
+    site.start()
+    has(site.refused("read", ROOT + "a.zip"), "UNAVAILABLE", "knarr wait")
+    site.steer("control", "")
+    site.in_sync()
+    assert site.knarr("read", ROOT + "a.zip") == "the only copy"
 
 
 def test_an_error_in_a_listing_does_not_complete_the_import(site):
@@ -229,6 +242,7 @@ def test_an_error_in_a_listing_does_not_complete_the_import(site):
     has(site.log_tail(), "cannot list /default/resources on the primary")
     site.server_environment = {}
     site.start()
+    site.in_sync()
     assert site.knarr("read", ROOT + "far.zip") == "far"
 
 
@@ -240,6 +254,7 @@ def test_a_target_that_is_not_configured_is_reported(site):
     has(site.logged(), 'redirect_lost path="/default/resources/a.zip"', "b2")
     site.configure([backup("b1", site.path("b1")), backup("b2", site.path("b2"))], knarr=QUICK)
     restart(site)
+    site.in_sync()
     assert site.knarr("read", ROOT + "a.zip") == "the only copy"
     assert not os.path.exists(in_primary(site, "default/resources/.knarr-lost.redirect.json"))
 

@@ -83,8 +83,8 @@ class Journey:
 
     def knarr_imports(self):
         self.site.start()
-        self.knarr_reads_all()
         self.site.in_sync()
+        self.knarr_reads_all()
         self.site.knarr("verify")
 
     def prune_old_tasks(self):
