@@ -184,8 +184,8 @@ def test_redirected_files_are_found_although_openviking_ignored_params(site):
     site.write_conf(json.dumps({**json.loads(content_of(site.conf)),
                                 "encryption": {"enabled": True, "local": {"key_file": site.path("master.key")}}}))
     site.start()
-    site.in_sync()
     assert site.knarr("read", ROOT + "a.zip") == "the only copy"
+    site.in_sync()
     assert content_of(site.path("b1/default/resources/a.zip")) == b"the only copy"
     assert b"only copy" not in content_of(in_primary(site, "default/resources/a.zip"))
 
