@@ -615,6 +615,8 @@ void expiry_finish_zero_term(struct backup *); /* before the head gets a longer 
 void expiry_finish_series(struct backup *);    /* before the head gets a new series */
 void expiry_note_vanished(struct backup *);    /* a recorded copy may be a prior without an item */
 void expiry_note_prior(struct backup *, uint64_t until);
+/* Call this before you forget a prior, so that an encrypted backup erases its plain hash. */
+void expiry_note_removal(struct backup *, const struct item *prior);
 bool expiry_is_running(const struct backup *);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
 

@@ -189,6 +189,14 @@ item_is_prior(const struct item *self)
     return self->row.end_use_ns > 0;
 }
 
+bool
+item_has_plain_hash(const struct item *self)
+{
+    if (self->copy.exists)
+        return copy_is_plain(&self->copy);
+    return self->row.hash.length > 0 && self->row.mac == 0 && item_is_prior(self);
+}
+
 struct view
 item_origin(const struct item *self)
 {

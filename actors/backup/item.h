@@ -70,6 +70,8 @@ bool row_holds_in_place(const struct message_item *);
 
 /* True for an old row, a kept point, and content that stays only for such items. */
 bool item_is_prior(const struct item *);
+/* True for a plain copy, and for an old row with a hash from a server without encryption. */
+bool item_has_plain_hash(const struct item *);
 /* The path of the row for clients. A prior row has another path in the manifest. */
 struct view item_origin(const struct item *);
 /* False for an item that only describes a file, such as a row of an earlier series. */

@@ -169,7 +169,7 @@ index_replay(struct manifest *self, struct view items)
         /* A saved index may still say that this removed row needs its content. */
         if (item_is_prior(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
             catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
-        self->had_plain |= copy_is_plain(&old.copy) && !copy_is_plain(&merged.copy);
+        self->had_plain |= item_has_plain_hash(&old) && !item_has_plain_hash(&merged);
         packed.length = 0;
         item_pack(&merged, &packed);
         index_put(self, &merged, bytes_view(&packed), DUE_AT_ONCE_MS);

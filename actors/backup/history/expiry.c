@@ -38,6 +38,13 @@ expiry_note_prior(struct backup *self, uint64_t until)
     self->expiry.is_due |= self->point.lacks_room || point_has_passed(self, until);
 }
 
+void
+expiry_note_removal(struct backup *self, const struct item *prior)
+{
+    self->manifest.will_have_secrets |=
+        is_encrypting(&self->args.backend.encrypted) && item_has_plain_hash(prior);
+}
+
 static struct retention
 retention_of(struct backup *self)
 {
@@ -297,6 +304,7 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
         head->point_arrival = 0;
     if (thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns)
         head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
+    expiry_note_removal(self, old);
     manifest_forget(&self->manifest, old->path);
     catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
 }
@@ -398,8 +406,7 @@ expiry_free_content(struct job *job, const struct item *prior)
         return false;
     if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
         point_give_up(self);
-    self->manifest.will_have_secrets |=
-        is_encrypting(&self->args.backend.encrypted) && copy_is_plain(&prior->copy);
+    expiry_note_removal(self, prior);
     job_hold_source(job, prior->path);
     outcome = remove_content(job, prior, disposal);
     is_removed = outcome == DONE && job_await_index(job);
@@ -572,6 +579,7 @@ expiry_finish_zero_term(struct backup *self)
             head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
             catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash),
                 old->row.chain);
+            expiry_note_removal(self, old);
             old->row =
                 (struct message_item){ old->row.path, .kind = NO_ROW, .state = ITEM_APPLIED };
             manifest_put_now(&self->manifest, old, 0);

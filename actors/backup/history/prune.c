@@ -123,8 +123,10 @@ forget_before(struct job *job, const char *directory, const struct history_point
             const bool has_ended = row->end_arrival > 0 && row->end_arrival <= first->arrival &&
                 prune_covers(&job->backup->prune.running->scope, row);
 
-            if (row->kind == NO_ROW ? row->arrival < first->arrival : has_ended)
+            if (row->kind == NO_ROW ? row->arrival < first->arrival : has_ended) {
+                expiry_note_removal(job->backup, &pages.item);
                 manifest_forget(manifest, pages.item.path);
+            }
         }
         fiber_pause(job->fiber);
     }

@@ -182,6 +182,25 @@ def test_after_encryption_a_backups_manifest_and_index_show_no_plain_hash(site):
     assert files_with_hashes(site, contents) == []
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("keep_days", [0] if AT_WORKERS else [0, 30])
+def test_the_plain_hash_of_a_version_without_content_goes_with_its_row(site, keep_days):
+    """The backup never had this file, so no plain copy tells it to rewrite the manifest."""
+    item = backup("b1", site.path("b1"), keep_days=keep_days, excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])
+    site.configure([item])
+    site.start()
+    site.write(ROOT + "a.tmp", "secret")
+    site.in_sync()
+    assert site.stop() == 0
+    has(" ".join(files_with_hashes(site, [b"secret"])), ".knarr-manifest")
+    encryption.begin(site, item, knarr={"legacy_plaintext": "allow"})
+    site.knarr("config", "apply", "--wait")
+    site.in_sync()
+    if keep_days > 0:
+        site.knarr("backup", "prune", "b1", "--versions-before", "0s", "--yes")
+    until(lambda: not files_with_hashes(site, [b"secret"]), "the hash goes")
+
+
 def test_existing_files_get_rows_and_hashes_and_can_be_repaired(site):
     for name in "read", "repaired":
         create(at(site, PRIMARY, name), b"pay 100")
