@@ -198,6 +198,8 @@ def test_the_plain_hash_of_a_version_without_content_goes_with_its_row(site, kee
     site.in_sync()
     if keep_days > 0:
         site.knarr("backup", "prune", "b1", "--versions-before", "0s", "--yes")
+    else:
+        site.write(ROOT + "b.tmp", "an idle backup lets nothing expire")
     until(lambda: not files_with_hashes(site, [b"secret"]), "the hash goes")
 
 
