@@ -6,4 +6,4 @@
 #     fresh_seeds.sh knarr-sim COUNT [BATCH]
 set -eu
 
-exec nice "$1" --scenario all --seeds "$2" --from "$((${KNARR_SEED:-$(date +%s)} * 1000000 + $2 * ${3:-0}))"
+exec "$1" --scenario all --seeds "$2" --from "$((${KNARR_SEED:-$(date +%s)} * 1000000 + $2 * ${3:-0}))"
