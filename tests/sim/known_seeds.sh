@@ -4,5 +4,5 @@
 #     known_seeds.sh knarr-sim 0|1
 set -eu
 
-half=$(awk -v half="$2" '/^[0-9]/ && count++ % 2 == half' "$(dirname "$0")/seeds.txt")
-printf '%s\n' "$half" | "$1" --file /dev/stdin
+seeds=$(awk -v half="$2" '/^[0-9]/ && count++ % 2 == half' "$(dirname "$0")/seeds.txt")
+printf '%s\n' "$seeds" | "$1" --file /dev/stdin
