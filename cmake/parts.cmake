@@ -9,9 +9,11 @@ list(TRANSFORM test_parts STRIP)
 set(early_tests "^form/(install|clang_format)$|/(group|local_states|session|staging)_test$|/local_disks_test_")
 
 # Gives the test its labels (KIND, "quick" or "long", "part:PART") and its timeout.  A build with
-# sanitizers has a part of its own for all tests, and ASan has a second one for its simulations.
+# sanitizers has a part of its own for all tests, and ASan has two more for its simulations.
 function(test_in_part test kind part)
-  if(KNARR_TEST_PART STREQUAL "asan" AND kind STREQUAL "sim")
+  if(test MATCHES "^asan/sim/known_seeds")
+    set(part asan_seeds)
+  elseif(test MATCHES "^asan/sim/")
     set(part asan_sim)
   elseif(KNARR_TEST_PART)
     set(part ${KNARR_TEST_PART})
