@@ -2,12 +2,11 @@
  * catalog_test - rows, backups, positions and failed paths.
  */
 
-#include "base/clock.h"
 #include "base/names/path.h"
 #include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
-#include <inttypes.h>
+#include <unistd.h>
 
 static char gathered[4096];
 
@@ -217,43 +216,41 @@ retired_backups_are_listed_too(void)
     end_catalog();
 }
 
-/* The cost of a row in the fastest batch, in ns. A busy machine slows some batches down. */
-static uint64_t
+static unsigned syncs;
+
+/* SQLite calls this function instead of the one in the C library. */
+int
+fdatasync(int fd)
+{
+    syncs++;
+    return fsync(fd);
+}
+
+static void
 put_rows(unsigned count, uint64_t first_seq)
 {
-    enum { BATCH = 100 };
-    uint64_t start = clock_ns(), best = UINT64_MAX;
     char path[64];
 
     for (unsigned i = 0; i < count; i++) {
         snprintf(path, sizeof path, "/default/resources/%08x.txt", i * 2654435761u);
         put_failed(1, path, first_seq + i, 1024);
-        if (i % BATCH < BATCH - 1)
-            continue;
-        best = clock_ns() - start < best ? clock_ns() - start : best;
-        start = clock_ns();
     }
-    return best / BATCH;
 }
 
 static void
-a_hundred_thousand_rows_are_put_quickly(void)
+a_hundred_thousand_rows_share_a_few_syncs(void)
 {
     enum { ROWS = 100000 };
-    uint64_t put_ns, again_ns, start, opened_ns;
 
     begin_catalog();
-    put_ns = put_rows(ROWS, 1);
-    check(catalog_checkpoint(catalog, ROWS, &catalog_report) == DONE);
-    again_ns = put_rows(ROWS, ROWS + 1);
-    check(catalog_checkpoint(catalog, ROWS, &catalog_report) == DONE);
-    start = clock_ns();
+    for (unsigned round = 0; round < 2; round++) { /* the second round replaces every row */
+        syncs = 0;
+        put_rows(ROWS, round * ROWS + 1);
+        check(catalog_checkpoint(catalog, ROWS, &catalog_report) == DONE);
+        check(syncs > 0 && syncs < 10);
+    }
     reopen_catalog();
-    opened_ns = clock_ns() - start;
     check(count_failed(1) == ROWS);
-    printf("# put %" PRIu64 " ns, again %" PRIu64 " ns, close and open %" PRIu64 " us\n", put_ns,
-        again_ns, opened_ns / 1000);
-    check(put_ns < 50000); /* an fsync per row would take far longer */
     end_catalog();
 }
 
@@ -367,7 +364,7 @@ static const struct test tests[] = {
         a_backup_keeps_its_id_and_no_other_ever_gets_it },
     { "a backup may take a free name only", a_backup_may_take_a_free_name_only },
     { "retired backups are listed too", retired_backups_are_listed_too },
-    { "a hundred thousand rows are put quickly", a_hundred_thousand_rows_are_put_quickly },
+    { "a hundred thousand rows share a few syncs", a_hundred_thousand_rows_share_a_few_syncs },
 };
 
 TEST_MAIN(tests)
