@@ -10,10 +10,17 @@
 #include <unistd.h>
 
 #define FILE_URI "viking://resources/a.txt"
+#define COPY_URI "viking://resources/copy.txt"
 
 enum { PIECE_BYTES = 1 << 20 /* chunk_bytes */, WRITE_ID = 1 };
 
 static char bytes[PIECE_BYTES];
+
+static void
+ping(void *client)
+{
+    check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
+}
 
 /* Send the first piece. The server looks up the file's mode and begins the stage. */
 static void
@@ -27,7 +34,7 @@ begin_write(void *client, uint64_t mode)
                 .mode = mode,
                 .acks = UINT64_MAX } },
         bytes, PIECE_BYTES);
-    check(client_asks(client, (struct message){ .tag = PING, .ping = { 9 } })->outcome == DONE);
+    ping(client);
 }
 
 static const struct message_answer *
@@ -49,18 +56,25 @@ set_mode(void *client, uint64_t mode)
               ->outcome == DONE);
 }
 
-static bool
-has_mode(void *client, uint64_t mode)
+static struct message_entry
+stat_file(void *client)
 {
     struct message entry;
     struct view page;
 
     client_send(client,
-        (struct message){ .tag = STAT, .stat = { .id = 3, .uri = view_of(FILE_URI) } });
+        (struct message){ .tag = STAT,
+            .stat = { .id = 3, .uri = view_of(FILE_URI), .detailed = true } });
     check(client_receive(client)->tag == PAGE);
     page = client_body();
     check(message_next(&page, &entry) && entry.tag == ENTRY);
-    return entry.entry.mode == mode;
+    return entry.entry;
+}
+
+static bool
+has_mode(void *client, uint64_t mode)
+{
+    return stat_file(client).mode == mode;
 }
 
 static void
@@ -90,11 +104,17 @@ an_upload_does_not_undo_a_concurrent_chmod(void)
 
 static atomic_bool may_hang, hangs;
 
-static int
-hanging_datasync(int fd)
+static void
+hang(void)
 {
     for (hangs = may_hang; may_hang;)
         usleep(1000);
+}
+
+static int
+hanging_datasync(int fd)
+{
+    hang();
     return disk_real.datasync(fd);
 }
 
@@ -111,6 +131,7 @@ a_hanging_sync_blocks_no_other_client(void)
     client = client_greeted();
     other = client_greeted();
     client_writes(client, FILE_URI, "old");
+    hangs = false;
     may_hang = true;
     client_send_with(client,
         (struct message){ .tag = WRITE,
@@ -125,7 +146,61 @@ a_hanging_sync_blocks_no_other_client(void)
     disk = &disk_real;
 }
 
+static ssize_t
+hanging_pwrite(int fd, const void *from, size_t length, off_t offset)
+{
+    hang();
+    return disk_real.pwrite(fd, from, length, offset);
+}
+
+static void
+begin_hanging_copy(void *client)
+{
+    struct bytes parts = { NULL, 0, 0 };
+
+    message_append(&(struct message){ PART, .part = { .version = stat_file(client).version } },
+        &parts);
+    hangs = false;
+    may_hang = true;
+    client_send_with(client,
+        (struct message){ .tag = ASSEMBLE,
+            .assemble = { .id = WRITE_ID,
+                .uri = view_of(COPY_URI),
+                .from = view_of(FILE_URI),
+                .acks = UINT64_MAX } },
+        parts.at, parts.length);
+    bytes_free(&parts);
+    while (!hangs)
+        check(client_gets_nothing(client, 1));
+}
+
+/* The copy is ready long before the router would probe the silent client. */
+static void
+a_copy_is_dropped_if_its_client_has_gone(void)
+{
+    struct disk hanging = disk_real;
+    void *other;
+
+    hanging.pwrite = hanging_pwrite;
+    hanging.clone = NULL; /* so that the copy is written on XFS and btrfs, too */
+    disk = &hanging;
+    server_begin("");
+    other = client_greeted();
+    client_writes(other, FILE_URI, "source");
+    client_writes(other, COPY_URI, "kept");
+    client_visits(begin_hanging_copy);
+    /* ZeroMQ may read the first ping before it sees the closed connection, but not the second. */
+    ping(other);
+    ping(other);
+    may_hang = false;
+    check(server_leaves_no_stage());
+    check(client_reads(other, COPY_URI, "kept"));
+    server_end();
+    disk = &disk_real;
+}
+
 static const struct test tests[] = {
+    { "a copy is dropped if its client has gone", a_copy_is_dropped_if_its_client_has_gone },
     { "a hanging sync blocks no other client", a_hanging_sync_blocks_no_other_client },
     { "an upload does not undo a concurrent chmod", an_upload_does_not_undo_a_concurrent_chmod },
 };

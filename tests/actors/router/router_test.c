@@ -143,7 +143,7 @@ disconnected_clients_are_evicted_first(void)
     server_begin("\"clients_max\": 16");
     idle = client_greeted();
     for (int i = 0; i < 3 * CLIENTS_MAX; i++)
-        client_greet_and_close();
+        client_visits(NULL);
     client_send(idle, ping(1));
     check(client_answer(idle)->outcome == DONE);
     server_end();

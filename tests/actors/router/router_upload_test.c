@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdint.h>
 #include <unistd.h>
 
@@ -57,23 +56,6 @@ ends_with(void *client, enum cause cause)
     if (answer->cause != cause)
         fprintf(stderr, "%s: %.*s\n", cause_name(answer->cause), VIEW(answer->reason));
     return answer->cause == cause;
-}
-
-/* Wait until no stage and no temporary file is left. False after a minute. */
-static bool
-nothing_is_left(void)
-{
-    char command[256];
-
-    snprintf(command, sizeof command,
-        "test -z \"$(find %s/viking/.knarr-stage -type f; find %s/viking -name '.knarr~*')\"",
-        server_place, server_place);
-    for (int i = 0; i < 3000; i++) {
-        if (system(command) == 0)
-            return true;
-        poll(NULL, 0, 20);
-    }
-    return false;
 }
 
 static void
@@ -147,7 +129,7 @@ data_with_a_wrong_offset_or_length_is_refused(void)
         if (!ends_with(client, rows[row].cause))
             fprintf(stderr, "%s\n", rows[row].why), exit(1);
     }
-    check(nothing_is_left());
+    check(server_leaves_no_stage());
     check(client_reads(client, FILE_URI, "old"));
     server_end();
 }
@@ -343,7 +325,7 @@ a_cancelled_upload_leaves_nothing(void)
         client_send_with(client, data(2 * PIECE_BYTES, true), bytes, PIECE_BYTES);
         client_send(client, (struct message){ .tag = PING, .ping = { 3 } });
         check(next_answer(client)->id == 3);
-        check(nothing_is_left());
+        check(server_leaves_no_stage());
         if (how != 2)
             check(client_reads(client, FILE_URI, "old"));
     }
@@ -380,7 +362,7 @@ a_refusal_after_staging_removes_the_stage(void)
             client_writes(other, FILE_URI, "other");
         client_send_with(client, data(PIECE_BYTES, true), bytes, PIECE_BYTES);
         check(ends_with(client, rows[i].cause));
-        check(nothing_is_left());
+        check(server_leaves_no_stage());
         server_end();
     }
 }

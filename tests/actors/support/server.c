@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "tests/check.h"
 
+#include <poll.h>
 #include <zmq.h>
 
 enum { TIMEOUT_MS = 60000, CLIENTS_MAX = 64 };
@@ -161,6 +162,22 @@ server_end(void)
 
 /* ---- clients ------------------------------------------------------------------------------- */
 
+bool
+server_leaves_no_stage(void)
+{
+    char command[256];
+
+    snprintf(command, sizeof command,
+        "test -z \"$(find %s/viking/.knarr-stage -type f; find %s/viking -name '.knarr~*')\"",
+        server_place, server_place);
+    for (int i = 0; i < 3000; i++) {
+        if (system(command) == 0)
+            return true;
+        poll(NULL, 0, 20);
+    }
+    return false;
+}
+
 void *
 client_connect(void)
 {
@@ -190,13 +207,15 @@ client_greeted(void)
  * waits for them.
  */
 void
-client_greet_and_close(void)
+client_visits(void (*work)(void *client))
 {
-    void *shared = context;
+    void *shared = context, *client;
 
     context = zmq_ctx_new();
     check(context);
-    client_greeted();
+    client = client_greeted();
+    if (work)
+        work(client);
     envelope_close(&received);
     zmq_close(clients[--client_count]);
     zmq_ctx_term(context);

@@ -25,6 +25,9 @@ void server_begin_restart(void);         /* the same, for a restart */
 void server_stop_journal(void);          /* so that no change is applied any more */
 void server_end(void);                   /* also closes the clients */
 
+/* Wait until no stage and no temporary file is left. False after a minute. */
+bool server_leaves_no_stage(void);
+
 /* Connect a DEALER, which server_end() closes. */
 void *client_connect(void);
 /* Connect a client, send GREET, and receive the WELCOME. */
@@ -35,8 +38,8 @@ void client_send_with(void *client, struct message, const void *bytes, size_t le
 /* Send `count` frames unchanged. A NULL frame is empty. */
 void client_send_raw(void *client, const struct view *frames, size_t count);
 
-/* A client greets and ends. Its connection is closed when the call returns. */
-void client_greet_and_close(void);
+/* A client greets, does `work` unless that is NULL, and has disconnected when the call returns. */
+void client_visits(void (*work)(void *client));
 
 /* Return the next message, which must arrive. Valid until the next call. */
 const struct message *client_receive(void *client);
