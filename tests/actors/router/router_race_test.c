@@ -107,8 +107,10 @@ static atomic_bool may_hang, hangs;
 static void
 hang(void)
 {
-    for (hangs = may_hang; may_hang;)
+    while (may_hang) {
+        hangs = true;
         usleep(1000);
+    }
 }
 
 static int

@@ -160,8 +160,6 @@ server_end(void)
     run("rm -rf '%s'");
 }
 
-/* ---- clients ------------------------------------------------------------------------------- */
-
 bool
 server_leaves_no_stage(void)
 {
@@ -177,6 +175,8 @@ server_leaves_no_stage(void)
     }
     return false;
 }
+
+/* ---- clients ------------------------------------------------------------------------------- */
 
 void *
 client_connect(void)
