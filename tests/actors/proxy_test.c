@@ -48,8 +48,10 @@ answer(struct message_accessed m, struct view bytes)
             &(struct message){ .tag = ACCESSED, .accessed = m }, &body));
     }
     envelope_close(&request);
-    while (jobs.running)
+    while (jobs.running) {
+        check(!(zsock_events(hub) & ZMQ_POLLIN)); /* nobody would answer another request */
         pool_serve(pool);
+    }
     return result;
 }
 
