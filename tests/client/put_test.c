@@ -297,7 +297,7 @@ an_overlong_uri_is_refused_and_the_connection_stays_usable(void)
 static void
 forget_once(struct fake *fake, const struct message *message, struct view body)
 {
-    if (fake->received == 1)
+    if (fake->received == 2)
         fake_answer(fake, message->write.id, REFUSED, CAUSE_INVALID_OPERATION, not_greeted);
     else
         fake_answer(fake, message->write.id, view_is(body, "a") ? DONE : REFUSED, CAUSE_NONE, "");

@@ -209,7 +209,7 @@ evict_once(struct fake *fake, const struct message *message, struct view body)
     const uint64_t id = message->delete.id;
 
     (void) body;
-    if (fake->received == 0)
+    if (fake->received == 1)
         fake_answer(fake, id, REFUSED, CAUSE_INVALID_OPERATION, "GREET must come first");
     else
         fake_answer(fake, id, DONE, CAUSE_NONE, "");

@@ -93,8 +93,8 @@ on_message(struct fake *self, struct envelope *envelope)
         if (self->handles_pings)
             self->handle(self, message, body);
     } else if (self->handle) {
+        self->received++; /* first, because the test may look as soon as it has the answer */
         self->handle(self, message, body);
-        self->received++;
     }
 }
 
