@@ -3,10 +3,22 @@
 import os
 import subprocess
 
+import pytest
+
 from services import free_ports
-from support import Site, has
+from support import MIB, Site, has
 from support.gateway import ask, serve
 from support.s3_api import ALL, after, configure
+
+
+@pytest.fixture(autouse=True)
+def heap_in_one_piece(monkeypatch):
+    """Let malloc ask for the whole heap at its first call.
+
+    Unlike Linux, qemu-user starts the heap just below other mappings, so brk() may fail at first and succeed later. A static
+    program for arm64 then has an unaligned heap, and glibc aborts in sysmalloc().
+    """
+    monkeypatch.setenv("MALLOC_TOP_PAD_", str(256 * MIB))
 
 
 def test_the_programs_load_no_library(site):
