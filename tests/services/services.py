@@ -173,9 +173,11 @@ class Ceph(Service):
         self.gateway = ["--%s=%s" % (name.replace("_", "-"), value) for name, value in gateway.items()]
 
     def run(self, *words, tries=5):
-        """Run a Ceph command, with retries: a daemon may refuse right after its start."""
+        """Run a Ceph command, with retries: a daemon may refuse right after its start.
+
+        It runs in /, as it would under systemd, because Debian 13's Ceph looks for its plugins at a relative path."""
         for left in reversed(range(tries)):
-            done = subprocess.run([words[0], "-c", self.conf, *words[1:]], stdin=subprocess.DEVNULL, text=True,
+            done = subprocess.run([words[0], "-c", self.conf, *words[1:]], cwd="/", stdin=subprocess.DEVNULL, text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
             if done.returncode == 0:
                 return done.stdout
