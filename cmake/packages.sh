@@ -39,7 +39,7 @@ packages_tsan="g++ dpkg-dev libsodium-dev"
 
 # packaging/release: the static programs, and the Python client's wheel.
 packages_static_tools="make autoconf automake libtool bison libtasn1-bin git xz-utils python3-pytest"
-packages_static_libraries="libsodium-dev nettle-dev libtasn1-6-dev"
+packages_static_libraries="libsodium-dev nettle-dev libtasn1-6-dev libzstd-dev" # Debian 13's OpenSSL needs zstd
 packages_static="g++ $packages_static_tools $packages_static_libraries $packages_deb"
 packages_release="$packages_static python3-pip python3-setuptools python3-wheel"
 
