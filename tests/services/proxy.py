@@ -3,6 +3,8 @@
     with Proxy(service) as proxy:       use proxy.url instead of the service's URL
         proxy.count()                   the requests since the last call: {"PUT /bucket/key": 1, ...}
         proxy.choose_fault = f          f(method, path) returns the fault for a request, or None
+        proxy.bytes_per_second = 250000 a slow uplink, which the bodies of all requests share
+        proxy.pieces                    (time, length) of each piece of these bodies, as it arrived
 
     refuse     answer 503 SlowDown, and do not forward the request
     cut        close the connection, and do not forward the request
@@ -19,11 +21,13 @@ ask() forwards the request and returns the real response. ask.headers has the re
 
 import collections
 import http.client
+import socket
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 FAULTS = ("refuse", "cut", "silence", "late", "corrupt", "truncate", "stall")
+PIECE_BYTES = 16 << 10
 SLOW_DOWN = b"<?xml version='1.0'?><Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>"
 
 
@@ -43,6 +47,7 @@ class Proxy:
         self.failed = collections.Counter()
         self.lock = threading.Lock()
         self.late_seconds = 1
+        self.bytes_per_second, self.pieces, self.uplink = None, [], threading.Lock()
         proxy = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -94,9 +99,25 @@ class Proxy:
                 if is_last:
                     raise
 
+    def receive(self, client, length):
+        """Read a body. On a slow uplink, a small buffer keeps the kernel from acknowledging much more than we have read."""
+        if self.bytes_per_second:
+            client.connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * PIECE_BYTES)
+        body = bytearray()
+        while piece := client.rfile.read1(min(length - len(body), PIECE_BYTES if self.bytes_per_second else 1 << 20)):
+            body += piece
+            self.pieces.append((time.monotonic(), len(piece)))
+            if (rate := self.bytes_per_second) and length > PIECE_BYTES:
+                with self.uplink:
+                    time.sleep(len(piece) / rate)
+        return bytes(body)
+
+    def received_bytes(self):
+        return sum(length for _, length in self.pieces)
+
     def handle(self, client):
         length = int(client.headers.get("Content-Length") or 0)
-        body = client.rfile.read(length)
+        body = self.receive(client, length)
         if len(body) < length:  # the client has died, and the service would wait for the rest
             client.close_connection = True
             return

@@ -16,7 +16,8 @@ A link's conditions may change at any time, also during a connection:
     loss         the share of packets that is lost, from 0 to 1
     reorder      the share that takes up to 10 ms longer, so that later ones overtake
     duplicate    the share that arrives twice
-    rate_mbit    Mbit/s; a packet that would wait for over 100 ms is lost.  0: no limit
+    rate_mbit    Mbit/s; 0: no limit
+    queue_ms     a packet that would wait longer for that rate is lost.  At first 100
 
 `seed` is the random seed.  All processes in a region end with the `with`, and also when the test is killed.
 The packets are carried by a program, links/main.c.
@@ -29,7 +30,7 @@ import subprocess
 import threading
 
 # In the order in which links/main.c reads them.
-CLEAN = {"cut": 0, "delay_ms": 0, "jitter_ms": 0, "loss": 0, "reorder": 0, "duplicate": 0, "rate_mbit": 0}
+CLEAN = {"cut": 0, "delay_ms": 0, "jitter_ms": 0, "loss": 0, "reorder": 0, "duplicate": 0, "rate_mbit": 0, "queue_ms": 100}
 ADDRESSES = {4: "192.0.2.%d", 6: "2001:db8::%x"}  # as in links/region.c
 CLONE_NEWNET = 0x40000000
 
@@ -103,6 +104,11 @@ class Regions:
 
     def address(self, name, version=4):
         return ADDRESSES[version] % self.numbers[name]
+
+    def sent_bytes(self, name):
+        """Return the bytes that have left the region, including headers, repetitions and lost packets."""
+        with self.inside(name), open("/proc/thread-self/net/dev") as devices:
+            return next(int(line.split()[9]) for line in devices if line.split()[0] == "wan:")
 
     @contextlib.contextmanager
     def inside(self, name):

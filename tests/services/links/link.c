@@ -5,11 +5,11 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
-    QUEUE_MS = 100,         /* the longest wait in the queue, */
-    QUEUE_BYTES = 64 << 10, /* or the time to send these bytes, if longer */
+    QUEUE_BYTES = 64 << 10, /* every queue holds so many */
     HELD_BYTES = 128 << 20, /* a second of 1 Gbit/s */
     OVERTAKEN_MS = 10,      /* the maximum extra delay of a reordered packet */
     NS_PER_MS = 1000 * 1000,
@@ -53,8 +53,8 @@ sending_ns(const struct link *self, size_t size)
 static bool
 take_turn(struct link *self, size_t size, uint64_t now_ns)
 {
-    const uint64_t queue_ns = sending_ns(self, QUEUE_BYTES);
-    const uint64_t longest_ns = queue_ns > QUEUE_MS * NS_PER_MS ? queue_ns : QUEUE_MS * NS_PER_MS;
+    const uint64_t longest_ns =
+        MAX(sending_ns(self, QUEUE_BYTES), (uint64_t) (self->conditions.queue_ms * NS_PER_MS));
 
     if (self->idle_ns < now_ns)
         self->idle_ns = now_ns;

@@ -24,6 +24,7 @@ struct conditions {
     double reorder;   /* the share of overtaken packets */
     double duplicate; /* the share of packets that arrive twice */
     double rate_mbit; /* per second; 0: unlimited */
+    double queue_ms;  /* the longest wait for that rate */
 };
 
 struct packet {

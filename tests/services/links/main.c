@@ -7,7 +7,7 @@
  * process id, and the descriptor of each region's namespace. Then each input line sets the
  * conditions of one link, in one direction. The answer is "ok".
  *
- *     FROM TO CUT DELAY_MS JITTER_MS LOSS REORDER DUPLICATE RATE_MBIT
+ *     FROM TO CUT DELAY_MS JITTER_MS LOSS REORDER DUPLICATE RATE_MBIT QUEUE_MS
  *
  * When the input ends, the program kills all processes in the regions. The program detaches from
  * its parent. So it can still clean up when a test is killed with all children, as by ctest after a
@@ -95,9 +95,9 @@ apply_command(void)
 
     if (!fgets(line, sizeof line, stdin))
         return false;
-    if (sscanf(line, "%zu %zu %d %lf %lf %lf %lf %lf %lf", &from, &to, &is_cut,
+    if (sscanf(line, "%zu %zu %d %lf %lf %lf %lf %lf %lf %lf", &from, &to, &is_cut,
             &conditions.delay_ms, &conditions.jitter_ms, &conditions.loss, &conditions.reorder,
-            &conditions.duplicate, &conditions.rate_mbit) != 9 ||
+            &conditions.duplicate, &conditions.rate_mbit, &conditions.queue_ms) != 10 ||
         from < 1 || from > count || to < 1 || to > count)
         errx(1, "not a link: %s", line);
     conditions.is_cut = is_cut;
