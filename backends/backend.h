@@ -35,6 +35,7 @@
 #include "base/crypto/keys.h"
 #include "base/names/path.h"
 #include "base/outcome.h"
+#include "base/pace.h"
 #include "base/system/pool.h"
 #include "base/view.h"
 
@@ -243,6 +244,7 @@ struct reading {
     bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */
     bool is_bounded;     /* ELSEWHERE if the place would have to read much more than `length` */
     bool only_files;     /* as in a lookup */
+    bool is_paced;       /* no client waits for the bytes, so they keep to the handle's `pace` */
     /*
      * Reads of a path with the same key want the same content. So a read may get bytes that were
      * fetched for an earlier read (read_ahead.h). 0: every read asks the place.
@@ -312,10 +314,10 @@ is_absent(enum outcome outcome, const struct report *report)
 /*
  * Keeps a writer from changing a bucket that another server has taken. A bucket has no lock, so the
  * writer's right expires, and the owner renews it whenever it has checked that the bucket is still
- * its own. No request that changes anything is sent after `until_ms`.
+ * its own. A change may take any time, but its last byte is never sent after `until_ms`.
  */
 struct fence {
-    uint64_t until_ms; /* as clock_boot_ms() */
+    _Atomic uint64_t until_ms; /* as clock_boot_ms() */
     /* Check the place now, and advance `until_ms` after success. May only read from the handle. */
     enum outcome (*renew)(struct fence *, struct fiber *, struct report *);
 };
@@ -337,6 +339,7 @@ struct backend_args {
     uint64_t generation; /* memory: another number opens another store; 0: the newest store */
     struct bucket *bucket;
     struct fence *fence; /* s3: outlives the handle; or NULL */
+    struct pace *pace;   /* s3: likewise; limits the rate of content, except for unpaced reads */
     struct proxy_route *route;
     struct encrypted_args encrypted;
 };

@@ -36,7 +36,7 @@ struct read_window {
     struct read_window *prev, *next;
     struct read_ahead *all;
     uint64_t ahead_key;
-    bool shows_damage;
+    bool shows_damage, is_paced;
     uint64_t size;       /* of the file */
     uint64_t position;   /* the end of the farthest read */
     uint64_t opens_at;   /* reads before this offset start no chunk */
@@ -124,6 +124,7 @@ start_chunk(struct read_window *window, uint64_t offset, size_t length)
         .into = memory_resize(NULL, length),
         .length = length,
         .shows_damage = window->shows_damage,
+        .is_paced = window->is_paced,
         .only_files = true };
     DL_APPEND(window->chunks, chunk);
     fiber_start(&chunk->job, chunk_job, NULL, chunk);
@@ -202,6 +203,7 @@ add_window(struct read_ahead *self, const struct reading *first, uint64_t took_m
     *window = (struct read_window){ .all = self,
         .ahead_key = first->ahead_key,
         .shows_damage = first->shows_damage,
+        .is_paced = first->is_paced,
         .size = first->entry.size,
         .position = end_of(first),
         .opens_at = first->offset < NEAR_BYTES ? START_BYTES : first->offset + RANGE_BYTES,

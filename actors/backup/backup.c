@@ -362,7 +362,11 @@ on_tune(void *arg, struct envelope *envelope)
     self->pulls.window_bytes = m->window_bytes;
     if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
         self->pulls.window_bytes = self->args.window_bytes;
-    rate_set(&self->pulls.rate, m->rate);
+    if (backup_is_bucket(
+            self)) /* it sends whole parts, so slower pulls would only space the bursts */
+        pace_set(self->args.backend.pace, m->rate);
+    else
+        rate_set(&self->pulls.rate, m->rate);
     if (!m->paused)
         return;
     end_session_cleanly(self);
@@ -509,6 +513,7 @@ backup_open(void *arg, struct host *host, const void *backup_args, struct report
     self->args.indexes = view_dup(view_of(args->indexes));
     backend_args_copy(&self->args.backend, &args->backend);
     self->args.backend.never_tears = true;
+    self->args.backend.pace = pace_new();
     self->number = clock_wall_ns() >> 2;
     self->pulls = (struct pulls){ .owner = self,
         .post = post_pull,
@@ -533,6 +538,7 @@ backup_close(void *arg)
     presence_forget(&self->presence);
     path_locks_free(&self->jobs.locks);
     self->args.kind->close(&self->memory_handle);
+    pace_free(&self->args.backend.pace);
     backend_args_fini(&self->args.backend);
     free((char *) (uintptr_t) self->args.indexes);
 }

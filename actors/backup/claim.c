@@ -9,7 +9,7 @@
  * is only watched (backends/place/file_watch.h): every few seconds, and before new rows.
  *
  * A disk is locked, but a bucket is not. So each read of a bucket's marker allows changes for ten
- * seconds, and a later change reads the marker first (struct fence). Without that:
+ * seconds, and the backend has it read again while changes go on (struct fence). Without that:
  *
  *     1. This server is idle, and has just read the marker.
  *     2. A new server takes the bucket over, and stores a file.
@@ -30,7 +30,7 @@
 
 enum {
     WATCH_MS = 60000,        /* between two checks of an open bucket */
-    FENCE_MS = 10000,        /* from a read of the marker to the last change that it allows */
+    FENCE_MS = 10000,        /* from a read of the marker to the last byte that it allows */
     MARKING_MS = 10000,      /* between two markers that differ only in their numbers */
     MARKING_LOCAL_MS = 1000, /* the same in a directory */
 };

@@ -226,6 +226,7 @@ read_here(struct job *job, const struct content_source *source, struct body *bod
         .offset = source->offset,
         .length = left < PIECE_BYTES ? (size_t) left : PIECE_BYTES,
         .shows_damage = true,
+        .is_paced = true,
         .ahead_key = source->ahead_key };
     enum outcome outcome;
 
@@ -272,7 +273,8 @@ write_from(struct job *job, struct content_source *source, struct report *report
     enum outcome outcome = next_piece(job, source, &body, report);
     struct upload upload = { .change = content_change(job, source->whole.size) };
 
-    upload.change.hash = is_plain(job) ? source->whole.hash : NULL;
+    if (is_plain(job) && fingerprint_is_known(&source->whole))
+        upload.change.hash = source->whole.hash;
     if (outcome == DONE)
         upload_start(&upload, job_place(job));
     while (outcome == DONE && upload_write(&upload, body_view(&body))) {

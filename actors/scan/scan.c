@@ -215,6 +215,7 @@ classify_content(struct comparison *self)
     struct reading reading = { .path = self->path,
         .into = memory_resize(NULL, length),
         .length = length,
+        .is_paced = true,
         .ahead_key = ahead_key_new(),
         .attributes = &attributes };
     struct content_hash *hash = content_hash_new();

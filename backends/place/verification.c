@@ -78,6 +78,7 @@ read_piece(struct blocking place, struct verification *self, size_t length, uint
         .length = length,
         .if_version = self->entry.version,
         .shows_damage = self->shows_damage,
+        .is_paced = true,
         .ahead_key = ahead_key };
     const enum outcome outcome = blocking_read(place, &reading, report);
 

@@ -41,6 +41,7 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->is_primary = args->is_primary;
     self->renews_lease = args->renews_lease;
     self->fence = args->fence;
+    self->pace = args->pace;
     self->locks = path_locks_new();
     self->may_have_lock = args->keep_days > 0;
     *backend = self;
@@ -57,6 +58,7 @@ s3_close(struct backend **backend)
         return;
     read_ahead_fini(&self->ahead);
     fibers_cancel(&self->background);
+    fence_free(self);
     assert(!self->jobs);
     pool_free(&self->own_pool);
     etag_checks_free(self);

@@ -18,7 +18,7 @@
  *                   s3_examine.c     tests the features of the service
  *                   s3_cleanup.c     removes garbage
  *                   directory/       markers, listings, old versions, and changes of whole trees
- *                   request/         one request: credentials, signature, retries, fallbacks, HTTP
+ *                   request/         one request: window, fence, signature, retries, fallbacks, HTTP
  *     objects       s3_key.c         maps paths to object keys
  *                   s3_describe.c    object metadata
  *                   s3_attributes.c  the attributes of a file, as headers
@@ -56,6 +56,24 @@ struct identity {
     uint64_t until_s; /* expiry, since the epoch; 0: never */
 };
 
+/* The requests of one kind in the window. */
+struct lane {
+    struct ticket *tickets; /* of the jobs that wait for a slot */
+    size_t running_count;
+};
+
+/* The reads of the marker that renew the fence. */
+struct looks {
+    struct fibers fibers;
+    struct waiter waiter;
+    struct http *http;     /* their own connection; or NULL */
+    size_t change_count;   /* requests under way that change the bucket */
+    bool is_awaited;       /* a change cannot begin without the next look */
+    uint64_t ended;        /* so many looks */
+    uint64_t again_ms;     /* the earliest time for the next one */
+    struct report failure; /* of the last one; or an empty text */
+};
+
 struct backend {
     char *name;
     struct bucket *bucket;
@@ -79,17 +97,20 @@ struct backend {
     int64_t skew_s;     /* how far the server's clock is ahead */
     struct http **idle; /* connections without a request */
     size_t idle_count;
-    struct ticket *tickets;
-    size_t running_count;
-    double window;        /* limit for running requests */
     uint64_t last_number; /* of the last started request */
-    uint64_t narrowed_at; /* last_number when the window last shrank; or 0 */
     uint64_t random;
-    uint64_t losses;     /* requests without a response, which may still take effect */
+    uint64_t losses;   /* requests without a response, which may still take effect */
+    struct pace *pace; /* or NULL */
+
+    /* s3_window.c */
+    double window;        /* limit for the running requests of each lane */
+    uint64_t narrowed_at; /* last_number when the window last shrank; or 0 */
+    struct lane small, bulk;
+    size_t paced_download_bytes; /* that the running requests ask for */
+
+    /* s3_fence.c */
     struct fence *fence; /* or NULL */
-    bool is_fence_renewing;
-    uint64_t fence_renewals;     /* that have ended */
-    struct report fence_failure; /* of the last renewal; or an empty text */
+    struct looks looks;
 
     struct path_locks *locks; /* locks on the paths of changes */
     struct task *tasks;

@@ -228,6 +228,7 @@ fetch(const struct piece *piece)
     request->http.into = piece->into;
     request->http.capacity = piece->capacity;
     request->http.takes_start = piece->from == 0;
+    request->http.pace = piece->reading->is_paced ? request->place->pace : NULL;
     if (needs_range(request->place, piece->reading))
         s3_request_header(request, "range", "bytes=%" PRIu64 "-%" PRIu64, piece->from,
             piece->from + piece->capacity - 1);

@@ -392,6 +392,7 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
     snprintf(text, sizeof text, "%u", number);
     request->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
     request->body = bytes;
+    request->http.pace = job->place->pace;
     request->sends_md5 = upload->task->change->etag != NULL;
     outcome = s3_send(job, HTTP_PUT, upload->task->key);
     if (outcome != DONE)

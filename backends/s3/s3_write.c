@@ -6,6 +6,7 @@
  * A PUT does not wait if the key is uncertain (s3_uncertain.c). Instead, the PUT checks the object
  * again afterwards, and must be repeated if the object differs.
  */
+#include "backends/place/marker.h"
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
 
@@ -28,6 +29,7 @@ send_object(struct task *task)
     struct s3_request *request = s3_next_request(&task->job);
 
     request->body = task->body;
+    request->http.pace = strcmp(task->change->path, PLACE_MARKER) != 0 ? self->pace : NULL;
     request->sends_md5 = task->change->etag != NULL;
     job_compute(&task->job, task->body.length, describe, task);
     tag_add_condition(self, task->key, request);

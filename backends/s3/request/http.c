@@ -1,15 +1,29 @@
+/*
+ * A slow request is not a broken one. It may take any time, as long as the server acknowledges or
+ * sends bytes. We hand the body to libcurl piece by piece, and pause whenever the next piece must
+ * wait: for room on the line (flow.h), for its turn under a rate limit, or for the fence.
+ */
 #include "backends/s3/request/http.h"
 
+#include "backends/s3/request/flow.h"
 #include "base/clock.h"
 #include "base/system/lease.h"
 #include "base/system/thread.h"
 
 #include <curl/curl.h>
+#include <inttypes.h>
+#include <sys/param.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 const char *const http_methods[HTTP_METHODS] = { "GET", "HEAD", "PUT", "POST", "DELETE" };
 
-enum { POLL_MS = 1000 }; /* limits the wait if libcurl has no descriptor for a wake-up */
+enum {
+    POLL_MS = 200,       /* no event tells us of an acknowledgement, or of the end of a fence */
+    PAUSE_MAX_MS = 50,   /* between two checks whether a body may go on */
+    CONGESTED_MS = 2000, /* without an acknowledgement */
+    TURNS_PER_S = 20,    /* under a rate limit */
+};
 
 #define YEAR_10000_S INT64_C(253402300800) /* since the epoch */
 
@@ -18,21 +32,141 @@ struct http {
     CURLM *multi; /* holds the connection; unlike an easy handle, it can be woken */
     struct http_settings settings;
     char *ca_file;
+    struct flow flow;
 };
 
 /* A request in progress. */
 struct transfer {
     CURL *easy;
+    struct flow *flow;
     struct http_call *call;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
     struct report unsent;
+    size_t handed;        /* bytes of the body that libcurl has taken */
+    uint64_t progress_ms; /* when the server last acknowledged or sent bytes */
+    uint64_t resume_ms;   /* the end of a pause; 0: not paused */
+    size_t reserved;      /* bytes that the rate limit allows from `turn_ms` on */
+    uint64_t turn_ms;
+    bool has_pieces;  /* the body goes through on_read() */
     bool is_in_head;  /* between the status line and the empty line */
     bool is_too_long; /* the response exceeds the limit */
     bool is_start;    /* only the start of the response fits, which is enough */
 };
 
-/* ---- one request ---------------------------------------------------------------------------- */
+/* ---- pauses --------------------------------------------------------------------------------- */
+
+static void
+observe(struct transfer *transfer)
+{
+    struct flow *flow = transfer->flow;
+    const struct flow before = *flow;
+
+    flow_observe(flow, transfer->handed);
+    if (flow->acknowledged > before.acknowledged || flow->unacknowledged < before.unacknowledged)
+        transfer->progress_ms = clock_ms();
+}
+
+/* Return true if the rate limit allows so many bytes now. Otherwise set the end of a pause. */
+static bool
+take_turn(struct transfer *transfer, size_t bytes)
+{
+    if (bytes > transfer->reserved) {
+        transfer->turn_ms = pace_reserve(transfer->call->pace, bytes - transfer->reserved);
+        transfer->reserved = bytes;
+    }
+    if (transfer->turn_ms > clock_ms()) {
+        transfer->resume_ms = transfer->turn_ms;
+        return false;
+    }
+    transfer->reserved -= bytes;
+    return true;
+}
+
+/* Return the time without progress. A wait for the rate limit is not the server's fault. */
+static uint64_t
+idle_ms(const struct transfer *transfer)
+{
+    const uint64_t now_ms = clock_ms();
+
+    return now_ms - MIN(now_ms, MAX(transfer->progress_ms, transfer->turn_ms));
+}
+
+static bool
+is_fenced(const struct http_call *call)
+{
+    return call->fence_ms && clock_boot_ms() >= *call->fence_ms;
+}
+
+/* ---- the body of the request ---------------------------------------------------------------- */
+
+/* Return the most bytes for the next piece. Short turns keep every connection alive. */
+static size_t
+piece_bytes(struct transfer *transfer)
+{
+    const uint64_t rate = pace_bytes_per_s(transfer->call->pace);
+
+    if (is_fenced(transfer->call))
+        return 0;
+    if (transfer->reserved > 0)
+        return transfer->reserved;
+    observe(transfer);
+    return MIN(flow_room(transfer->flow), rate > 0 ? 1 + rate / TURNS_PER_S : SIZE_MAX);
+}
+
+static size_t
+on_read(char *into, size_t size, size_t count, void *context)
+{
+    struct transfer *transfer = context;
+    const struct view rest = view_after(transfer->call->body, transfer->handed);
+    const size_t most = piece_bytes(transfer), length = MIN(most, MIN(count, rest.length));
+
+    (void) size; /* always 1 */
+    if (rest.length == 0)
+        return 0;
+    if (length == 0) { /* check often at first, because a near server answers within 1 ms */
+        transfer->resume_ms = clock_ms() + MIN(1 + idle_ms(transfer) / 8, PAUSE_MAX_MS);
+        return CURL_READFUNC_PAUSE;
+    }
+    if (!take_turn(transfer, length))
+        return CURL_READFUNC_PAUSE;
+    memcpy(into, rest.at, length);
+    transfer->handed += length;
+    return length;
+}
+
+/* libcurl repeats a request if the server had closed the connection. */
+static int
+on_rewind(void *context, curl_off_t offset, int origin)
+{
+    (void) context; /* on_sending() rewinds the body */
+    return offset == 0 && origin == SEEK_SET ? CURL_SEEKFUNC_OK : CURL_SEEKFUNC_CANTSEEK;
+}
+
+static void
+set_method(struct transfer *transfer)
+{
+    const struct http_call *call = transfer->call;
+    CURL *easy = transfer->easy;
+
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, http_methods[call->method]);
+    if (call->method == HTTP_HEAD)
+        curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
+    if (call->method != HTTP_PUT && call->method != HTTP_POST)
+        return;
+    curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t) call->body.length);
+    transfer->has_pieces = call->body.length > (pace_bytes_per_s(call->pace) ? 0 : FLOW_MIN_BYTES);
+    if (!transfer->has_pieces) { /* one send() for the headers and the body */
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call->body.length > 0 ? call->body.at : "");
+        return;
+    }
+    curl_easy_setopt(easy, CURLOPT_POST, 1L);
+    curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_read);
+    curl_easy_setopt(easy, CURLOPT_READDATA, transfer);
+    curl_easy_setopt(easy, CURLOPT_SEEKFUNCTION, on_rewind);
+}
+
+/* ---- the response --------------------------------------------------------------------------- */
 
 /* Copy as many bytes as fit. libcurl aborts the response unless all bytes are taken. */
 static size_t
@@ -58,6 +192,10 @@ on_body(char *bytes, size_t size, size_t count, void *context)
     long status = 0;
 
     (void) size; /* always 1 */
+    transfer->progress_ms = clock_ms();
+    if (call->into && !take_turn(transfer, count))
+        return CURL_WRITEFUNC_PAUSE;
+    flow_receive(transfer->flow, count);
     curl_easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
     if (call->into && status / 100 == 2)
         return fill(transfer, bytes, count);
@@ -76,6 +214,7 @@ on_header(char *bytes, size_t size, size_t count, void *context)
     char *line = memory_copy(bytes, count), *value = line;
 
     (void) size; /* always 1 */
+    transfer->progress_ms = clock_ms();
     for (char *end = line + strlen(line); end > line && strchr(" \t\r\n", end[-1]); end--)
         end[-1] = '\0';
     if (view_begins(view_of(line), "HTTP/")) {
@@ -91,17 +230,7 @@ on_header(char *bytes, size_t size, size_t count, void *context)
     return count;
 }
 
-static void
-set_method(CURL *easy, const struct http_call *call)
-{
-    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, http_methods[call->method]);
-    if (call->method == HTTP_HEAD)
-        curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
-    if (call->method != HTTP_PUT && call->method != HTTP_POST)
-        return;
-    curl_easy_setopt(easy, CURLOPT_POSTFIELDS, call->body.length > 0 ? call->body.at : "");
-    curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t) call->body.length);
-}
+/* ---- one request ---------------------------------------------------------------------------- */
 
 static void
 set_headers(struct transfer *transfer)
@@ -119,19 +248,36 @@ set_headers(struct transfer *transfer)
 }
 
 /*
- * Check the lease and the deadline. This is the last moment for a check: a queue, a retry, a new
+ * Return true if the server would get the end of the request without another call of on_read().
+ * Before that, a pause is enough to keep the request from taking effect. Afterwards, we would only
+ * lose the response, because the server carries out a request that has arrived.
+ */
+static bool
+is_arriving(const struct transfer *transfer)
+{
+    const size_t length = transfer->call->body.length;
+    curl_off_t written = 0;
+
+    curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &written);
+    return transfer->handed == length &&
+        ((size_t) written < length || transfer->flow->unacknowledged > 0);
+}
+
+/*
+ * Check the lease and the fence. This is the last moment for a check: a queue, a retry, a new
  * connection or a freeze may have taken long.
  */
 static bool
-may_send(struct transfer *transfer)
+may_send(struct transfer *transfer, bool has_begun)
 {
     const struct http_call *call = transfer->call;
 
     if (call->needs_lease && lease_check(&transfer->unsent) != DONE)
         return false;
-    if (call->send_by_ms == 0 || clock_boot_ms() < call->send_by_ms)
+    if (!is_fenced(call) || (has_begun && !is_arriving(transfer)))
         return true;
-    report_set(&transfer->unsent, RETRY, CAUSE_TIMEOUT, "the connection was not ready in time");
+    report_set(&transfer->unsent, RETRY, CAUSE_TIMEOUT,
+        "the bucket answers too slowly to show that no other server has taken it");
     return false;
 }
 
@@ -140,9 +286,12 @@ on_sending(void *context, char *to, char *from, int to_port, int from_port)
 {
     struct transfer *transfer = context;
 
-    (void) to, (void) from, (void) to_port, (void) from_port;
-    if (!may_send(transfer))
+    (void) to, (void) from, (void) to_port;
+    if (!may_send(transfer, false))
         return CURL_PREREQFUNC_ABORT;
+    flow_begin(transfer->flow, from_port);
+    transfer->handed = transfer->has_pieces ? 0 : transfer->call->body.length;
+    transfer->progress_ms = clock_ms();
     transfer->call->sent++;
     return CURL_PREREQFUNC_OK;
 }
@@ -155,21 +304,27 @@ on_sending(void *context, char *to, char *from, int to_port, int from_port)
  *     3. The kernel is still retransmitting the old request, which now replaces that object.
  */
 static int
-on_new_socket(void *context, curl_socket_t fd, curlsocktype purpose)
+on_new_socket(void *flow, curl_socket_t fd, curlsocktype purpose)
 {
     const struct linger reset = { .l_onoff = 1, .l_linger = 0 };
 
-    (void) context, (void) purpose;
+    (void) purpose;
+    flow_add_socket(flow, fd);
     setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     return CURL_SOCKOPT_OK;
+}
+
+static int
+on_closing_socket(void *flow, curl_socket_t fd)
+{
+    flow_remove_socket(flow, fd);
+    return close(fd);
 }
 
 static void
 set_all(const struct http *http, struct transfer *transfer)
 {
     CURL *easy = transfer->easy;
-    const uint64_t own_ms = transfer->call->stall_ms;
-    const uint64_t stall_ms = own_ms > 0 ? own_ms : http->settings.stall_ms;
 
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
@@ -180,6 +335,10 @@ set_all(const struct http *http, struct transfer *transfer)
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_sending);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, transfer);
     curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+    curl_easy_setopt(easy, CURLOPT_SOCKOPTDATA, transfer->flow);
+    curl_easy_setopt(easy, CURLOPT_CLOSESOCKETFUNCTION, on_closing_socket);
+    curl_easy_setopt(easy, CURLOPT_CLOSESOCKETDATA, transfer->flow);
+    curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L); /* the line may die during a long silence */
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_PATH_AS_IS, 1L);
 #if CURL_AT_LEAST_VERSION(7, 85, 0)
@@ -189,12 +348,10 @@ set_all(const struct http *http, struct transfer *transfer)
 #endif
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long) http->settings.connect_ms);
-    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long) (stall_ms / 1000));
     if (http->ca_file)
         curl_easy_setopt(easy, CURLOPT_CAINFO, http->ca_file);
     curl_easy_setopt(easy, CURLOPT_URL, transfer->call->url);
-    set_method(easy, transfer->call);
+    set_method(transfer);
     set_headers(transfer);
 }
 
@@ -262,28 +419,74 @@ take_status(CURL *easy, struct http_call *call)
 
 /* ---- the client ----------------------------------------------------------------------------- */
 
+/* Return true if the request has made no progress for too long. */
+static bool
+has_stalled(const struct http *http, struct transfer *transfer)
+{
+    struct http_call *call = transfer->call;
+    const bool is_in_transit = transfer->flow->unacknowledged > 0;
+    const bool has_arrived = !is_in_transit && transfer->handed == call->body.length;
+    const uint64_t limit_ms =
+        has_arrived && call->silence_ms > 0 ? call->silence_ms : http->settings.stall_ms;
+
+    call->is_congested |= is_in_transit && idle_ms(transfer) >= CONGESTED_MS;
+    if (limit_ms == 0 || idle_ms(transfer) < limit_ms)
+        return false;
+    snprintf(transfer->error, sizeof transfer->error, "%s for %" PRIu64 " s",
+        has_arrived ? "no answer" : "no byte got through", limit_ms / 1000);
+    return true;
+}
+
+/* End a pause that is over. libcurl may call on_body() from here. */
+static CURLcode
+resume_if_due(struct transfer *transfer)
+{
+    if (transfer->resume_ms == 0 || clock_ms() < transfer->resume_ms)
+        return CURLE_OK;
+    transfer->resume_ms = 0;
+    return curl_easy_pause(transfer->easy, CURLPAUSE_CONT);
+}
+
+static int
+poll_ms(const struct transfer *transfer)
+{
+    const uint64_t now_ms = clock_ms(), resume_ms = transfer->resume_ms;
+
+    return resume_ms == 0 ? POLL_MS : (int) MIN(resume_ms - MIN(resume_ms, now_ms), POLL_MS);
+}
+
 static CURLcode
 perform(struct http *http, struct transfer *transfer)
 {
-    while (!atomic_load(&transfer->call->is_cancelled) && may_send(transfer)) {
+    struct http_call *call = transfer->call;
+
+    while (!atomic_load(&call->is_cancelled) && may_send(transfer, call->sent > 0)) {
+        const CURLcode code = resume_if_due(transfer);
         const CURLMsg *message;
         int count;
 
+        if (code != CURLE_OK)
+            return code;
         if (curl_multi_perform(http->multi, &count) != CURLM_OK)
             return CURLE_OUT_OF_MEMORY;
         message = curl_multi_info_read(http->multi, &count);
         if (message)
             return message->data.result;
-        if (curl_multi_poll(http->multi, NULL, 0, POLL_MS, NULL) != CURLM_OK)
+        if (call->sent > 0 && has_stalled(http, transfer))
+            return CURLE_OPERATION_TIMEDOUT;
+        if (curl_multi_poll(http->multi, NULL, 0, poll_ms(transfer), NULL) != CURLM_OK)
             return CURLE_OUT_OF_MEMORY;
+        if (call->sent > 0)
+            observe(transfer);
     }
+    call->is_congested |= call->sent > 0 && transfer->unsent.text[0]; /* it starved a renewal */
     return CURLE_ABORTED_BY_CALLBACK;
 }
 
 enum outcome
 http_do(struct http *http, struct http_call *call, struct report *report)
 {
-    struct transfer transfer = { .easy = http->easy, .call = call };
+    struct transfer transfer = { .easy = http->easy, .flow = &http->flow, .call = call };
     enum outcome outcome;
 
     http_call_reset(call);
@@ -345,6 +548,7 @@ http_free(struct http **freed)
         return;
     curl_easy_cleanup(http->easy);
     curl_multi_cleanup(http->multi);
+    flow_fini(&http->flow);
     free(http->ca_file);
     free(http);
 }

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/outcome.h"
+#include "base/pace.h"
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -19,7 +20,7 @@ struct http;
 struct http_settings {
     const char *ca_file; /* trusted CAs, as PEM; NULL: the system's CAs */
     uint64_t connect_ms;
-    uint64_t stall_ms; /* fail after this time without progress; in whole seconds */
+    uint64_t stall_ms; /* fail if no byte is acknowledged or received for so long; 0: never */
 };
 
 enum http_method { HTTP_GET, HTTP_HEAD, HTTP_PUT, HTTP_POST, HTTP_DELETE, HTTP_METHODS };
@@ -41,14 +42,20 @@ struct http_call {
     void *into;
     size_t capacity;
     bool takes_start;
-    bool needs_lease;    /* no byte leaves without a valid lease (base/system/lease.h) */
-    uint64_t send_by_ms; /* nor after this clock_boot_ms(); 0: at any time */
     size_t answer_max;
-    uint64_t stall_ms; /* overrides the setting for this request; 0: use the setting */
+    uint64_t silence_ms; /* replaces stall_ms once the server has the whole request; or 0 */
+    struct pace *pace;   /* for the body, and for the bytes in `into`; or NULL */
+    bool needs_lease;    /* no byte leaves without a valid lease (base/system/lease.h) */
+    /*
+     * No byte leaves after this clock_boot_ms(), which another thread may advance; or NULL. A body
+     * waits for that, unless its last bytes are in the kernel. Then the request is cut off.
+     */
+    const _Atomic uint64_t *fence_ms;
 
-    int status;    /* 200; 0 without a response */
-    unsigned sent; /* times sent; the result of all but the last is unknown */
-    size_t got;    /* bytes in `into` */
+    int status;        /* 200; 0 without a response */
+    unsigned sent;     /* times sent; the result of all but the last is unknown */
+    size_t got;        /* bytes in `into` */
+    bool is_congested; /* our bytes have waited for seconds on the line */
     struct bytes answer;
     struct bytes fields; /* the response headers: name, NUL, value, NUL, ... */
     atomic_bool is_cancelled;
@@ -102,6 +109,7 @@ http_call_reset(struct http_call *call)
 {
     call->status = 0;
     call->sent = 0;
+    call->is_congested = false;
     call->got = call->answer.length = call->fields.length = 0;
 }
 

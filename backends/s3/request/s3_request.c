@@ -5,10 +5,6 @@
  *        ▲                                │
  *        └────────── sleep ◀── a retry may help
  *
- * The window limits the number of running requests. Until the service first reports overload, the
- * window grows by one per success; afterwards by one per full window of successes. Every overload
- * halves the window (slow start, additive increase, multiplicative decrease, as in TCP).
- *
  * Each retry waits about twice as long as the previous retry, with jitter. Retries spend a budget
  * that successes refill. So a service that is down gets few retries, not several per request. All
  * handles of a bucket in this process share the budget, across threads. Source: "Retry behavior",
@@ -25,23 +21,15 @@
 #include <stdio.h>
 #include <strings.h>
 #include <sys/param.h>
-#include <utlist.h>
 
 enum {
     TRIES_MAX = 5,
     BACKOFF_MS = 50,
-    RATE_LIMIT_MS = 1100,   /* some services allow one change of an object per second */
-    LATER_MAX_S = 300,      /* limit for Retry-After */
-    FENCE_MARGIN_MS = 1000, /* to hand a request to a helper thread, and to connect */
+    RATE_LIMIT_MS = 1100, /* some services allow one change of an object per second */
+    LATER_MAX_S = 300,    /* limit for Retry-After */
     ANSWER_MAX = 16 << 20,
     WORK_BYTES_PER_MS = 8 << 10, /* speed of a slow service */
-};
-
-/* A job that waits for a slot in the window. */
-struct ticket {
-    struct ticket *prev, *next;
-    struct job *job;
-    bool is_admitted;
+    LINE_BYTES_PER_MS = 64,      /* speed of a slow line behind a proxy */
 };
 
 enum { RETRY_BUDGET = 500, COST_OF_REPEAT = 5, COST_OF_NO_RESPONSE = 10 };
@@ -140,10 +128,16 @@ sign_headers(const struct backend *self, struct s3_request *request, struct s3_s
     free(authorization);
 }
 
-static bool
-needs_fence(const struct backend *self, const struct s3_request *request)
+/*
+ * Return how long the service may be silent once it has the whole request. A proxy acknowledges a
+ * body before it has passed it on. If our estimate was too short, the next attempt gets twice as long.
+ */
+static uint64_t
+silence_ms(const struct backend *self, const struct s3_request *request)
 {
-    return self->fence && !s3_request_is_read(request);
+    const uint64_t estimate_ms = request->silent_ms + request->body.length / LINE_BYTES_PER_MS;
+
+    return self->bucket->stall_ms + (estimate_ms << MIN(request->timeouts, TRIES_MAX));
 }
 
 /* Build and sign the HTTP request, again for every attempt. */
@@ -181,7 +175,7 @@ write_request(struct backend *self, struct s3_request *request)
     request->http.needs_lease = self->renews_lease
         ? request->method == HTTP_DELETE
         : self->is_primary || !s3_request_is_read(request);
-    request->http.send_by_ms = needs_fence(self, request) ? self->fence->until_ms : 0;
+    request->http.silence_ms = silence_ms(self, request);
     free(host);
     free(path);
 }
@@ -224,16 +218,6 @@ backoff_ms(struct backend *self, const struct s3_request *request)
     return MAX(asked, wait);
 }
 
-/* Halve the window, but only once for all requests that started before the last halving. */
-static void
-narrow(struct backend *self, const struct s3_request *request)
-{
-    if (request->number <= self->narrowed_at)
-        return;
-    self->narrowed_at = self->last_number;
-    self->window = self->window > 2 ? self->window / 2 : 1;
-}
-
 static bool
 spend_budget(struct bucket *bucket, unsigned cost)
 {
@@ -256,15 +240,6 @@ refill_budget(struct bucket *bucket)
         ;
 }
 
-static void
-widen(struct backend *self)
-{
-    self->window += self->narrowed_at > 0 ? 1 / self->window : 1;
-    if (self->window > (double) self->bucket->connections)
-        self->window = (double) self->bucket->connections;
-    refill_budget(self->bucket);
-}
-
 static bool
 may_repeat(struct backend *self, const struct s3_request *request, unsigned cost)
 {
@@ -277,8 +252,13 @@ classify_attempt(struct job *job, enum outcome *outcome)
 {
     struct backend *self = job->place;
     struct s3_request *request = &job->request;
+    const bool has_timed_out = *outcome != DONE && job->report.cause == CAUSE_TIMEOUT;
+    const bool is_congested = has_timed_out || request->http.is_congested;
     struct refusal refusal;
 
+    request->timeouts += has_timed_out;
+    if (is_congested)
+        window_narrow(self, request);
     if (*outcome != DONE) { /* a transport error is never the fault of a file */
         const struct report why = job->report;
         const bool may_pass = *outcome == RETRY && !job_is_cancelled(job);
@@ -289,12 +269,14 @@ classify_attempt(struct job *job, enum outcome *outcome)
             : NO_DEADLINE;
     }
     if (!refusal_read(request, &refusal)) {
-        widen(self);
+        if (!is_congested)
+            window_widen(self);
+        refill_budget(self->bucket);
         return NO_DEADLINE;
     }
     *outcome = refusal_report(self, request, &refusal, &job->report);
     if (refusal.how & THROTTLED)
-        narrow(self, request);
+        window_narrow(self, request);
     if (identity_refused(self, request, &refusal) && may_repeat(self, request, 0))
         return 0;
     if ((refusal.how & SKEWED) && refusal_sets_clock(self, request) && may_repeat(self, request, 0))
@@ -303,111 +285,6 @@ classify_attempt(struct job *job, enum outcome *outcome)
         may_repeat(self, request, COST_OF_REPEAT))
         return backoff_ms(self, request);
     return NO_DEADLINE;
-}
-
-/* ---- the window ----------------------------------------------------------------------------- */
-
-static void
-admit(struct backend *self)
-{
-    while (self->tickets && (double) self->running_count < self->window) {
-        struct ticket *ticket = self->tickets;
-
-        DL_DELETE(self->tickets, ticket);
-        ticket->is_admitted = true;
-        self->running_count++;
-        job_wake(ticket->job);
-    }
-}
-
-/* Wait for a slot in the window: in order, but retries first. False: the job is cancelled. */
-static bool
-window_enter(struct job *job)
-{
-    struct backend *self = job->place;
-    struct ticket *ticket = memory_new(sizeof *ticket);
-    bool is_admitted;
-
-    ticket->job = job;
-    if (job->request.tries > 0)
-        DL_PREPEND(self->tickets, ticket);
-    else
-        DL_APPEND(self->tickets, ticket);
-    admit(self);
-    while (!ticket->is_admitted && job_wait(job, NO_DEADLINE) == DONE)
-        continue;
-    is_admitted = ticket->is_admitted;
-    if (!is_admitted)
-        DL_DELETE(self->tickets, ticket);
-    free(ticket);
-    return is_admitted;
-}
-
-static void
-window_leave(struct backend *self)
-{
-    self->running_count--;
-    admit(self);
-}
-
-/* ---- the fence ------------------------------------------------------------------------------ */
-
-static bool
-is_fenced_off(const struct job *job)
-{
-    return needs_fence(job->place, &job->request) &&
-        clock_boot_ms() + FENCE_MARGIN_MS >= job->place->fence->until_ms;
-}
-
-/*
- * Have the fence renewed. Jobs that come meanwhile share the result, even if the next renewal has
- * begun by the time they wake up. If they waited for that one, too:
- *
- *     1. The link fails while one job removes a thousand old copies, one after the other.
- *     2. After each failed renewal, that job starts the next one before any other job has run.
- *     3. The manifest's segment waits for hours, and only its failure shows that the backup is down.
- */
-static enum outcome
-renew_fence(struct job *job)
-{
-    struct backend *self = job->place;
-    const uint64_t ended = self->fence_renewals;
-
-    if (!self->is_fence_renewing) {
-        self->is_fence_renewing = true;
-        if (self->fence->renew(self->fence, job->waiter.fiber, &job->report) == DONE)
-            job->report.text[0] = '\0';
-        self->fence_failure = job->report;
-        self->fence_renewals++;
-        self->is_fence_renewing = false;
-        jobs_wake_all(self);
-    }
-    while (self->fence_renewals == ended)
-        if (job_wait(job, NO_DEADLINE) != DONE)
-            return RETRY;
-    job->report = self->fence_failure;
-    return job->report.text[0] ? RETRY : DONE;
-}
-
-/*
- * Wait for a slot in which the request may be sent. The wait for the slot can outlast the fence.
- * The job then gives the slot up, because the renewal needs one, too.
- */
-static enum outcome
-await_turn(struct job *job)
-{
-    for (unsigned renewals = 0; window_enter(job); renewals++) {
-        if (!is_fenced_off(job))
-            return DONE;
-        window_leave(job->place);
-        if (renew_fence(job) != DONE)
-            return RETRY;
-        if (is_fenced_off(job) && renewals >= TRIES_MAX)
-            return report_set(&job->report, RETRY, CAUSE_TIMEOUT,
-                "%s: the bucket answers too slowly to show that no other server has taken it",
-                job->place->name);
-    }
-    return report_cancelled(&job->report);
 }
 
 /* ---- sending -------------------------------------------------------------------------------- */
@@ -421,15 +298,41 @@ ca_file_of(const struct bucket *bucket)
     return bucket->ca_file || !variable || !*variable ? bucket->ca_file : variable;
 }
 
-/* Send one attempt, on the most recently used connection. The window limits the connections. */
+static struct http *
+connection_new(const struct bucket *bucket)
+{
+    return http_new(&(struct http_settings){ .ca_file = ca_file_of(bucket),
+        .connect_ms = bucket->connect_ms,
+        .stall_ms = bucket->stall_ms });
+}
+
+/* Take the most recently used connection. The window limits their number. */
+static struct http *
+take_connection(struct job *job)
+{
+    struct backend *self = job->place;
+
+    if (fence_is_look(job))
+        return self->looks.http ? self->looks.http : connection_new(self->bucket);
+    return self->idle_count > 0 ? self->idle[--self->idle_count] : connection_new(self->bucket);
+}
+
+static void
+return_connection(struct job *job, struct http *http)
+{
+    struct backend *self = job->place;
+
+    if (fence_is_look(job))
+        self->looks.http = http;
+    else
+        self->idle[self->idle_count++] = http;
+}
+
 static enum outcome
 attempt(struct job *job)
 {
     struct backend *self = job->place;
-    const struct http_settings settings = { .ca_file = ca_file_of(self->bucket),
-        .connect_ms = self->bucket->connect_ms,
-        .stall_ms = self->bucket->stall_ms };
-    struct http *http = self->idle_count > 0 ? self->idle[--self->idle_count] : http_new(&settings);
+    struct http *http = take_connection(job);
     struct s3_request *request = &job->request;
     enum outcome outcome;
 
@@ -438,11 +341,30 @@ attempt(struct job *job)
         !self->bucket->is_path_style || self->bucket->found_style == STYLE_HOST;
     write_request(self, request);
     request->number = ++self->last_number;
+    request->http.fence_ms = fence_applies(job) ? &self->fence->until_ms : NULL;
+    fence_begin_request(job);
     outcome = job_call(job, http, &request->http);
-    self->idle[self->idle_count++] = http;
+    fence_end_request(job);
+    return_connection(job, http);
     request->tries++;
     uncertain_after_attempt(self, request, outcome);
     return outcome;
+}
+
+/* Wait for a slot in which the request may be sent. That wait can outlast the fence. */
+static enum outcome
+await_turn(struct job *job)
+{
+    if (fence_is_look(job))
+        return DONE;
+    while (window_enter(job)) {
+        if (!fence_blocks(job))
+            return DONE;
+        window_leave(job);
+        if (fence_await(job) != DONE)
+            return RETRY;
+    }
+    return report_cancelled(&job->report);
 }
 
 enum outcome
@@ -457,7 +379,8 @@ s3_repeat(struct job *job)
             outcome = attempt(job);
             pause_ms = classify_attempt(job, &outcome);
         }
-        window_leave(job->place);
+        if (!fence_is_look(job))
+            window_leave(job);
         if (pause_ms == NO_DEADLINE)
             return outcome;
         if (job_sleep(job, clock_ms() + pause_ms) != DONE)
@@ -554,14 +477,16 @@ s3_request_fini(struct s3_request *request)
 void
 s3_allow_work_ms(struct s3_request *request, uint64_t work_ms)
 {
-    request->work_ms = work_ms;
-    request->http.stall_ms = request->place->bucket->stall_ms + work_ms;
+    request->work_ms = request->silent_ms = work_ms;
 }
 
+/* rclone, which loses metadata, does this work across the line to the real storage. */
 void
 s3_allow_work_bytes(struct s3_request *request, uint64_t bytes)
 {
     s3_allow_work_ms(request, bytes / WORK_BYTES_PER_MS);
+    if (request->place->bucket->loses_metadata)
+        request->silent_ms = bytes / LINE_BYTES_PER_MS;
 }
 
 /* ---- common requests ------------------------------------------------------------------------ */

@@ -22,7 +22,7 @@ enum s3_condition { NO_CONDITION, IF_ABSENT, IF_SAME, IF_SAME_DELETE, IF_SAME_SO
 
 struct s3_request {
     struct backend *place;
-    struct http_call http; /* the caller may set into, capacity and takes_start */
+    struct http_call http; /* the caller may set into, capacity, takes_start and pace */
 
     /* Optional, from the caller. */
     char *query; /* owned by the request */
@@ -42,6 +42,7 @@ struct s3_request {
     char md5[S3_MD5_BYTES];    /* of the body, if sent; else "" */
     char *key;                 /* NULL: a request for the bucket */
     uint64_t work_ms;          /* the service's work time, see s3_allow_work_bytes() */
+    uint64_t silent_ms;        /* the time that we allow for it, which may be more */
     struct s3_header *headers; /* the caller's headers, plus the headers of this attempt */
     size_t header_count;
     char **lines; /* header lines of this attempt, NULL-terminated */
@@ -49,7 +50,7 @@ struct s3_request {
     unsigned identity_number; /* used to sign this attempt */
     int64_t skew_s;           /* used to sign this attempt */
     uint64_t number;          /* of this attempt */
-    unsigned tries, lost_tries;
+    unsigned tries, lost_tries, timeouts;
 };
 
 /* Discard the job's last response, and return the empty next request. */
@@ -102,6 +103,22 @@ s3_response_etag(const struct s3_request *request)
 {
     return request->http.status / 100 == 2 ? http_header(&request->http, "ETag") : NULL;
 }
+
+/* s3_window.c. Wait for a slot: in order, but retries first. False: the job is cancelled. */
+bool window_enter(struct job *);
+void window_leave(struct job *);
+void window_narrow(struct backend *, const struct s3_request *);
+void window_widen(struct backend *);
+
+/* s3_fence.c, about the job's request. */
+bool fence_applies(const struct job *);
+bool fence_blocks(const struct job *);  /* the fence has ended, or is about to */
+enum outcome fence_await(struct job *); /* until it no longer blocks */
+/* The fence is renewed between these two calls, if the request is a change. */
+void fence_begin_request(struct job *);
+void fence_end_request(struct job *);
+bool fence_is_look(const struct job *); /* the job reads the marker to renew the fence */
+void fence_free(struct backend *);
 
 /* s3_refusal.c: the meaning of an error response. */
 enum { RETRIABLE = 1, THROTTLED = 2, SKEWED = 4, NAMES_REGION = 8, EXPIRED = 16 };

@@ -1,11 +1,13 @@
 /*
- * The dates and headers that a server sends, and the end of a request without a response.
+ * The dates and headers that a server sends, and what ends a request: no progress, or the fence.
  */
 #include "backends/s3/request/http.h"
+#include "base/clock.h"
 #include "tests/check.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <unistd.h>
 
@@ -107,7 +109,132 @@ an_abandoned_request_ends_with_a_reset(void)
     http_free(&http);
 }
 
+/* ---- slow servers --------------------------------------------------------------------------- */
+
+enum { BODY_BYTES = 1 << 20, BUFFER_BYTES = 16 << 10, FENCE_MS = 500 };
+
+/* A server for one PUT. Its buffer is small, so its kernel acknowledges little more than it reads. */
+struct slow_server {
+    unsigned before_ms, piece_ms, after_ms; /* pauses: before the request, in it, and after it */
+    _Atomic uint64_t *fence_ms;             /* to renew once the client pauses; or NULL */
+
+    int listener;
+    size_t got;      /* bytes of the body */
+    bool has_paused; /* the client has sent nothing for a second */
+};
+
+static void *
+serve_slowly(void *arg)
+{
+    static const char response[] = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+    struct slow_server *self = arg;
+    const int fd = accept(self->listener, NULL, NULL);
+    char piece[BUFFER_BYTES];
+    ssize_t length = 1;
+
+    usleep(self->before_ms * 1000);
+    while (length > 0 && (self->got == 0 || piece[length - 1] != '$')) {
+        if (self->fence_ms && poll(&(struct pollfd){ fd, POLLIN, 0 }, 1, 1000) == 0) {
+            *self->fence_ms = UINT64_MAX;
+            self->has_paused = true;
+        }
+        length = read(fd, piece, sizeof piece);
+        for (ssize_t i = 0; i < length; i++)
+            self->got += piece[i] == '#' || piece[i] == '$';
+        usleep(self->piece_ms * 1000);
+    }
+    usleep(self->after_ms * 1000);
+    send(fd, response, strlen(response), MSG_NOSIGNAL);
+    close(fd);
+    return NULL;
+}
+
+/* Send a body of so many bytes. The call may have a fence. */
+static enum outcome
+put_to(struct slow_server *server, struct http_call call, size_t length, uint64_t stall_ms)
+{
+    struct http *http =
+        http_new(&(struct http_settings){ .connect_ms = 60000, .stall_ms = stall_ms });
+    char url[URL_BYTES], *body = memset(memory_new(length), '#', length);
+    struct report report;
+    enum outcome outcome;
+    pthread_t thread;
+
+    body[length - 1] = '$';
+    server->listener = open_listener(url);
+    setsockopt(server->listener, SOL_SOCKET, SO_RCVBUF, &(int){ BUFFER_BYTES }, sizeof(int));
+    call.method = HTTP_PUT;
+    call.url = url;
+    call.body = (struct view){ body, length };
+    check(pthread_create(&thread, NULL, serve_slowly, server) == 0);
+    outcome = http_do(http, &call, &report);
+    http_free(&http);
+    pthread_join(thread, NULL);
+    close(server->listener);
+    http_call_fini(&call);
+    free(body);
+    return outcome;
+}
+
+/* The kernel would take the whole body at once, and libcurl would then see only silence. */
+static void
+a_request_goes_on_while_the_server_acknowledges_bytes(void)
+{
+    struct slow_server server = { .piece_ms = 120 };
+
+    check(put_to(&server, (struct http_call){ 0 }, BODY_BYTES, 3000) == DONE);
+    check(server.got == BODY_BYTES);
+}
+
+static void
+only_a_request_that_has_arrived_gets_the_time_for_silent_work(void)
+{
+    const struct http_call call = { .silence_ms = 60000 };
+
+    check(put_to(&(struct slow_server){ .after_ms = 1500 }, call, BUFFER_BYTES, 1000) == DONE);
+    check(put_to(&(struct slow_server){ .before_ms = 2500 }, call, BODY_BYTES, 500) == RETRY);
+}
+
+static void
+a_body_waits_for_the_renewal_of_its_fence(void)
+{
+    _Atomic uint64_t fence_ms = clock_boot_ms() + FENCE_MS;
+    struct slow_server server = { .before_ms = 2 * FENCE_MS, .fence_ms = &fence_ms };
+
+    check(put_to(&server, (struct http_call){ .fence_ms = &fence_ms }, BODY_BYTES, 0) == DONE);
+    check(server.has_paused && server.got == BODY_BYTES);
+}
+
+static void
+the_end_of_the_fence_takes_the_last_bytes_back_from_the_kernel(void)
+{
+    const _Atomic uint64_t fence_ms = clock_boot_ms() + FENCE_MS;
+    struct slow_server server = { .before_ms = 5 * FENCE_MS };
+    const size_t length = 3 * BUFFER_BYTES; /* more than the server's buffer */
+
+    check(put_to(&server, (struct http_call){ .fence_ms = &fence_ms }, length, 0) == RETRY);
+    check(server.got < length);
+}
+
+static void
+the_end_of_the_fence_spares_a_request_that_has_arrived(void)
+{
+    const _Atomic uint64_t fence_ms = clock_boot_ms() + 3 * FENCE_MS;
+    struct slow_server server = { .after_ms = 4 * FENCE_MS };
+
+    check(put_to(&server, (struct http_call){ .fence_ms = &fence_ms }, BUFFER_BYTES, 0) == DONE);
+}
+
 static const struct test tests[] = {
+    { "a request goes on while the server acknowledges bytes",
+        a_request_goes_on_while_the_server_acknowledges_bytes },
+    { "only a request that has arrived gets the time for silent work",
+        only_a_request_that_has_arrived_gets_the_time_for_silent_work },
+    { "a body waits for the renewal of its fence", a_body_waits_for_the_renewal_of_its_fence },
+    { "the end of the fence takes the last bytes back from the kernel",
+        the_end_of_the_fence_takes_the_last_bytes_back_from_the_kernel },
+    { "the end of the fence spares a request that has arrived",
+        the_end_of_the_fence_spares_a_request_that_has_arrived },
     { "an abandoned request ends with a reset", an_abandoned_request_ends_with_a_reset },
     { "only the head of the last response counts", only_the_head_of_the_last_response_counts },
     { "a date that does not fit a signature is invalid",

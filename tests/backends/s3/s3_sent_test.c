@@ -99,7 +99,7 @@ lose_first_batch(const struct http_call *call)
     strcpy(end, "</ListBucketResult>");
     if (call->method != HTTP_POST)
         return (struct response){ .status = 200, .tag = "\"1\"", .body = page };
-    check(call->stall_ms >= BATCH_MS && has_line(call, "content-md5: ") && count < TRIES_MAX);
+    check(call->silence_ms >= BATCH_MS && has_line(call, "content-md5: ") && count < TRIES_MAX);
     sent_ms[count++] = answers.now_ms;
     return (
         struct response){ .status = count > 1 ? 200 : 0, .body = "<DeleteResult></DeleteResult>" };

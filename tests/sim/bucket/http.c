@@ -300,7 +300,7 @@ static void
 plan(struct transfer *transfer)
 {
     const struct device *device = sim_device(transfer->request.place);
-    const uint64_t own_ms = transfer->call->stall_ms;
+    const uint64_t own_ms = transfer->call->silence_ms;
     const uint64_t now_ns = sim_now_ns();
     const uint64_t stall_ms = own_ms > 0 ? own_ms : transfer->http->stall_ms;
     const bool is_bad = device->bad_until_ns > now_ns;

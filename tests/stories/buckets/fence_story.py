@@ -1,11 +1,15 @@
 """A server changes nothing in a backup's bucket ten seconds after another server has taken it."""
 
+import contextlib
 import os
+import tempfile
 import time
+
+import pytest
 
 from proxy import Proxy
 from services import Ceph
-from support import Site, until
+from support import MIB, Site, has, until
 from support.buckets import content, error, objects, store
 from support.trees import make
 
@@ -39,6 +43,32 @@ def test_an_idle_server_reads_the_marker_before_its_next_change(site):
         site.refused("write", "other", "--content", "from the old server", "--wait", "--timeout", "2")
         until(lambda: "server_replaced" in site.logged(), "the old server notices its successor")
         assert objects(service, "openviking/") == before
+
+
+@pytest.mark.parametrize("size", [4 * MIB, 9 * MIB], ids=["one request", "in parts"])
+@pytest.mark.parametrize("sees_marker", [True, False], ids=["seeing", "blind"])
+def test_a_promotion_stops_the_old_server_in_the_middle_of_a_slow_upload(site, service, size, sees_marker):
+    """The line becomes fast once the new server runs, so the old upload would end at once."""
+    with Proxy(service) as proxy, contextlib.closing(Site(site.programs, tempfile.mkdtemp(dir=site.directory))) as new:
+        site.configure([store(proxy, s3={"stall_ms": 600000})], sync_type="async")
+        site.start()
+        site.write("doc", "old", "--wait")
+        site.in_sync()
+        proxy.bytes_per_second = 16 << 10
+        site.knarr("put", "-", "film", stdin=os.urandom(size))
+        until(lambda: proxy.received_bytes() > 100 << 10, "the upload is under way")
+        if not sees_marker:
+            proxy.choose_fault = lambda method, path: "refuse" if path.endswith("/.knarr-place") else None
+        new.configure([store(service)])
+        has(new.knarr("promote", "store", "--yes", code=1), "missing (1)", "film")
+        new.start()
+        new.write("doc", "from the new server")
+        proxy.bytes_per_second = None
+        if not sees_marker:
+            time.sleep(5)  # nothing must happen
+            proxy.choose_fault = lambda method, path: None
+        until(lambda: "server_replaced" in site.logged(), "the old server notices its successor")
+        assert objects(service) == {"": 0, "doc": len("from the new server")}
 
 
 def test_a_bucket_that_fails_during_a_long_cleanup_is_soon_down(site, service):
