@@ -536,9 +536,9 @@ enum knarr_outcome knarr_prune_versions(struct knarr *, const char *backup, cons
     uint64_t before_ns, bool is_dry, struct knarr_result *);
 
 /*
- * Test a recovery of a sample, or of `all` files, and write nothing. `backup` is the preferred
- * source; or NULL. `key_id` is the id of the operator's copy of the root key, as `knarr key audit`
- * prints it; or 0. `show` gets JSON: the progress several times, and then the result of
+ * Test a recovery of a sample, or of `all` files, and write nothing. `backup` is the only one to
+ * read; or NULL for all. `key_id` is the id of the operator's copy of the root key, as `knarr key
+ * audit` prints it; or 0. `show` gets JSON: the progress several times, and then the result of
  * `knarr drill --json`, with "ok".
  */
 enum knarr_outcome knarr_drill(struct knarr *, const char *backup, bool all, uint64_t key_id,

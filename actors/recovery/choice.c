@@ -15,6 +15,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/journal/journal.h"
+#include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 
 struct choice {
@@ -178,6 +179,23 @@ is_pending(struct choice *self)
     return is_announced && !attempt_has_recorded_copy(&self->attempt);
 }
 
+/*
+ * Return true if we drill a single backup, and the lacking version belongs only on others. A file
+ * that no backup gets is missing, as in any drill.
+ */
+static bool
+belongs_elsewhere(const struct choice *self)
+{
+    const struct recovery_run *run = self->attempt.run;
+    const struct message_item *row = &self->lacking->row;
+    uint64_t backups;
+
+    if (!run_drills_one_backup(run) || !row->excluded)
+        return false;
+    backups = rules_backups(run->conf, self->attempt.path, row->size);
+    return backups != 0 && !(backups >> source_index(run, run->named) & 1);
+}
+
 /* Return true if an earlier recovery missed files, and could not look for them on some backup. */
 static bool
 continues_search(const struct recovery_run *run)
@@ -218,6 +236,10 @@ note_lacking_version(struct choice *self, const struct candidate *taken)
     if (self->was_removed || path_is_in_uploads(view_of(attempt->path))) {
         if (run->destination && !taken)
             destination_remove_row(run, attempt->path);
+        return;
+    }
+    if (belongs_elsewhere(self)) {
+        summary_note(run, NOTE_EXCLUDED, attempt->path, NULL);
         return;
     }
     is_under_way = is_pending(self);

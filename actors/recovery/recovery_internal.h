@@ -161,6 +161,7 @@ enum note_kind {
     NOTE_SET_ASIDE,
     NOTE_UNKNOWN,
     NOTE_PENDING,
+    NOTE_EXCLUDED,
     NOTE_WITHHELD,
     NOTE_REKEYED,
     NOTE_UNSEEN,
@@ -255,6 +256,12 @@ static inline bool
 run_has_merged_fork(const struct recovery_run *self)
 {
     return self->fork_seq != NO_FORK;
+}
+
+static inline bool
+run_drills_one_backup(const struct recovery_run *self)
+{
+    return !self->destination && self->named;
 }
 
 /* Return true while a drill picks its sample, and believes the manifests about all other files. */

@@ -78,7 +78,10 @@ open_redone(struct recovery_source *source, const char *directory, struct report
         report);
 }
 
-/* Open the backups as sources: first the named one, then the disks, then those across a network. */
+/*
+ * Open the backups as sources: first the named one, then the disks, then those across a network. A
+ * drill with a name tests that backup alone, because the others would hide what it lacks.
+ */
 enum outcome
 sources_open(struct recovery_run *self, struct view preferred, struct report *report)
 {
@@ -96,6 +99,8 @@ sources_open(struct recovery_run *self, struct view preferred, struct report *re
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "there is no backup '%.*s' in %.200s. Without a name, all backups are read",
             VIEW(preferred), self->conf->file);
+    if (run_drills_one_backup(self))
+        return DONE;
     for (const struct conf_backend *backup = all; backup < end; backup++)
         if (has_manifest(backup) && !view_is(preferred, backup->name) && !is_far(backup))
             add_backup(self, backup);

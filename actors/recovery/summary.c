@@ -50,6 +50,8 @@ static const struct {
         "primary" },
     [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
     [NOTE_PENDING] = { "pending", "on their way to a backup" },
+    [NOTE_EXCLUDED] = { "excluded",
+        "your rules send these files only to other backups, which were not read" },
     [NOTE_WITHHELD] = { "withheld",
         "these access keys or bucket settings have changed since, so they were left out" },
     [NOTE_REKEYED] = { "rekeyed",

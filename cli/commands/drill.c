@@ -18,6 +18,7 @@
 #include <string.h>
 
 struct drilled_backups {
+    const char *only; /* the name of the one backup to read; or NULL */
     bool has_stuck,
         has_working; /* a disk that is away does not work, because the drill cannot read it */
 };
@@ -31,6 +32,8 @@ warn_if_stuck(void *context, const struct knarr_backup_status *status)
         (strcmp(status->state, "paused") == 0 || strcmp(status->state, "down") == 0 ||
             lag_is_away(status));
 
+    if (backups->only && strcmp(status->backup, backups->only) != 0)
+        return true;
     if (is_stuck)
         call_notice("'%s' is %s, and lacks the last changes of %" PRIu64 " path%s", status->backup,
             status->state, status->pending, status->pending == 1 ? "" : "s");
@@ -98,7 +101,7 @@ enum exit_code
 run_drill(struct call *call)
 {
     struct recovered recovered = { .wants_json = options.json };
-    struct drilled_backups backups = { false, false };
+    struct drilled_backups backups = { .only = call->arguments[0] };
     uint64_t key_id = 0;
     enum exit_code flushed;
     struct knarr_result result;
