@@ -7,32 +7,75 @@
 #include <time.h>
 
 #define NS_PER_S UINT64_C(1000000000)
+#define MONTHS "mo"
 
-enum { LAST_YEAR = 2200 };
+enum { LAST_YEAR = 2200, DAY_S = 86400 };
 
 uint64_t
-moment_unit_seconds(char unit)
+moment_unit_seconds(const char *unit)
 {
-    switch (unit) {
-    case 's': return 1;
-    case 'm': return 60;
-    case 'h': return 3600;
-    case 'd': return 86400;
-    case 'w': return 7 * 86400;
-    default: return 0;
-    }
+    static const struct {
+        const char *name;
+        uint64_t seconds;
+    } units[] = {
+        { "s", 1 },
+        { "m", 60 },
+        { "min", 60 },
+        { "h", 3600 },
+        { "d", DAY_S },
+        { "w", 7 * DAY_S },
+        { MONTHS, 30 * DAY_S },
+    };
+
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (strcmp(unit, units[i].name) == 0)
+            return units[i].seconds;
+    return 0;
+}
+
+bool
+moment_is_ambiguous(const char *text)
+{
+    for (const char *at = text; *at; at++)
+        if (isdigit((unsigned char) at[0]) && tolower((unsigned char) at[1]) == 'm' &&
+            !isalpha((unsigned char) at[2]))
+            return true;
+    return false;
+}
+
+/* Go back in the local calendar. A month that is too short for today's date gives its last day. */
+static bool
+subtract_months(uint64_t now_ns, int count, uint64_t *at_ns)
+{
+    struct tm parts, last_day;
+    time_t seconds;
+
+    localtime_r(&(time_t){ (time_t) (now_ns / NS_PER_S) }, &parts);
+    parts.tm_mon -= count;
+    parts.tm_isdst = -1;
+    last_day = (struct tm){ .tm_year = parts.tm_year, .tm_mon = parts.tm_mon + 1, .tm_mday = 0 };
+    timegm(&last_day);
+    if (parts.tm_mday > last_day.tm_mday)
+        parts.tm_mday = last_day.tm_mday;
+    seconds = mktime(&parts);
+    *at_ns = (uint64_t) seconds * NS_PER_S + now_ns % NS_PER_S;
+    return seconds > 0;
 }
 
 static bool
 parse_age(const char *text, uint64_t now_ns, struct period *period)
 {
-    char *end;
-    const uint64_t count = strtoull(text, &end, 10);
-    const uint64_t unit_ns = *end && !end[1] ? moment_unit_seconds(*end) * NS_PER_S : 0;
+    char *unit;
+    const uint64_t count = strtoull(text, &unit, 10);
+    const uint64_t unit_ns = moment_unit_seconds(unit) * NS_PER_S;
+    uint64_t at_ns;
 
     if (!isdigit((unsigned char) *text) || unit_ns == 0 || count >= now_ns / unit_ns)
         return false;
-    period->first_ns = period->last_ns = now_ns - count * unit_ns;
+    at_ns = now_ns - count * unit_ns;
+    if (strcmp(unit, MONTHS) == 0 && count > 0 && !subtract_months(now_ns, (int) count, &at_ns))
+        return false;
+    period->first_ns = period->last_ns = at_ns;
     return true;
 }
 

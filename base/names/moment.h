@@ -7,7 +7,7 @@
  *     2026-05-12  today  yesterday     a day in local time
  *     2026-05-12 10:02[:03[.25]]       any of these days with a time; 'T' may replace the space
  *     2026-05-12T10:02:03Z             UTC, or with an offset such as +02:00 (RFC 3339)
- *     45s  90m  2h  3d  1w             so long before `now_ns`
+ *     45s  90min  2h  3d  1w  6mo      so long before `now_ns`; 90m is also minutes
  *     1778572923                       seconds, ms or ns since 1970, as in our JSON
  *
  * A time is as long as its last unit: 10:02 is a whole minute. "Since" and "before" refer to its
@@ -20,7 +20,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MOMENT_EXAMPLES "'2026-05-12 10:02', yesterday, 90m, 2h, 3d, 1w"
+#define MOMENT_EXAMPLES "'2026-05-12 10:02', yesterday, 90min, 2h, 3d, 1w, 6mo"
 
 struct period {
     uint64_t first_ns, last_ns;
@@ -32,8 +32,16 @@ bool moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns);
 /* Give the end of the period, or now if it has not ended. False if it has not begun, either. */
 bool moment_parse_at(const char *text, uint64_t now_ns, uint64_t *at_ns);
 
-/* Return the seconds in one of the units s, m, h, d and w; or 0. */
-uint64_t moment_unit_seconds(char unit);
+/* Return the seconds in a unit, or 0. Here a month has 30 days, while an age follows the calendar. */
+uint64_t moment_unit_seconds(const char *unit);
+
+/*
+ * Return true for an age with a bare "m" or "M", which means months in restic and Borg. A command
+ * that deletes by age must refuse it: whoever wants to keep six months would keep six minutes.
+ */
+bool moment_is_ambiguous(const char *text);
+#define MOMENT_AMBIGUOUS \
+    "could mean minutes or months. Give one number with min or mo, such as 6min or 6mo"
 
 enum { MOMENT_BYTES = 48 };
 

@@ -193,6 +193,10 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
     struct report report;
     bool is_done;
 
+    if (moment_is_ambiguous(time)) {
+        fprintf(stderr, "knarr-worker: '%s' " MOMENT_AMBIGUOUS "\n", time);
+        return EXIT_USAGE;
+    }
     if (!moment_parse(time, clock_wall_ns(), &scope.before_ns) ||
         scope.before_ns > clock_wall_ns()) {
         fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: " MOMENT_EXAMPLES "\n",

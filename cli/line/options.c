@@ -161,15 +161,15 @@ option_seconds(const struct call *call, const char *name, const char *text, uint
 {
     const double most = 1e9; /* thirty years */
     double seconds;
-    char *end;
+    char *unit;
 
     *value_ms = 0;
     if (!text)
         return true;
-    seconds = strtod(text, &end);
-    if (*end != '\0' && end > text && end[1] == '\0')
-        seconds *= (double) moment_unit_seconds(*end++);
-    if (*text == '\0' || *end != '\0' || !(seconds > 0 && seconds <= most)) {
+    seconds = strtod(text, &unit);
+    if (*unit != '\0')
+        seconds *= (double) moment_unit_seconds(unit);
+    if (!(seconds > 0 && seconds <= most)) {
         call_usage(call, "%s: '%s' is not a number of seconds above 0", name, text);
         return false;
     }

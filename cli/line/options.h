@@ -63,7 +63,7 @@ bool options_refuse_connection(const struct call *, const char *reason);
 /* Parse a number; take `otherwise` if `text` is NULL.  False: the mistake is printed. */
 bool option_number(const struct call *, const char *name, const char *text, uint64_t otherwise,
     uint64_t *value);
-/* Parse a duration such as 1.5, 60s, 5m or 1d into milliseconds; 0 if `text` is NULL. */
+/* Parse a duration such as 1.5, 60s, 5min or 1d into milliseconds; 0 if `text` is NULL. */
 bool option_seconds(const struct call *, const char *name, const char *text, uint64_t *value_ms);
 /* Parse a time that is not in the future. The period ends now at the latest. */
 bool option_period(const struct call *, const char *text, struct period *);

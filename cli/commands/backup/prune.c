@@ -219,6 +219,8 @@ prune_versions(struct call *call, const char *name)
     struct knarr_result result;
     struct period before;
 
+    if (moment_is_ambiguous(options.versions_before))
+        return call_usage(call, "'%s' " MOMENT_AMBIGUOUS, options.versions_before);
     if (!option_period(call, options.versions_before, &before))
         return EXIT_USAGE;
     if (!call_connect(call))

@@ -38,6 +38,11 @@ a_time_is_as_long_as_its_last_unit(void)
         { "1792969200000000007", midnight_ns + 7, 1 },
         { "2h", now_ns - 2 * HOUR, 1 },
         { "1w", now_ns - 168 * HOUR, 1 },
+        { "120m", now_ns - 2 * HOUR, 1 },
+        { "120min", now_ns - 2 * HOUR, 1 },
+        { "0mo", now_ns, 1 },
+        { "2mo", now_ns - (61 * 24 + 1) * HOUR, 1 },
+        { "12mo", now_ns - 365 * 24 * HOUR, 1 },
     };
     struct period period;
 
@@ -64,10 +69,31 @@ static void
 other_texts_are_refused(void)
 {
     static const char *const texts[] = { "", "h", "5", "-1h", " 1h", "2y", "20261026", "yesterdays",
-        "2026-02-30", "2026-01-01 10", "1969-12-31", "9999999999999999999" };
+        "2026-02-30", "2026-01-01 10", "1969-12-31", "9999999999999999999", "6M", "6mi", "1y6mo",
+        "690mo" };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         check(!moment_parse(texts[i], now_ns, &(uint64_t){ 0 }));
+}
+
+static void
+a_month_that_is_too_short_gives_its_last_day(void)
+{
+    uint64_t from_ns, expected_ns, at_ns;
+
+    move_to_berlin();
+    check(moment_parse("2026-03-31 12:00", now_ns, &from_ns));
+    check(moment_parse("2026-02-28 12:00", now_ns, &expected_ns));
+    check(moment_parse("1mo", from_ns, &at_ns) && at_ns == expected_ns);
+}
+
+static void
+only_a_bare_m_is_ambiguous(void)
+{
+    check(moment_is_ambiguous("6m") && moment_is_ambiguous("6M"));
+    check(moment_is_ambiguous("1y6m") && moment_is_ambiguous("6m3d"));
+    check(!moment_is_ambiguous("6min") && !moment_is_ambiguous("6mo"));
+    check(!moment_is_ambiguous("2026-05-12 10:02") && !moment_is_ambiguous("6"));
 }
 
 static const struct test tests[] = {
@@ -75,6 +101,9 @@ static const struct test tests[] = {
     { "--at means the end of a time, but never the future",
         at_means_the_end_of_a_time_but_never_the_future },
     { "other texts are refused", other_texts_are_refused },
+    { "a month that is too short gives its last day",
+        a_month_that_is_too_short_gives_its_last_day },
+    { "only a bare m is ambiguous", only_a_bare_m_is_ambiguous },
 };
 
 TEST_MAIN(tests)

@@ -75,6 +75,23 @@ def test_a_worker_keeps_versions(site):
         assert len(versions(site, "seen/a")) == left
 
 
+def test_a_prune_does_not_guess_whether_m_means_minutes_or_months(site):
+    site.configure([keeping(site), FAR])
+    site.start()
+    worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+    site.write("a", "1", "--wait", "--timeout", "2min")
+    site.write("a", "2", "--wait", "--timeout", "2m")
+    for program, *words in ("knarr", "backup", "prune", "b"), ("knarr-worker", "--config", worker.conf):
+        for age in "0m", "6M", "1y6m":
+            done = site.run(*words, "--versions-before", age, "--yes", name=program)
+            assert done.returncode == 2
+            has(done.stderr.decode(), "'%s' could mean minutes or months" % age, "6min or 6mo")
+        for age in "6min", "6mo":
+            has(site.knarr(*words, "--versions-before", age, "--yes", name=program), "removed 0 ")
+    for age in "6m", "6min", "6mo":
+        site.knarr("versions", "a", "--since", age)
+
+
 def test_a_server_cannot_remove_a_workers_versions(site):
     """The server sends the message with which it prunes its own disks, and then a MKDIR."""
     kept = site.path("far/.knarr-prior", hashlib.sha256(b"1").hexdigest())
