@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/system/mount.h"
 #include "base/system/rights.h"
 #include "conf/invitation.h"
 #include "conf/places.h"
@@ -464,23 +465,28 @@ copy_rights(const char *path, int fd)
         disk->chmod(fd, old.st_mode & 0777) == 0;
 }
 
-enum outcome
-conf_replace(const char *file, const char *text, struct report *report)
+/* Write the text beside the file, and rename it into place unless this `is_trial`. */
+static enum outcome
+replace(const char *file, const char *text, bool is_trial, struct report *report)
 {
+    const char *obstacle = mount_obstacle(file);
     enum outcome outcome = DONE;
     char path[PATH_MAX], *next;
     int fd;
-    bool is_written;
+    bool is_done;
 
+    if (obstacle)
+        return report_set(report, REFUSED, CAUSE_CONFIG, CONF_IS_MOUNTED, file, obstacle);
     if (!realpath(file, path))
         return report_errno(report, errno, "cannot find %.200s", file);
     next = memory_print("%s.knarr-new", path);
     disk->unlinkat(AT_FDCWD, next, 0);
     fd = disk->openat(AT_FDCWD, next, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    is_written = fd >= 0 && copy_rights(path, fd) &&
-        disk_write_all(fd, text, strlen(text), 0) == 0 && disk->sync(fd) == 0;
-    if (!is_written || disk->renameat(AT_FDCWD, next, AT_FDCWD, path) != 0 ||
-        !disk_sync_parent(path))
+    is_done = fd >= 0 && copy_rights(path, fd) && disk_write_all(fd, text, strlen(text), 0) == 0;
+    if (is_done && !is_trial)
+        is_done = disk->sync(fd) == 0 && disk->renameat(AT_FDCWD, next, AT_FDCWD, path) == 0 &&
+            disk_sync_parent(path);
+    if (!is_done)
         outcome = report_errno(report, errno, "cannot replace %.200s%s", path,
             errno == EPERM && geteuid() != 0 ? " without sudo" : "");
     if (fd >= 0)
@@ -488,6 +494,18 @@ conf_replace(const char *file, const char *text, struct report *report)
     disk->unlinkat(AT_FDCWD, next, 0);
     free(next);
     return outcome;
+}
+
+enum outcome
+conf_replace(const char *file, const char *text, struct report *report)
+{
+    return replace(file, text, false, report);
+}
+
+enum outcome
+conf_check_replaceable(const char *file, const char *text, struct report *report)
+{
+    return replace(file, text, true, report);
 }
 
 bool

@@ -227,8 +227,18 @@ enum outcome conf_load_worker(struct conf **, const char *named, struct conf_pro
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,
     struct conf_problems *);
 
+/* A refusal. It takes the file, and the words of mount_obstacle(). */
+#define CONF_IS_MOUNTED                                                                         \
+    "this command must change %.200s, but cannot, because %s. Mount a writable directory that " \
+    "holds the file instead, and repeat the command"
+
 /* Replace the file, or the target of a link, atomically.  Owner, group, mode and ACL stay. */
 enum outcome conf_replace(const char *file, const char *text, struct report *);
+/*
+ * Rehearse conf_replace(), and leave the file as it is. A command calls this before it changes
+ * anything else, so that it cannot get stuck between its other changes and ov.conf.
+ */
+enum outcome conf_check_replaceable(const char *file, const char *text, struct report *);
 
 /* Return true if the file has secrets, and every user of the machine can read it. */
 bool conf_exposes_secrets(const struct conf *);

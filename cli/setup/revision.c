@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
+#include "base/system/mount.h"
 #include "base/system/program.h"
 #include "cli/line/options.h"
 #include "client/backups/operate.h"
@@ -24,9 +25,12 @@ lock_and_read(struct revision *self, const char *name)
     const bool exists = realpath(name, self->path);
     char *directory = exists ? view_dup(path_parent(view_of(self->path))) : NULL;
     FILE *file = NULL;
+    struct report report;
     bool is_read;
 
-    if (exists && access(directory, W_OK) == 0 && access(self->path, W_OK) == 0)
+    /* For a mount that is in the way, conf_check_replaceable() has better advice than errno. */
+    if (exists &&
+        (mount_obstacle(name) || (access(directory, W_OK) == 0 && access(self->path, W_OK) == 0)))
         self->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     free(directory);
     if (self->directory >= 0 && flock(self->directory, LOCK_EX) == 0)
@@ -38,6 +42,8 @@ lock_and_read(struct revision *self, const char *name)
     fclose(file);
     if (!is_read)
         return call_failed("cannot read %s", name);
+    if (conf_check_replaceable(name, self->old, &report) != DONE)
+        return call_failed("%s", report.text);
     self->text = memory_print("%s", self->old);
     return EXIT_DONE;
 }

@@ -232,6 +232,8 @@ check_all(struct first_node *self)
 
     if (conf_find_own_node(self->conf, self->options->node, &self->own, self->report) != DONE)
         return REFUSE("which of the nodes is this machine? Give its name with --node");
+    if (self->old && conf_check_replaceable(self->file, self->text, self->report) != DONE)
+        return REFUSED;
     if (self->old ? access(self->file, W_OK) != 0 : !draft_can_create(self->file))
         return report_errno_at(self->report, errno, self->file, "cannot change %.200s", self->file);
     if (access(cluster->key_file, F_OK) == 0 &&

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/names/shell.h"
+#include "base/system/mount.h"
 #include "cli/commands/openviking/state.h"
 #include "cli/output/text.h"
 
@@ -91,6 +92,15 @@ is_owner(struct move *self)
     return MOVE_FAIL(self,
         "%s belongs to user %u. Run the command with sudo, or as OpenViking's user", workspace,
         (unsigned) about.st_uid);
+}
+
+/* A move in either direction ends by replacing OpenViking's ov.conf. */
+static bool
+can_switch(struct move *self)
+{
+    const char *obstacle = mount_obstacle(self->file);
+
+    return !obstacle || MOVE_FAIL(self, CONF_IS_MOUNTED, self->file, obstacle);
 }
 
 static bool
@@ -243,6 +253,8 @@ static bool
 run(struct move *self, const struct move_options *options)
 {
     if (!service_become_user(self) || !settings_read(self) || !is_owner(self))
+        return false;
+    if (options->goes_back == settings_are_moved(self) && !can_switch(self))
         return false;
     servers_find_units(self);
     if (!options->goes_back && !service_has_free_port(self))

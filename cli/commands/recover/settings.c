@@ -518,6 +518,13 @@ settings_choose_file(struct recovery *self)
     return DONE;
 }
 
+/* Return true if the command will replace this machine's ov.conf. A promotion does so at its end. */
+static bool
+replaces_file(const struct recovery *self)
+{
+    return self->replaces_package || self->replaces_worker || (self->keeps_file && self->promotes);
+}
+
 enum outcome
 settings_prepare(struct recovery *self)
 {
@@ -533,6 +540,8 @@ settings_prepare(struct recovery *self)
         outcome = move_backup(self) == DONE ? settings_parse(self) : REFUSED;
     if (outcome == DONE && !self->keeps_file && self->probe)
         outcome = origin_check_kit(self, self->conf);
+    if (outcome == DONE && replaces_file(self))
+        outcome = conf_check_replaceable(self->file, self->text, &self->report);
     if (outcome != DONE)
         return outcome;
     self->owner = install_owner(self->conf);
