@@ -91,7 +91,8 @@ add(struct roster *self, const struct roster *before, char *file, struct view ba
     struct stat found;
     bool is_key;
 
-    is_key = disk->statat(AT_FDCWD, file, &found) == 0 && S_ISREG(found.st_mode);
+    /* Follow links, because each file of a Kubernetes secret is one. */
+    is_key = stat(file, &found) == 0 && S_ISREG(found.st_mode);
     if (is_key && is_unchanged(known, &found) && !known->expires_s)
         snprintf(key.text, sizeof key.text, "%s", known->text);
     else

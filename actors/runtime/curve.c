@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/system/log_budget.h"
+#include "base/system/rights.h"
 #include "conf/roster.h"
 #include "transport/peer.h"
 
@@ -32,10 +33,10 @@ check_secret_file(const char *directory, struct report *report)
             path, shell_word(directory).text);
     else if (fd < 0 || disk->stat(fd, &found) != 0)
         outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
-    else if (found.st_mode & 077)
+    else if (rights_expose_secret(&found))
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "others may read the secret key %.200s. Make a new one, or run: chmod 600 %s", path,
-            shell_word(path).text);
+            "others may read the secret key %.140s. Make a new one, or %s", path,
+            rights_advice_for_secret(path, &found).text);
     if (fd >= 0)
         disk->close(fd);
     free(path);

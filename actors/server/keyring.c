@@ -8,6 +8,7 @@
 #include "base/health/health.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/mount.h"
 
 #include <stdio.h>
 
@@ -100,24 +101,53 @@ keyring_init(const struct conf *conf, struct report *report)
     return outcome;
 }
 
+static const char *
+step_after_rotation(const struct conf *conf)
+{
+    if (!conf->encrypts)
+        return "run knarr config reload, or start the server";
+    return conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
+                                "cluster switch NODE`, and then `knarr config apply --wait`"
+                              : "run knarr key encrypt";
+}
+
+/*
+ * A key that is mounted into a container must change at its source. Even where we could write, as
+ * in place of a link to a secret, the new key would be lost with the container.
+ */
+static enum outcome
+check_rotatable(const struct conf *conf, struct report *report)
+{
+    const char *obstacle =
+        conf->key_provider == KEY_LOCAL && conf->key_file ? mount_obstacle(conf->key_file) : NULL;
+
+    if (!obstacle)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "cannot replace the root key, because %s. Change it at its source: add the old key as a "
+        "line to %.150s.retired, and make a new one with 'openssl rand -hex 32'. Once both files "
+        "are mounted, %s",
+        obstacle, conf->key_file, step_after_rotation(conf));
+}
+
 enum outcome
 keyring_rotate(const struct conf *conf, struct report *report)
 {
-    enum outcome outcome = key_store_of(conf)->rotate(conf, report);
-    char *name = key_store_of(conf)->name(conf);
+    enum outcome outcome;
+    char *name;
 
-    if (outcome == DONE)
-        printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
-               "To give %s the new key, %s.\n",
-            name, conf->encrypts ? "all files" : "the recovery kits",
-            !conf->encrypts          ? "run knarr config reload, or start the server"
-                : conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
-                                       "cluster switch NODE`, and then `knarr config apply --wait`"
-                                     : "run knarr key encrypt");
-    if (outcome == DONE)
-        puts(OLD_KIT_WARNING);
+    if (check_rotatable(conf, report) != DONE)
+        return REFUSED;
+    outcome = key_store_of(conf)->rotate(conf, report);
+    if (outcome != DONE)
+        return outcome;
+    name = key_store_of(conf)->name(conf);
+    printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
+           "To give %s the new key, %s.\n",
+        name, conf->encrypts ? "all files" : "the recovery kits", step_after_rotation(conf));
+    puts(OLD_KIT_WARNING);
     free(name);
-    return outcome;
+    return DONE;
 }
 
 enum outcome

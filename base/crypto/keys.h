@@ -49,8 +49,8 @@ void keys_derive(struct keys *, unsigned root, struct view account, uint8_t key[
 
 /*
  * Read the root key from a file with 64 hexadecimal digits, and the retired keys from FILE.retired,
- * a key in each line. REFUSED: other users can read a file, or the format is wrong. The cause is
- * NOT_FOUND if FILE does not exist.
+ * a key in each line. REFUSED: strangers can read a file (rights_expose_secret()), or the format is
+ * wrong. The cause is NOT_FOUND if FILE does not exist.
  */
 enum outcome keys_read(const char *file, struct keys **, struct report *);
 /*

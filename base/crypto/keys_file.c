@@ -5,7 +5,7 @@
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
-#include "base/names/shell.h"
+#include "base/system/rights.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include <openssl/rand.h>
 #include <stdio.h>
 
-enum { DIGITS = 2 * KEY_BYTES, FILE_BYTES_MAX = (1 + ROOTS_MAX) * (DIGITS + 1), OTHERS = 077 };
+enum { DIGITS = 2 * KEY_BYTES, FILE_BYTES_MAX = (1 + ROOTS_MAX) * (DIGITS + 1) };
 
 static int
 digit_of(char c)
@@ -66,10 +66,10 @@ read_open(int fd, const char *file, char *text, ssize_t *got, struct report *rep
         return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);
     if (!S_ISREG(found.st_mode))
         return report_set(report, REFUSED, CAUSE_CONFIG, "the key file %.200s is not a file", file);
-    if (found.st_mode & OTHERS)
+    if (rights_expose_secret(&found))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "others could read the key file %.200s; run: chmod 600 %s", file,
-            shell_word(file).text);
+            "others could read the key file %.150s; %s", file,
+            rights_advice_for_secret(file, &found).text);
     *got = disk_read_all(fd, text, FILE_BYTES_MAX, 0);
     if (*got < 0)
         return report_errno_at(report, errno, file, "cannot read the key file %.200s", file);

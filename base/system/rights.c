@@ -1,5 +1,7 @@
 #include "base/system/rights.h"
 
+#include "base/names/shell.h"
+#include "base/system/mount.h"
 #include "base/view.h"
 
 #include <errno.h>
@@ -210,6 +212,23 @@ print_line(struct advice *advice, const char *format, ...)
     return false;
 }
 
+/*
+ * Return true if no command can change the file. A service of systemd also sees /etc as read-only,
+ * but its operator does not.
+ */
+static bool
+is_unchangeable(const char *path)
+{
+    return mount_is_read_only(path) && !getenv("INVOCATION_ID");
+}
+
+static bool
+by_mount(struct advice *advice, const struct denial *denial, const char *user)
+{
+    return S_ISREG(denial->stat.st_mode) && is_unchangeable(denial->path) &&
+        print_line(advice, RIGHTS_ADVICE "%s; " RIGHTS_AT_SOURCE, user);
+}
+
 /* Advise joining a group that has the permission. Services never join the group of a person. */
 static bool
 by_group(struct advice *advice, const struct denial *denial, const char *user)
@@ -280,8 +299,41 @@ rights_advice(int error, const char *path)
     user = user_name(geteuid());
     if (is_directory && denial.is_missing)
         missing = whole;
-    if (!by_group(&advice, &denial, user.text) && !by_other_user(&advice, &denial, user.text))
+    if (!by_group(&advice, &denial, user.text) && !by_mount(&advice, &denial, user.text) &&
+        !by_other_user(&advice, &denial, user.text))
         by_owner(&advice, &denial, user.text, missing);
+    return advice;
+}
+
+/* ---- secrets ---------------------------------------------------------------------- */
+
+bool
+rights_expose_secret(const struct stat *file)
+{
+    const bool has_foreign_group =
+        file->st_uid == geteuid() && geteuid() != 0 && !is_member(file->st_gid);
+
+    return file->st_mode & (has_foreign_group ? S_IRWXG | S_IRWXO : S_IRWXO);
+}
+
+struct advice
+rights_advice_for_secret(const char *path, const struct stat *file)
+{
+    const bool is_shared_by_root =
+        file->st_uid == 0 && file->st_gid != 0 && (geteuid() == 0 || is_member(file->st_gid));
+    struct advice advice;
+
+    if (is_unchangeable(path))
+        print_line(&advice, RIGHTS_AT_SOURCE);
+    else if (is_shared_by_root)
+        print_line(&advice, "run: sudo chmod 640 %s", shell_word(path).text);
+    else if (geteuid() == 0 || file->st_uid == geteuid())
+        print_line(&advice, "run: chmod 600 %s", shell_word(path).text);
+    else
+        print_line(&advice, "run: sudo chown %s %s && sudo chmod 600 %s", user_name(geteuid()).text,
+            shell_word(path).text, shell_word(path).text);
+    if (!*advice.text)
+        print_line(&advice, "give it to the server's user, with the mode 600");
     return advice;
 }
 

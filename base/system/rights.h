@@ -15,6 +15,10 @@ enum { ADVICE_BYTES = 320 };
 
 #define RIGHTS_ADVICE " for the user " /* the start of each advice */
 
+#define RIGHTS_AT_SOURCE                                                                         \
+    "change its permissions at the source of the read-only mount. For a Kubernetes secret, set " \
+    "defaultMode to 0440, and give the pod an fsGroup"
+
 struct advice {
     char text[ADVICE_BYTES]; /* follows the text of strerror(); or "" */
 };
@@ -25,6 +29,16 @@ struct advice {
  * if the permissions are sufficient, or if the command would be too long.
  */
 struct advice rights_advice(int error, const char *path);
+
+/*
+ * Return true if the mode of a secret file, which we have opened, lets strangers use it. Its group
+ * may have access, because Kubernetes hands a secret to a pod in that way: as root's file for the
+ * pod's group, or by adding that group to each file of a volume. Only our own file must not be open
+ * to a group that we are not in.
+ */
+bool rights_expose_secret(const struct stat *);
+/* Say how to protect such a file, so that the server can still read it: "run: chmod 600 FILE". */
+struct advice rights_advice_for_secret(const char *path, const struct stat *);
 
 /* Return true if every user can reach the path, and has the `right` there, such as S_IROTH. */
 bool rights_are_public(const char *path, mode_t right);

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/listener.h"
+#include "base/system/mount.h"
 #include "cli/output/text.h"
 #include "cli/setup/draft.h"
 #include "cli/setup/install.h"
@@ -277,7 +278,8 @@ save_keys(struct first_node *self)
         outcome = provide_file(self, self->tls_paths[which], self->tls_texts[which]);
     if (outcome == DONE && !self->old)
         outcome = install_provide_root_key(self->conf->key_file, self->report);
-    if (outcome == DONE && !self->old && lchown(self->conf->key_file, self->owner, (gid_t) -1) != 0)
+    if (outcome == DONE && !self->old && !mount_is_read_only(self->conf->key_file) &&
+        lchown(self->conf->key_file, self->owner, (gid_t) -1) != 0)
         outcome = report_errno(self->report, errno, "cannot change the owner of %.200s",
             self->conf->key_file);
     return outcome;

@@ -5,6 +5,8 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/system/mount.h"
+#include "base/system/rights.h"
 #include "cli/commands/cluster/leader.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/doctor/doctor_checks.h"
@@ -67,7 +69,9 @@ check_config(const char *named, struct checks *checks)
 static void
 check_secrets(const struct conf *conf, const char *label, struct checks *checks)
 {
-    char *remedy = memory_print("chmod o-r %s", shell_word(conf->file).text);
+    char *remedy = mount_is_read_only(conf->file)
+        ? memory_print(RIGHTS_AT_SOURCE)
+        : memory_print("chmod o-r %s", shell_word(conf->file).text);
 
     if (conf_exposes_secrets(conf))
         checks_warn(checks, label, remedy, "every user can read %s, with the secrets in %s",

@@ -8,8 +8,10 @@
 #include "cli/commands/recover/recover_internal.h"
 
 #include "actors/backup/backup.h"
+#include "actors/encryption/root_keys.h"
 #include "base/disk.h"
 #include "base/names/path.h"
+#include "base/system/mount.h"
 #include "conf/invitation.h"
 #include "conf/named_files.h"
 #include "conf/places.h"
@@ -200,6 +202,27 @@ saves_key(const struct recovery *self)
     return self->keys && self->conf->key_provider == KEY_LOCAL;
 }
 
+/* Earlier versions need the kit's retired keys, but we cannot add them to a read-only secret. */
+static enum outcome
+check_retired_keys(struct recovery *self, const char *path)
+{
+    struct keys *found = NULL;
+    struct report ignored;
+    bool has_all = true;
+
+    if (mount_is_read_only(path) && keys_read_copy(path, &found, &ignored) == DONE)
+        for (unsigned root = 1; root < keys_count(self->keys); root++)
+            has_all &= root_keys_include(found, keys_id(self->keys, root));
+    keys_free(&found);
+    if (has_all)
+        return DONE;
+    return recovery_refuse(self,
+        "the backup has retired keys that must be saved beside %.200s, which is on a read-only "
+        "mount. Copy that key to a writable directory, mount this directory instead, and repeat "
+        "the command",
+        path);
+}
+
 enum outcome
 files_choose_paths(struct recovery *self)
 {
@@ -212,7 +235,11 @@ files_choose_paths(struct recovery *self)
         placing.outcome =
             move_setting(self, KEY_FILE_SETTING, key_file, usual, can_hold_key(self, usual));
     free(usual);
-    return placing.outcome == DONE ? settings_parse(self) : placing.outcome;
+    if (placing.outcome == DONE)
+        placing.outcome = settings_parse(self);
+    return placing.outcome == DONE && saves_key(self)
+        ? check_retired_keys(self, self->conf->key_file)
+        : placing.outcome;
 }
 
 /* ---- the content --------------------------------------------------------------------------- */
@@ -283,7 +310,7 @@ save_key(struct recovery *self)
         set_other_key_aside(self, path);
     if (outcome == DONE)
         outcome = keys_save(self->keys, path, &self->report);
-    if (outcome == DONE && geteuid() == 0 &&
+    if (outcome == DONE && geteuid() == 0 && !mount_is_read_only(path) &&
         (lchown(path, self->owner, (gid_t) -1) != 0 ||
             (places_exists(retired) && lchown(retired, self->owner, (gid_t) -1) != 0)))
         outcome = report_errno(&self->report, errno, "cannot change the owner of %.200s", path);
