@@ -87,10 +87,11 @@ struct backend {
 
     /* s3_identity.c */
     struct identity identity;
-    unsigned identity_number;  /* counts changes of the credentials */
-    bool is_identity_refused;  /* by the service; new credentials are needed */
-    bool is_identity_sought;   /* a job searches for credentials now */
-    uint64_t identity_next_ms; /* earliest time of the next search */
+    unsigned identity_number;   /* counts changes of the credentials */
+    bool is_identity_refused;   /* by the service; new credentials are needed */
+    bool is_identity_sought;    /* a job searches for credentials now */
+    uint64_t identity_next_ms;  /* earliest time of the next search */
+    struct report role_failure; /* why the container's role gave no keys */
     struct job renewal;
 
     /* s3_request.c */

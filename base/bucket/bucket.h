@@ -24,7 +24,7 @@ struct bucket {
     char *name, *region;
     char *server; /* "https://s3.example.com:9000" */
     char *prefix; /* without slashes at its ends; or "" */
-    /* NULL: from keys_file, or from the role of this machine */
+    /* NULL: from keys_file, or from the role of this container or machine */
     char *access_key, *secret_key, *session_token;
     char *keys_file, *keys_profile; /* a credentials file and its profile; or NULL */
     char *ca_file;                  /* certificates of trusted authorities; or NULL */

@@ -220,7 +220,7 @@ check_given(struct conf_reader *self, const struct json_path *where, struct stor
     else if (strpbrk(given->bucket, "/?#% "))
         complain(self, &(struct json_path){ where, "bucket", 0 }, "that is not a name of a bucket");
     if (!given->access_key && !given->secret_key)
-        /* from the environment, or later from a file or the role of this machine */
+        /* from the environment, or later from a file or a role */
         credentials_find(given);
     if (!given->access_key != !given->secret_key)
         complain(self,

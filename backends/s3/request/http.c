@@ -348,6 +348,8 @@ set_all(const struct http *http, struct transfer *transfer)
 #endif
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long) http->settings.connect_ms);
+    if (http->settings.is_direct)
+        curl_easy_setopt(easy, CURLOPT_PROXY, "");
     if (http->ca_file)
         curl_easy_setopt(easy, CURLOPT_CAINFO, http->ca_file);
     curl_easy_setopt(easy, CURLOPT_URL, transfer->call->url);

@@ -19,6 +19,7 @@ struct http;
 
 struct http_settings {
     const char *ca_file; /* trusted CAs, as PEM; NULL: the system's CAs */
+    bool is_direct;      /* ignore $http_proxy and its like */
     uint64_t connect_ms;
     uint64_t stall_ms; /* fail if no byte is acknowledged or received for so long; 0: never */
 };

@@ -1,19 +1,25 @@
 /*
  * s3_identity - finds the credentials. The first source is the bucket's configuration. The second
  * is a credentials file, which is read every few seconds because other programs renew the keys. The
- * third is the role of this machine, whose keys are valid for some hours.
+ * third is a role, whose keys are valid for some hours. If the environment gives the container a role
+ * (base/bucket/container_role.h), we never fall back on that of the machine, which may have other
+ * rights. For the machine's role, we ask its metadata service:
  *
  *     PUT  /latest/api/token                                     ──▶ a token for the next requests
  *     GET  /latest/meta-data/iam/security-credentials/           ──▶ the role
  *     GET  /latest/meta-data/iam/security-credentials/ROLE       ──▶ the keys and their expiry
  *
  * New keys are requested some minutes before the expiry. The old keys stay in use until they expire
- * or the service refuses them, because the metadata service may be down for a while.
+ * or the service refuses them, because the role's endpoint may be down for a while.
+ *
+ * We never ask for a role through a proxy. It would see the keys, or answer with those of its own
+ * machine.
  *
  * Source: "Use IMDSv2", Amazon EC2 User Guide. $AWS_EC2_METADATA_SERVICE_ENDPOINT is respected.
  */
 #include "backends/s3/s3_internal.h"
 
+#include "base/bucket/container_role.h"
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
 
@@ -25,6 +31,7 @@
 #define ROLES "/latest/meta-data/iam/security-credentials/"
 
 enum { METADATA_TIMEOUT_MS = 1000, ANSWER_MAX = 64 << 10, EARLY_S = 300, RETRY_MS = 2000 };
+enum { CONTAINER_TIMEOUT_MS = 10000 }; /* the agent may first have to fetch the keys itself */
 
 static void
 forget(struct identity *identity)
@@ -47,7 +54,7 @@ wall_s(void)
     return clock_wall_ns() / 1000000000;
 }
 
-/* ---- the machine's role --------------------------------------------------------------------- */
+/* ---- a role --------------------------------------------------------------------------------- */
 
 static char *
 copy_of(const json_t *keys, const char *name)
@@ -88,40 +95,81 @@ end_search(struct backend *self, struct identity found)
     self->is_identity_refused = false;
 }
 
-/* Ask the metadata service. Returns the body, or NULL. Free the result with secret_free(). */
+static struct http *
+connect_directly(uint64_t timeout_ms)
+{
+    return http_new(&(struct http_settings){ .is_direct = true,
+        .connect_ms = timeout_ms,
+        .stall_ms = timeout_ms });
+}
+
+/* Return the body, which the caller frees with secret_free(); or NULL, with the job's report set. */
 static char *
-fetch(struct job *job, struct http *http, enum http_method method, const char *path,
+fetch(struct job *job, struct http *http, enum http_method method, const char *url,
     const char *header)
 {
-    const char *server = getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT");
     const char *const headers[] = { header, NULL };
-    char *url = memory_print("%s%s", server ? server : "http://169.254.169.254", path);
     struct http_call call = { .method = method,
         .url = url,
         .headers = headers,
         .answer_max = ANSWER_MAX };
-    char *text = job_call(job, http, &call) == DONE && call.status == 200
-        ? memory_copy(call.answer.at ? call.answer.at : "", call.answer.length)
-        : NULL;
+    const enum outcome outcome = job_call(job, http, &call);
+    char *text = NULL;
 
+    if (outcome == DONE && call.status == 200)
+        text = memory_copy(call.answer.at ? call.answer.at : "", call.answer.length);
+    else if (outcome == DONE)
+        report_set(&job->report, RETRY, CAUSE_PERMISSION_DENIED,
+            "its endpoint answers with the status %d", call.status);
     if (call.answer.at)
         OPENSSL_cleanse(call.answer.at, call.answer.capacity);
     http_call_fini(&call);
+    return text;
+}
+
+static struct identity
+fetch_container_keys(struct job *job)
+{
+    struct http *http = connect_directly(CONTAINER_TIMEOUT_MS);
+    struct container_role role;
+    char *keys = container_role_init(&role, &job->report) == DONE
+        ? fetch(job, http, HTTP_GET, role.url, role.header)
+        : NULL;
+    const struct identity found = keys ? read_keys(keys) : (struct identity){ NULL };
+
+    if (keys) /* in case they turn out to be of no use */
+        report_set(&job->place->role_failure, RETRY, CAUSE_PERMISSION_DENIED,
+            "its endpoint gives none that are valid now");
+    else
+        job->place->role_failure = job->report;
+    secret_free(keys);
+    container_role_fini(&role);
+    http_free(&http);
+    return found;
+}
+
+static char *
+fetch_metadata(struct job *job, struct http *http, enum http_method method, const char *path,
+    const char *header)
+{
+    const char *server = getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT");
+    char *url = memory_print("%s%s", server ? server : "http://169.254.169.254", path);
+    char *text = fetch(job, http, method, url, header);
+
     free(url);
     return text;
 }
 
 static struct identity
-fetch_role_keys(struct job *job)
+fetch_machine_keys(struct job *job)
 {
-    struct http *http = http_new(&(struct http_settings){ .connect_ms = METADATA_TIMEOUT_MS,
-        .stall_ms = METADATA_TIMEOUT_MS });
-    char *token = fetch(job, http, HTTP_PUT, "/latest/api/token",
+    struct http *http = connect_directly(METADATA_TIMEOUT_MS);
+    char *token = fetch_metadata(job, http, HTTP_PUT, "/latest/api/token",
         "X-aws-ec2-metadata-token-ttl-seconds: 300");
     char *header = token ? memory_print("X-aws-ec2-metadata-token: %s", token) : NULL;
-    char *role = header ? fetch(job, http, HTTP_GET, ROLES, header) : NULL;
+    char *role = header ? fetch_metadata(job, http, HTTP_GET, ROLES, header) : NULL;
     char *path = role ? memory_print("%s%.*s", ROLES, (int) strcspn(role, "\r\n"), role) : NULL;
-    char *keys = path ? fetch(job, http, HTTP_GET, path, header) : NULL;
+    char *keys = path ? fetch_metadata(job, http, HTTP_GET, path, header) : NULL;
     const struct identity found = keys ? read_keys(keys) : (struct identity){ NULL };
 
     secret_free(keys);
@@ -181,7 +229,8 @@ search_if_due(struct job *job)
     self->identity_next_ms = clock_ms() + RETRY_MS;
     self->is_identity_sought = true;
     if (!read_file(self))
-        end_search(self, fetch_role_keys(job));
+        end_search(self,
+            container_role_is_configured() ? fetch_container_keys(job) : fetch_machine_keys(job));
     self->is_identity_sought = false;
     if (job_is_cancelled(job))
         self->identity_next_ms = 0;
@@ -192,6 +241,10 @@ search_if_due(struct job *job)
 static enum outcome
 identity_missing(const struct backend *self, struct report *report)
 {
+    if (container_role_is_configured())
+        return report_set(report, RETRY, CAUSE_PERMISSION_DENIED,
+            "%s: cannot get keys for this container's role: %.300s", self->name,
+            self->role_failure.text);
     if (self->identity.access_key)
         return report_set(report, RETRY, CAUSE_PERMISSION_DENIED,
             "%s: the credentials of this machine's role have expired, and could not be renewed",
