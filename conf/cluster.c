@@ -6,6 +6,7 @@
 #include "base/crc32c.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "conf/conf.h"
 #include "conf/policy.h"
 #include "conf/roster.h"
@@ -27,6 +28,12 @@ conf_find_node(const struct conf_cluster *self, const char *name)
         if (strcmp(self->nodes[node].name, name) == 0)
             return node;
     return NODES_MAX;
+}
+
+const char *
+conf_node_listen_host(const struct conf_node *node)
+{
+    return host_is_loopback_address(node->host) ? node->host : HOST_ANY;
 }
 
 /* Find the node of this host. "db1" and "db1.example.com" are the same machine. */

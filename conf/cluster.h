@@ -23,6 +23,12 @@ struct conf_node {
     char *endpoint; /* "tcp://HOST:PORT" */
 };
 
+/*
+ * Return the host at which a node listens: all addresses, or only its loopback address. Any other
+ * host may lead to a different address on the node's own machine.
+ */
+const char *conf_node_listen_host(const struct conf_node *);
+
 struct conf_cluster {
     char *name;                                                     /* NULL: a single server */
     char **etcd;                                                    /* URLs; ends with NULL */

@@ -87,6 +87,7 @@ destroy(struct conf *conf)
     free(conf->default_account);
     free(conf->default_user);
     free(conf->endpoint);
+    free(conf->listen_endpoint);
     free(conf->curve_dir);
     free(conf->notify_url);
     free(conf->worker_endpoint);

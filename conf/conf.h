@@ -147,8 +147,9 @@ struct conf {
     bool is_relative;     /* the workspace depends on the working directory */
     uint64_t read_ns;     /* when the file was read, since the epoch */
     char *default_account, *default_user;
-    char *endpoint;  /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://127.0.0.1:1934" */
-    char *curve_dir; /* absolute directory with the keys for encrypted connections; or NULL */
+    char *endpoint;        /* where clients on this machine connect */
+    char *listen_endpoint; /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://HOST:1934", as in ov.conf */
+    char *curve_dir;       /* absolute directory with the keys for encrypted connections; or NULL */
     char *worker_endpoint, *worker_curve_dir; /* the same for workers */
     struct conf_worker worker;                /* only in the configuration of a worker */
     struct conf_cluster cluster;

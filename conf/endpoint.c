@@ -1,6 +1,7 @@
 #include "conf/endpoint.h"
 
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "conf/places.h"
 
 #include <arpa/inet.h>
@@ -53,40 +54,22 @@ is_port(const char *text)
     return is_number && port >= 1 && port <= 65535;
 }
 
-static bool
-is_loopback(const char *host)
-{
-    struct in_addr address;
-
-    if (strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0)
-        return true;
-    return inet_pton(AF_INET, host, &address) == 1 && ntohl(address.s_addr) >> 24 == 127;
-}
-
-/* Turn "localhost" and "*" into addresses, because a socket cannot be bound to a name. */
+/* Turn "localhost" into an address, because a socket cannot be bound to a name. */
 static const char *
 address_of(const char *host)
 {
-    if (strcmp(host, "localhost") == 0)
-        return "127.0.0.1";
-    return strcmp(host, "*") == 0 ? "0.0.0.0" : host;
+    return strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
 }
 
-/* Return true for an IPv4 address, or an IPv6 address in brackets: "[::]". */
+/* Return true for "*", an IPv4 address, or an IPv6 address in brackets: "[::]". */
 static bool
 is_address(const char *host)
 {
-    const size_t length = strlen(host);
-    char inner[INET6_ADDRSTRLEN];
-    struct in6_addr address;
+    struct in_addr address;
 
-    if (*host != '[')
-        return inet_pton(AF_INET, host, &address) == 1;
-    if (length < 3 || length - 2 >= sizeof inner || host[length - 1] != ']')
-        return false;
-    memcpy(inner, host + 1, length - 2);
-    inner[length - 2] = '\0';
-    return inet_pton(AF_INET6, inner, &address) == 1;
+    if (*host == '[')
+        return host_is_ipv6(view_of(host));
+    return strcmp(host, HOST_ANY) == 0 || inet_pton(AF_INET, host, &address) == 1;
 }
 
 static char *
@@ -102,11 +85,14 @@ given_tcp(struct conf_reader *reader, const struct json_path *where, const char 
     if (!colon || !is_port(colon + 1))
         complain(reader, where, "%s has no port; for instance 'tcp://127.0.0.1:%s'",
             show_text(given, &shown), options->port);
-    else if (!is_loopback(host) && !options->keys)
+    else if (!host_is_loopback(host) && !options->keys)
         complain(reader, where,
             "%s: only the loopback is served (tcp://127.0.0.1:%s) without encryption; set "
             "'%s', too",
             show_text(given, &shown), colon + 1, options->keys_key);
+    else if (*host != '[' && host_is_ipv6(view_of(host)))
+        complain(reader, where, "%s: an IPv6 address needs brackets: 'tcp://[%s]:%s'",
+            show_text(given, &shown), host, colon + 1);
     else if (!is_address(address_of(host)))
         complain(reader, where, "%s: no address of this machine; for instance 'tcp://*:%s'",
             show_text(given, &shown), colon + 1);
@@ -131,4 +117,12 @@ endpoint_resolve(struct conf_reader *reader, const struct json_path *where, cons
     complain(reader, where, "%s is not an endpoint; 'ipc:///path' or 'tcp://127.0.0.1:port'",
         show_text(given, &shown));
     return NULL;
+}
+
+char *
+endpoint_to_reach(const char *endpoint)
+{
+    return view_begins(view_of(endpoint), "tcp://" HOST_ANY ":")
+        ? memory_print("tcp://0.0.0.0%s", strrchr(endpoint, ':'))
+        : memory_print("%s", endpoint);
 }

@@ -21,4 +21,7 @@ struct endpoint_options {
 char *endpoint_resolve(struct conf_reader *, const struct json_path *, const char *given,
     const struct endpoint_options *);
 
+/* Return the endpoint for clients on the server's machine, on the heap. Nobody can connect to "*". */
+char *endpoint_to_reach(const char *endpoint);
+
 #endif

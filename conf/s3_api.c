@@ -3,6 +3,7 @@
 #include "base/bucket/credentials.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "base/names/uri.h"
 #include "conf/text/schema.h"
 
@@ -131,8 +132,9 @@ char *
 conf_s3_url(const struct conf_s3 *self)
 {
     const char *scheme = conf_listener_scheme(&self->listener);
-    const bool is_any = strcmp(self->host, "0.0.0.0") == 0 || strcmp(self->host, "::") == 0;
-    char machine[256] = "";
+    const bool is_any = strcmp(self->host, HOST_ANY) == 0 || strcmp(self->host, "0.0.0.0") == 0 ||
+        strcmp(self->host, "::") == 0;
+    char machine[256] = "", *address, *url;
 
     if (self->public_url) {
         const size_t length = strlen(self->public_url);
@@ -143,5 +145,8 @@ conf_s3_url(const struct conf_s3 *self)
         return NULL;
     if (is_any && gethostname(machine, sizeof machine - 1) == 0)
         return memory_print("%s://%s:%u", scheme, machine, (unsigned) self->port);
-    return memory_print("%s://%s", scheme, self->listen);
+    address = host_with_port(view_of(self->host), (unsigned) self->port);
+    url = memory_print("%s://%s", scheme, address);
+    free(address);
+    return url;
 }

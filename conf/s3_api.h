@@ -72,7 +72,7 @@ char *conf_s3_expand_uri(const struct conf_s3 *, const char *word);
 
 /*
  * Return the address for clients, on the heap and without a final slash: public_url, else from
- * `listen`. The machine's name replaces 0.0.0.0. NULL: the port is 0, and so unknown.
+ * `listen`. The machine's name replaces a wildcard. NULL: the port is 0, and so unknown.
  */
 char *conf_s3_url(const struct conf_s3 *);
 

@@ -9,6 +9,14 @@ peer_require_handshake(void *socket)
     zmq_setsockopt(socket, ZMQ_ZAP_DOMAIN, KEYLESS_DOMAIN, strlen(KEYLESS_DOMAIN));
 }
 
+void
+peer_choose_family(void *socket, const char *endpoint)
+{
+    const int uses_ipv6 = strpbrk(endpoint, "[*") != NULL;
+
+    zmq_setsockopt(socket, ZMQ_IPV6, &uses_ipv6, sizeof uses_ipv6);
+}
+
 bool
 peer_is_known(void *socket, const zmq_msg_t *frame)
 {

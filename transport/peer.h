@@ -20,6 +20,12 @@
  */
 void peer_require_handshake(void *socket);
 
+/*
+ * Let the socket use IPv6 if the endpoint has an IPv6 address, or "*". Call this before you bind or
+ * connect. At "*", libzmq takes both families, and only IPv4 on a kernel without IPv6.
+ */
+void peer_choose_family(void *socket, const char *endpoint);
+
 /* Return true if a received frame has a Peer-Address, or if the socket's last endpoint is inproc. */
 bool peer_is_known(void *socket, const zmq_msg_t *frame);
 

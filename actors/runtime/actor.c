@@ -161,6 +161,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
         zsock_destroy(&socket);
         return REFUSED;
     }
+    peer_choose_family(zsock_resolve(socket), endpoint);
     zsock_set_maxmsgsize(socket, CLIENT_FRAME_MAX);
     zsock_set_handshake_ivl(socket, CLIENT_HANDSHAKE_MS);
     zsock_set_sndhwm(socket, CLIENT_BACKLOG);

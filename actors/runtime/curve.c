@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "base/names/shell.h"
 #include "base/system/log_budget.h"
 #include "base/system/rights.h"
@@ -207,7 +208,7 @@ answer(zsock_t *zap, zhashx_t *rosters)
     }
     if (!is_allowed) {
         status = *domain == SILENT ? "300" : "400";
-        log_refused(*domain == NODES ? "" : directory, address);
+        log_refused(*domain == NODES ? "" : directory, host_unmapped(address));
     }
     zsock_send(zap, "ssssss", "1.0", number, status, is_allowed ? "OK" : "No access",
         is_allowed ? user_id : "", "");
@@ -294,10 +295,6 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     return DONE;
 }
 
-/*
- * Bind at all addresses, or only at loopback. A host name may lead to another address on the
- * machine itself, so only loopback limits the bind.
- */
 enum outcome
 curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned offset,
     const char *invitations, zactor_t **guard, struct report *report)
@@ -316,8 +313,7 @@ curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned of
     zsock_set_curve_server(socket, 1);
     zsock_set_curve_secretkey(socket, key.secret);
     zsock_set_ipv6(socket, 1);
-    if (zsock_bind(socket, "tcp://%s:%u", strncmp(node->host, "127.", 4) == 0 ? node->host : "*",
-            node->port + offset) >= 0)
+    if (zsock_bind(socket, "tcp://%s:%u", conf_node_listen_host(node), node->port + offset) >= 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG, "node '%s' cannot listen at port %u: %s",
         node->name, node->port + offset, zmq_strerror(errno));

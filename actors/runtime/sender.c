@@ -1,6 +1,7 @@
 #include "actors/runtime/sender.h"
 
 #include "actors/runtime/curve.h"
+#include "base/names/host.h"
 
 #include <sys/wait.h>
 
@@ -17,7 +18,7 @@ may_be_child(pid_t process)
 const char *
 sender_address(const struct envelope *envelope)
 {
-    return envelope_property(envelope, "Peer-Address");
+    return host_unmapped(envelope_property(envelope, "Peer-Address"));
 }
 
 bool

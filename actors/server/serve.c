@@ -108,7 +108,7 @@ start_router(struct server *s, struct report *report)
     handoff_end(s);
     s->router_args = (struct router_args){
         .conf = s->conf,
-        .endpoint = s->conf->endpoint,
+        .endpoint = s->conf->listen_endpoint,
         .primary_kind = s->primary_kind,
         .catalog = s->catalog,
         .primary = s->primary,
@@ -226,7 +226,7 @@ run(struct server *s, struct report *report)
         log_health(s->conf);
     server_supervise(s); /* so that the first verdict covers the gateways */
     printf("knarrd %s is ready at %s (primary %s, %zu backup%s)\n", KNARR_VERSION,
-        s->conf->endpoint, s->conf->primary.place, s->conf->backup_count,
+        s->conf->listen_endpoint, s->conf->primary.place, s->conf->backup_count,
         s->conf->backup_count == 1 ? "" : "s");
     fflush(stdout);
     notify_ready();

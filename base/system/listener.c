@@ -1,5 +1,7 @@
 #include "base/system/listener.h"
 
+#include "base/names/host.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,15 +17,17 @@
 enum { BACKLOG = 4096 };
 
 static int
-listen_at(const struct addrinfo *address)
+listen_at(const struct addrinfo *address, bool takes_both_families)
 {
-    const int yes = 1;
+    const int yes = 1, no = 0;
     const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     int error;
 
     if (fd < 0)
         return -1;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (takes_both_families) /* whatever net.ipv6.bindv6only says */
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
     if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0)
         return fd;
     error = errno;
@@ -32,23 +36,48 @@ listen_at(const struct addrinfo *address)
     return -1;
 }
 
+/* Return 0, or an error for gai_strerror(). */
+static int
+look_up(const char *host, unsigned port, struct addrinfo **found)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+    char *bare = host_bare(view_of(host)), service[16];
+    int problem;
+
+    snprintf(service, sizeof service, "%u", port);
+    problem = getaddrinfo(bare, service, &hints, found);
+    free(bare);
+    return problem;
+}
+
+/* A kernel may be built or booted without IPv6, and a service manager may forbid it. */
+static bool
+has_ipv6(void)
+{
+    const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
+}
+
 int
 listener_open(const char *host, unsigned port, struct report *report)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    const bool is_any = strcmp(host, HOST_ANY) == 0;
+    const bool takes_both_families = is_any && has_ipv6();
+    const char *any = takes_both_families ? "::" : "0.0.0.0";
     struct addrinfo *found = NULL;
-    char service[16];
-    int problem, fd = -1;
+    const int problem = look_up(is_any ? any : host, port, &found);
+    int fd = -1;
 
-    snprintf(service, sizeof service, "%u", port);
-    problem = getaddrinfo(host, service, &hints, &found);
     if (problem != 0) {
         report_set(report, REFUSED, CAUSE_CONFIG, "%s is not an address of this machine: %s", host,
             gai_strerror(problem));
         return -1;
     }
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next)
-        fd = listen_at(at);
+        fd = listen_at(at, takes_both_families);
     if (fd < 0)
         report_errno(report, errno, "cannot listen at %s port %u", host, port);
     freeaddrinfo(found);
@@ -95,13 +124,10 @@ listener_share(const char *endpoint)
 int
 listener_dial(const char *host, unsigned port)
 {
-    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
     struct addrinfo *found = NULL;
-    char service[16];
     int fd = -1;
 
-    snprintf(service, sizeof service, "%u", port);
-    if (getaddrinfo(host, service, &hints, &found) != 0)
+    if (look_up(host_to_reach(host), port, &found) != 0)
         return -1;
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next) {
         fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -12,7 +12,10 @@
 
 enum { LISTENER_URL_BYTES = 128 };
 
-/* Listen at a port; 0 means any free port. Returns the socket, or -1 with a report. */
+/*
+ * Listen at a port; 0 means any free port. The host is an address, HOST_ANY (base/names/host.h), or
+ * a name, of which the first usable address counts. Returns the socket, or -1 with a report.
+ */
 int listener_open(const char *host, unsigned port, struct report *);
 
 /*
@@ -21,7 +24,7 @@ int listener_open(const char *host, unsigned port, struct report *);
  */
 int listener_share(const char *endpoint);
 
-/* Connect; returns the socket, or -1. */
+/* Connect to a listener at this host; returns the socket, or -1. */
 int listener_dial(const char *host, unsigned port);
 
 /* The real address, for example "http://127.0.0.1:1933". */

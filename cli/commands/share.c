@@ -7,6 +7,7 @@
 
 #include "base/bucket/sigv4.h"
 #include "base/clock.h"
+#include "base/names/host.h"
 #include "base/names/object.h"
 #include "base/names/shell.h"
 #include "base/names/uri.h"

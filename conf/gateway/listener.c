@@ -16,13 +16,6 @@ conf_listener_scheme(const struct conf_listener *self)
     return self->key_file ? "https" : "http";
 }
 
-bool
-host_is_loopback(const char *host)
-{
-    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
-        strncmp(host, "127.", 4) == 0;
-}
-
 static enum outcome
 read_pem(const char *path, char **text, struct report *report)
 {

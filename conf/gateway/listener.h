@@ -23,7 +23,6 @@ struct tls {
 enum { TLS_RENEWAL_DAYS = 14 }; /* a certificate with less time left is worth a warning */
 
 const char *conf_listener_scheme(const struct conf_listener *); /* "http" or "https" */
-bool host_is_loopback(const char *host);                        /* only this machine can connect */
 
 /* Read the files, and check that the key fits the certificate. Call tls_fini() in any case. */
 enum outcome tls_init(struct tls *, const struct conf_listener *, struct report *);

@@ -56,6 +56,8 @@ read_node(struct conf_reader *self, json_t *value, const struct json_path *where
     struct conf_cluster *cluster = target;
     const unsigned index = cluster->node_count;
     struct conf_node *node = &cluster->nodes[index];
+    const char *text = json_is_string(value) ? json_string_value(value) : "";
+    const bool has_ipv6 = strchr(text, ':') != strrchr(text, ':');
     struct shown shown;
 
     if (index == NODES_MAX) {
@@ -63,9 +65,10 @@ read_node(struct conf_reader *self, json_t *value, const struct json_path *where
         return;
     }
     cluster->node_count++;
-    if (!parse_node(json_is_string(value) ? json_string_value(value) : "", node))
-        complain(self, where, "%s is none of HOST, HOST:PORT and NAME=HOST:PORT",
-            show_value(value, &shown));
+    if (!parse_node(text, node))
+        complain(self, where, "%s is none of HOST, HOST:PORT and NAME=HOST:PORT%s",
+            show_value(value, &shown),
+            has_ipv6 ? "; an IPv6 address needs a name and brackets: a=[2001:db8::1]" : "");
     else if (conf_find_node(cluster, node->name) < index ||
         conf_find_backup(self->conf, node->name) || strcmp(node->name, "primary") == 0)
         complain(self, where, "the name '%s' is taken; write NAME=HOST:PORT with another name",

@@ -1,6 +1,7 @@
 /* http - the section server: the address of the HTTP API, and who may use the API. */
 
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 

@@ -68,7 +68,7 @@ read_notify_url(struct conf_reader *self, json_t *value, const struct json_path 
 }
 
 static const struct key own_keys[] = {
-    { ROW_TEXT("endpoint", conf, endpoint, NULL), .needs_restart = true },
+    { ROW_TEXT("endpoint", conf, listen_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("curve_dir", conf, curve_dir, NULL), .needs_restart = true },
     { ROW_TEXT("worker_endpoint", conf, worker_endpoint, NULL), .needs_restart = true },
     { ROW_TEXT("worker_curve_dir", conf, worker_curve_dir, NULL), .needs_restart = true },
@@ -142,8 +142,10 @@ read_own_settings(struct conf_reader *self, json_t *json, const struct json_path
     if (conf->openviking_config && conf->openviking_config[0] != '/')
         complain(self, &(struct json_path){ where, "openviking_config", 0 },
             "the value is not an absolute path");
-    resolve_listener(self, where, "endpoint", &conf->endpoint, &conf->curve_dir,
+    resolve_listener(self, where, "endpoint", &conf->listen_endpoint, &conf->curve_dir,
         &(struct endpoint_options){ ".knarr/knarr.sock", "curve_dir", conf->curve_dir, "1934" });
+    if (conf->listen_endpoint)
+        conf->endpoint = endpoint_to_reach(conf->listen_endpoint);
     if (json_is_object(json_object_get(json, "cluster")))
         read_cluster(self, json_object_get(json, "cluster"),
             &(struct json_path){ where, "cluster", 0 });

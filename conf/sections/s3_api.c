@@ -3,6 +3,7 @@
  */
 
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "conf/gateway/key_list.h"
@@ -208,20 +209,18 @@ static void
 resolve_address(struct conf_reader *self, struct conf_s3 *s3, const struct json_path *where)
 {
     const char *colon = strrchr(s3->listen, ':');
-    struct view host = { s3->listen, colon ? (size_t) (colon - s3->listen) : 0 };
+    const struct view host = { s3->listen, colon ? (size_t) (colon - s3->listen) : 0 };
     char *end = NULL;
     struct shown shown;
     bool has_port;
 
     if (colon && colon[1] >= '0' && colon[1] <= '9')
         s3->port = strtoull(colon + 1, &end, 10);
-    if (host.length > 2 && host.at[0] == '[' && host.at[host.length - 1] == ']')
-        host = (struct view){ host.at + 1, host.length - 2 };
     has_port = end && !*end && s3->port <= PORT_MAX;
     if (!has_port || host.length == 0 || strchr(s3->listen, '/'))
-        complain(self, where, "%s is not an address such as '127.0.0.1:9000' or '0.0.0.0:9000'",
+        complain(self, where, "%s is not an address such as '127.0.0.1:9000' or '*:9000'",
             show_text(s3->listen, &shown));
-    s3->host = view_dup(host);
+    s3->host = host_bare(host);
 }
 
 void

@@ -134,6 +134,10 @@ sections_are_checked(void)
         { "auth mode", "\"server\": {\"auth_mode\": \"apikey\"}",
             "2: server.auth_mode: 'apikey' is not 'dev', 'api_key' or 'trusted'; did you mean "
             "'api_key'?" },
+        { "a name that looks like the loopback", "\"server\": {\"host\": \"127.example.com\"}",
+            "2: server.host: '127.example.com' can be reached by others" },
+        { "both families, without a key", "\"server\": {\"host\": \"*\"}",
+            "2: server.host: '*' can be reached by others" },
         { "for others, without a key", "\"server\": {\"host\": \"0.0.0.0\"}",
             "2: server.host: '0.0.0.0' can be reached by others: set server.root_api_key" },
         { "for others, without a key", "\"server\": {\"host\": \"::\", \"auth_mode\": \"trusted\"}",
@@ -355,6 +359,10 @@ the_section_knarr_is_checked(void)
         { "everywhere", "\"endpoint\": \"tcp://*:1934\"",
             "2: storage.agfs.knarr.endpoint: 'tcp://*:1934': only the loopback is served "
             "(tcp://127.0.0.1:1934) without encryption; set 'curve_dir', too" },
+        { "everywhere", "\"endpoint\": \"tcp://[::]:1934\"",
+            "2: storage.agfs.knarr.endpoint: 'tcp://[::]:1934': only the loopback" },
+        { "no brackets", "\"endpoint\": \"tcp://::1:1934\"",
+            "2: storage.agfs.knarr.endpoint: 'tcp://::1:1934': an IPv6 address needs brackets" },
         { "everywhere", "\"endpoint\": \"tcp://0.0.0.0:1934\"",
             "2: storage.agfs.knarr.endpoint: 'tcp://0.0.0.0:1934': only the loopback" },
         { "elsewhere", "\"endpoint\": \"tcp://127.0.0.1.example.com:1934\"",

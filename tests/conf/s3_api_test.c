@@ -2,6 +2,7 @@
  * s3_api_test - the section s3_api.
  */
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "conf/changes.h"
 #include "tests/check.h"
 #include "tests/conf/support/parsed.h"

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/json.h"
@@ -80,13 +81,13 @@ is_prepared(const struct conf *conf, const char *name)
     return false;
 }
 
-/* Append HOST or HOST:PORT, unless the list has that address. `port` begins with a colon. */
+/* Append HOST or HOST:PORT, unless the list has that address. `port` is for a host without one. */
 static void
-add_address(struct bytes *list, struct view host, const char *port)
+add_address(struct bytes *list, struct view host, unsigned port)
 {
-    const char *colon = memrchr(host.at, ':', host.length);
-    const bool has_port = colon && host.at[host.length - 1] != ']';
-    char *item = memory_print(",%.*s%s,", VIEW(host), has_port ? "" : port);
+    const bool has_port = memchr(host.at, ':', host.length) && !host_is_ipv6(host);
+    char *address = has_port ? view_dup(host) : host_with_port(host, port);
+    char *item = memory_print(",%s,", address);
     char *known = memory_print(",%s,", bytes_text(list));
 
     if (!strstr(known, item))
@@ -95,6 +96,7 @@ add_address(struct bytes *list, struct view host, const char *port)
                              : (struct view){ item + 1, strlen(item) - 2 });
     free(known);
     free(item);
+    free(address);
 }
 
 /*
@@ -104,8 +106,9 @@ add_address(struct bytes *list, struct view host, const char *port)
 static void
 choose_addresses(struct invitation *invitation, const struct conf *conf)
 {
-    const char *address = conf->worker_endpoint + strlen("tcp://"), *port = strrchr(address, ':');
-    const bool is_wildcard =
+    const char *address = conf->worker_endpoint + strlen("tcp://");
+    const unsigned port = (unsigned) atoi(strrchr(address, ':') + 1);
+    const bool is_wildcard = strncmp(address, "*:", 2) == 0 ||
         strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
     struct bytes list = { NULL, 0, 0 };
     char own[HOST_NAME_MAX + 1] = "";
@@ -172,10 +175,11 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     fprintf(stderr,
         "\n"
         "On the other machine:\n"
-        "    sudo knarr-worker join LINE\n"
+        "    sudo knarr-worker join %s\n"
         "That machine must reach %s; --host sets a different address.\n"
         "Keep the line secret: the first machine that uses it gets the backup '%s'.\n"
         "It works once, until %s.\n",
+        strchr(line, '[') ? "'LINE'" : "LINE", /* brackets are a pattern for a shell */
         invitation->addresses, invitation->backup, text_time(expires_s * 1000000000, until));
     free(line);
 }

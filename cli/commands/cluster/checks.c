@@ -53,12 +53,10 @@ nodes_check_etcd(const struct conf_cluster *conf, bool needs_all, struct cluster
 static bool
 can_listen(const char *host, unsigned port, struct report *report)
 {
-    char *bare = memory_copy(host + (*host == '['), strcspn(host + (*host == '['), "]"));
-    const int listener = listener_open(bare, port, report);
+    const int listener = listener_open(host, port, report);
 
     if (listener >= 0)
         close(listener);
-    free(bare);
     return listener >= 0;
 }
 
@@ -74,10 +72,9 @@ nodes_is_local(const char *host)
 enum outcome
 nodes_check_ports(const struct conf_node *node, struct report *report)
 {
-    const bool is_local = nodes_is_local(node->host);
-    const char *host = is_local ? node->host : "0.0.0.0";
+    const char *host = conf_node_listen_host(node);
 
-    if (!is_local)
+    if (!nodes_is_local(node->host))
         text_line(stderr,
             "warning: %s is not an address of this machine, but the other nodes will look for '%s' "
             "there",

@@ -9,7 +9,9 @@
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 #include "base/system/listener.h"
+#include "transport/peer.h"
 
 #include <curl/curl.h>
 #include <czmq.h>
@@ -25,6 +27,7 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
     if (!endpoint || strncmp(endpoint, "tcp://", 6) != 0)
         return;
     socket = zsock_new(ZMQ_ROUTER);
+    peer_choose_family(zsock_resolve(socket), endpoint);
     if (zsock_bind(socket, "%s", endpoint) >= 0)
         checks_pass(checks, label, "%s is free", endpoint);
     else if (errno == EADDRINUSE)
@@ -57,8 +60,8 @@ on_header(char *bytes, size_t size, size_t count, void *is_knarr)
 static bool
 is_gateway(const struct conf_http *http)
 {
-    char *url = memory_print(strchr(http->host, ':') ? "%s://[%s]:%u/health" : "%s://%s:%u/health",
-        conf_listener_scheme(&http->listener), http->host, (unsigned) http->port);
+    char *address = host_with_port(view_of(host_to_reach(http->host)), (unsigned) http->port);
+    char *url = memory_print("%s://%s/health", conf_listener_scheme(&http->listener), address);
     CURL *curl = curl_easy_init();
     bool is_knarr = false;
 
@@ -73,35 +76,38 @@ is_gateway(const struct conf_http *http)
     curl_easy_perform(curl);
     curl_easy_cleanup(curl);
     free(url);
+    free(address);
     return is_knarr;
 }
 
+/* A name may have a free address beside the gateway's, so a free port proves nothing. */
 static void
 try_http(struct doctor *doctor)
 {
     const struct conf_http *http = &doctor->conf->http;
     const char *scheme = conf_listener_scheme(&http->listener);
     struct report report;
+    char *address;
     int fd;
 
     if (!http->is_on)
         return;
+    address = host_with_port(view_of(http->host), (unsigned) http->port);
     fd = listener_open(http->host, (unsigned) http->port, &report);
     if (fd >= 0)
         close(fd);
-    if (doctor->is_running && fd < 0 && is_gateway(http))
-        checks_pass(doctor->checks, "HTTP", "%s://%s:%u answers", scheme, http->host,
-            (unsigned) http->port);
+    if (doctor->is_running && is_gateway(http))
+        checks_pass(doctor->checks, "HTTP", "%s://%s answers", scheme, address);
     else if (doctor->is_running && fd >= 0 && http->port > 0)
         checks_warn(doctor->checks, "HTTP",
             "look for http_off and http_ended: see the server's log",
-            "nothing is listening at %s://%s:%u", scheme, http->host, (unsigned) http->port);
+            "nothing is listening at %s://%s", scheme, address);
     else if (fd >= 0)
-        checks_pass(doctor->checks, "HTTP", "%s://%s:%u is free", scheme, http->host,
-            (unsigned) http->port);
+        checks_pass(doctor->checks, "HTTP", "%s://%s is free", scheme, address);
     else
         (http->is_requested && !doctor->is_running ? checks_fail : checks_warn)(doctor->checks,
             "HTTP", http_remedy, "the server serves without HTTP: %s", report.text);
+    free(address);
 }
 
 /* ---- the S3 API -------------------------------------------------------------------------- */
@@ -197,24 +203,32 @@ try_tls(struct doctor *doctor, const char *label, const char *host,
     tls_fini(&tls);
 }
 
+static bool
+accepts_connections(const struct conf_s3 *s3)
+{
+    const int fd = listener_dial(s3->host, (unsigned) s3->port);
+
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
+}
+
 static void
 try_s3_port(struct doctor *doctor)
 {
     const struct conf_s3 *s3 = &doctor->conf->s3;
     struct report report;
-    int fd = listener_open(s3->host, (unsigned) s3->port, &report);
-    const bool is_free = fd >= 0;
+    const int fd = listener_open(s3->host, (unsigned) s3->port, &report);
 
-    if (!is_free && doctor->is_running)
-        fd = listener_dial(s3->host, (unsigned) s3->port);
     if (fd >= 0)
         close(fd);
-    if (is_free && doctor->is_running && s3->port > 0)
+    if (doctor->is_running && accepts_connections(s3))
+        checks_pass(doctor->checks, "S3 API", "%s accepts connections", s3->listen);
+    else if (doctor->is_running && fd >= 0 && s3->port > 0)
         checks_warn(doctor->checks, "S3 API", "run knarr config reload, and see the server's log",
             "nothing is listening at %s", s3->listen);
     else if (fd >= 0)
-        checks_pass(doctor->checks, "S3 API", "%s %s", s3->listen,
-            is_free ? "is free" : "accepts connections");
+        checks_pass(doctor->checks, "S3 API", "%s is free", s3->listen);
     else
         checks_fail(doctor->checks, "S3 API",
             "stop the program that uses the port ('ss -ltnp' names it), or set s3_api.listen", "%s",
@@ -230,7 +244,7 @@ try_endpoints(void *context)
 
     doctor->checks->is_child = true;
     if (!doctor->is_running) { /* otherwise the server uses the ports */
-        try_endpoint(doctor->checks, "Port", doctor->conf->endpoint);
+        try_endpoint(doctor->checks, "Port", doctor->conf->listen_endpoint);
         try_endpoint(doctor->checks, "Port for workers", doctor->conf->worker_endpoint);
     }
     try_http(doctor);
