@@ -5,6 +5,7 @@
 #include "client/session_internal.h"
 
 #include "base/clock.h"
+#include "base/system/dial.h"
 #include "client/context.h"
 #include "transport/peer.h"
 
@@ -80,7 +81,7 @@ may_connect(const struct knarr *self, struct report *report)
  * connection, and a busy client would miss its last answers and LEAVING.
  */
 static enum outcome
-open_socket(struct knarr *self, struct report *report)
+open_socket(struct knarr *self, const char *address, struct report *report)
 {
     const int64_t frame_bytes = CHUNK_BYTES_MAX;
     static atomic_uint opened; /* the name of the last monitor may still be in use */
@@ -94,7 +95,7 @@ open_socket(struct knarr *self, struct report *report)
         return report_errno(report, errno, "%s: no socket", self->endpoint);
     peer_require_handshake(self->socket);
     zmq_setsockopt(self->socket, ZMQ_MAXMSGSIZE, &frame_bytes, sizeof frame_bytes);
-    set_number(self->socket, ZMQ_IPV6, strchr(self->endpoint, '[') != NULL);
+    peer_choose_family(self->socket, address);
     set_number(self->socket, ZMQ_LINGER, LINGER_MS);
     set_number(self->socket, ZMQ_RCVHWM, SESSION_FRAMES);
     set_number(self->socket, ZMQ_RCVTIMEO, (int) session_min(ANSWER_SOON_MS, self->timeout_ms));
@@ -107,11 +108,29 @@ open_socket(struct knarr *self, struct report *report)
     zmq_socket_monitor(self->socket, monitor,
         ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
             ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
-    if (zmq_connect(self->monitor, monitor) || zmq_connect(self->socket, self->endpoint))
+    if (zmq_connect(self->monitor, monitor) || zmq_connect(self->socket, address))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "%s is not an endpoint (ipc:///PATH or tcp://HOST:PORT): %s", self->endpoint,
             zmq_strerror(errno));
     return DONE;
+}
+
+/* Open the socket to that address of the endpoint's host which answers. */
+static enum outcome
+dial_server(struct knarr *self, struct report *report)
+{
+    struct dial *dial = dial_new(self->endpoint, self->failures);
+    const char *address;
+    enum outcome outcome;
+
+    if (!dial)
+        return report_set(report, RETRY, CAUSE_NETWORK,
+            "this machine finds no address for %s; check the name, and DNS", self->endpoint);
+    address = dial_wait(dial, session_min(CONNECT_MS, self->timeout_ms));
+    outcome = address ? open_socket(self, address, report)
+                      : session_lost(self, "does not answer", report);
+    dial_free(&dial);
+    return outcome;
 }
 
 /* Wait for the connection. After that, a slow server has the full timeout for the handshake. */
@@ -189,13 +208,15 @@ connect_once(struct knarr *self, struct report *report)
     self->last_taken = 0;
     self->was_closed = false;
     if (outcome == DONE)
-        outcome = open_socket(self, report);
+        outcome = dial_server(self, report);
     if (outcome == DONE)
         outcome = await_peer(self, report);
     if (outcome == DONE)
         outcome = greet(self, report);
-    if (outcome != DONE)
+    if (outcome != DONE) {
+        self->failures++;
         session_close(self);
+    }
     return outcome;
 }
 

@@ -40,6 +40,7 @@ struct knarr {
     void *socket;  /* a DEALER, or NULL while closed */
     void *monitor; /* reports new and lost connections */
     bool is_connected, has_handshake, is_lost, is_key_refused;
+    unsigned failures; /* to connect; see dial_new() */
     uint64_t last_id;
     uint64_t last_ping;
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */

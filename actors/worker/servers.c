@@ -6,8 +6,6 @@
 #include "base/memory.h"
 #include "conf/cluster.h"
 
-#include <netdb.h>
-
 #define SERVERS_FILE "/" INTERNAL_PREFIX "-servers"
 #define TCP "tcp://"
 
@@ -52,18 +50,6 @@ add_nodes(zlist_t *list, const char *nodes)
 {
     for (const char *at = nodes; at; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL)
         add_once(list, TCP, (struct view){ at, strcspn(at, ",") });
-}
-
-static bool
-is_configured(const struct servers *self, const char *endpoint)
-{
-    zlist_t *list = new_list();
-    bool is_found;
-
-    add_configured(list, self->configured);
-    is_found = zlist_exists(list, (void *) (uintptr_t) endpoint);
-    zlist_destroy(&list);
-    return is_found;
 }
 
 static bool
@@ -203,39 +189,6 @@ const char *
 servers_current(const struct servers *self)
 {
     return servers_count(self) > 0 ? zlist_head(self->endpoints) : "";
-}
-
-/* Turn "HOST:PORT" into an endpoint with a numeric address. NULL: the host is unknown. */
-static char *
-resolve(const char *address)
-{
-    const char *port = strrchr(address, ':');
-    const size_t bracket = *address == '[' && port[-1] == ']';
-    char *host = memory_copy(address + bracket, (size_t) (port - address) - 2 * bracket);
-    char number[NI_MAXHOST], *endpoint = NULL;
-    struct addrinfo *found;
-
-    if (getaddrinfo(host, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &found) == 0) {
-        if (getnameinfo(found->ai_addr, found->ai_addrlen, number, sizeof number, NULL, 0,
-                NI_NUMERICHOST) == 0)
-            endpoint = memory_print(strchr(number, ':') ? TCP "[%s]%s" : TCP "%s%s", number, port);
-        freeaddrinfo(found);
-    }
-    free(host);
-    return endpoint;
-}
-
-/*
- * libzmq resolves names in its only I/O thread. The nodes' names may mean nothing in this region,
- * and with a slow resolver their lookups would pile up there, in front of the address that works.
- */
-char *
-servers_resolve(const struct servers *self)
-{
-    const char *current = servers_current(self);
-
-    return is_configured(self, current) ? memory_print("%s", current)
-                                        : resolve(current + strlen(TCP));
 }
 
 void

@@ -37,8 +37,6 @@ void servers_fini(struct servers *);
 
 size_t servers_count(const struct servers *);
 const char *servers_current(const struct servers *); /* "": there is none */
-/* Return the current endpoint for zmq_connect(), on the heap. NULL: its host is unknown. */
-char *servers_resolve(const struct servers *);
 void servers_advance(struct servers *);
 
 /* Take the list of the server at the current endpoint. An invalid list changes nothing. */

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/system/dial.h"
 #include "transport/link.h"
 #include "transport/peer.h"
 
@@ -20,6 +21,7 @@ enum {
     SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
     WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
     SEARCH_MS = 250,  /* between two turns without a session */
+    DIAL_MS = 20,     /* between two turns while the addresses of a name race */
     RECONNECT_MS = 500,
     NODE_RECONNECT_MS = 20, /* a new leader is about to listen */
     WARN_MS = 60000,
@@ -30,7 +32,8 @@ enum {
 struct worker {
     const struct worker_args *args;
     uint64_t instance;
-    zsock_t *server;               /* or NULL */
+    struct dial *dial;             /* until an address answers; or NULL */
+    zsock_t *server;               /* from then on; or NULL */
     zsock_t *mailbox;              /* from the actor */
     struct outlet actor, follower; /* the follower is the actor, or the journal of a standby */
     struct servers servers;
@@ -59,6 +62,7 @@ disconnect(struct worker *self)
 {
     self->attempts = self->link.session ? 0 : self->attempts + 1;
     forget_session(self);
+    dial_free(&self->dial);
     zsock_destroy(&self->server);
     servers_advance(&self->servers);
     self->connect_ms =
@@ -123,10 +127,8 @@ set_keys(struct worker *self)
 }
 
 static void
-connect_to_server(struct worker *self)
+connect_to_server(struct worker *self, const char *endpoint)
 {
-    char *endpoint = servers_resolve(&self->servers);
-
     self->server = zsock_new(ZMQ_DEALER);
     assert(self->server);
     peer_require_handshake(zsock_resolve(self->server));
@@ -143,11 +145,36 @@ connect_to_server(struct worker *self)
         zsock_set_reconnect_ivl(self->server, NODE_RECONNECT_MS);
     }
     self->received_ms = clock_boot_ms();
-    if (endpoint && zsock_connect(self->server, "%s", endpoint) == 0)
+    if (zsock_connect(self->server, "%s", endpoint) == 0)
         send_hello(self);
     else
         disconnect(self);
-    free(endpoint);
+}
+
+/* Connect if an address has answered. Never wait, because a standby must hear of a new leader. */
+static void
+follow_dial(struct worker *self)
+{
+    const char *endpoint = dial_wait(self->dial, 0);
+
+    if (!endpoint)
+        return;
+    connect_to_server(self, endpoint);
+    dial_free(&self->dial);
+}
+
+/* Look the name up for each connection, because its addresses may have changed. */
+static void
+begin_dial(struct worker *self)
+{
+    const unsigned failures = self->attempts / (unsigned) servers_count(&self->servers);
+
+    self->dial = dial_new(servers_current(&self->servers), failures);
+    self->received_ms = clock_boot_ms();
+    if (self->dial)
+        follow_dial(self);
+    else
+        disconnect(self);
 }
 
 /* ---- messages from the server --------------------------------------------------------------- */
@@ -266,7 +293,7 @@ change_server(struct worker *self, struct view endpoint)
     servers_fini(&self->servers);
     servers_init(&self->servers, endpoint, NULL);
     if (endpoint.length > 0)
-        connect_to_server(self);
+        begin_dial(self);
 }
 
 static void
@@ -289,13 +316,15 @@ keep_alive(struct worker *self)
 {
     const uint64_t now = clock_ms(), silent_ms = clock_boot_ms() - self->received_ms;
 
-    if (self->server && silent_ms >= timeout_ms(self)) {
+    if ((self->dial || self->server) && silent_ms >= timeout_ms(self)) {
         if (self->link.session)
             LOG(WARN, "server_lost", "silent_ms=%" PRIu64, silent_ms);
         disconnect(self);
     }
-    if (!self->server && now >= self->connect_ms && servers_count(&self->servers) > 0)
-        connect_to_server(self);
+    if (self->dial)
+        follow_dial(self);
+    else if (!self->server && now >= self->connect_ms && servers_count(&self->servers) > 0)
+        begin_dial(self);
     if (!self->server || now < self->beat_ms + BEAT_MS)
         return;
     self->beat_ms = now;
@@ -313,6 +342,8 @@ keep_alive_in_ms(const struct worker *self)
     const int64_t beat_in_ms = (int64_t) (self->beat_ms + BEAT_MS - clock_ms());
     const int64_t lost_in_ms = (int64_t) (self->received_ms + SILENT_MS - clock_boot_ms());
 
+    if (self->dial)
+        return DIAL_MS;
     return self->link.session ? (int) MAX(0, MIN(beat_in_ms, lost_in_ms)) : SEARCH_MS;
 }
 
@@ -387,6 +418,7 @@ worker_run(const struct worker_args *args, struct report *report)
     pass_answers(&self);
     send_end_session(&self);
     link_end(&self.link);
+    dial_free(&self.dial);
     zsock_destroy(&self.server);
     outlet_close(&self.actor);
     outlet_close(&self.follower);

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/dial.h"
 #include "base/system/program.h"
 #include "conf/conf.h"
 #include "conf/places.h"
@@ -157,6 +158,17 @@ struct enrolment {
 };
 
 static void
+connect_to_each_address(struct enrolment *self, const char *endpoint, unsigned attempts)
+{
+    struct dial *addresses = dial_new(endpoint, 0);
+
+    for (size_t i = 0; addresses && i < dial_count(addresses); i++)
+        if (zsock_connect(self->server, "%s", dial_endpoint(addresses, i)) == 0)
+            self->attempts_max += attempts;
+    dial_free(&addresses);
+}
+
+static void
 dial(struct enrolment *self)
 {
     const struct invitation *invitation = self->invitation;
@@ -176,8 +188,7 @@ dial(struct enrolment *self)
         ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED);
     zsock_connect(self->monitor, MONITOR);
     while (rest)
-        if (zsock_connect(self->server, "%s", strsep(&rest, ",")) == 0)
-            self->attempts_max += attempts;
+        connect_to_each_address(self, strsep(&rest, ","), attempts);
     free(endpoints);
 }
 
@@ -258,6 +269,11 @@ await_answer(struct enrolment *self, struct report *report)
         else if (items[0].revents & ZMQ_POLLOUT)
             send_join(self);
     }
+    if (self->attempts_max == 0)
+        return report_set(report, RETRY, CAUSE_NETWORK,
+            "this machine finds no address for %s. Check its DNS, or replace the name in the line "
+            "with an address",
+            self->invitation->addresses);
     if (self->refusals > 0)
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s does not accept the line: it was used, has expired, or was replaced. On the "

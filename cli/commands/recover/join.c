@@ -9,7 +9,9 @@
 
 #include "actors/cluster/cluster.h"
 #include "base/disk.h"
+#include "base/names/host.h"
 #include "base/names/path.h"
+#include "base/system/dial.h"
 #include "base/system/listener.h"
 #include "base/system/program.h"
 #include "cli/commands/cluster/nodes.h"
@@ -24,6 +26,8 @@
 #include <net/if.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
+
+enum { CONNECT_MS = 10000 }; /* to the leader, which has just answered */
 
 /* ---- this machine -------------------------------------------------------------------------- */
 
@@ -93,7 +97,7 @@ static bool
 is_foreign(struct view host)
 {
     char *name = view_dup(host);
-    const bool is = strcmp(name, "*") != 0 && !if_nametoindex(name) && !nodes_is_local(name);
+    const bool is = !if_nametoindex(name) && !nodes_is_local(name);
 
     free(name);
     return is;
@@ -122,12 +126,31 @@ adapt_host(struct recovery *self, const char *setting, const char *value, const 
     return outcome;
 }
 
+/* Connect to that address of "HOST:PORT" which answers. Returns the socket, or -1. */
+static int
+connect_to(const char *leader)
+{
+    char *endpoint = memory_print("tcp://%s", leader);
+    struct dial *dial = dial_new(endpoint, 0);
+    const char *found = dial ? dial_wait(dial, CONNECT_MS) : NULL;
+    int fd = -1;
+
+    if (found) {
+        const char *begin = found + strlen("tcp://"), *colon = strrchr(begin, ':');
+        char *host = host_bare((struct view){ begin, (size_t) (colon - begin) });
+
+        fd = listener_dial(host, (unsigned) atoi(colon + 1));
+        free(host);
+    }
+    dial_free(&dial);
+    free(endpoint);
+    return fd;
+}
+
 static void
 find_own_address(const char *leader, char own[NI_MAXHOST])
 {
-    const char *host = leader + (*leader == '['), *port = strrchr(leader, ':');
-    char *name = memory_copy(host, (size_t) (port - host) - (port[-1] == ']' && host > leader));
-    const int fd = listener_dial(name, (unsigned) atoi(port + 1));
+    const int fd = connect_to(leader);
     struct sockaddr_storage bound;
     socklen_t length = sizeof bound;
 
@@ -135,7 +158,6 @@ find_own_address(const char *leader, char own[NI_MAXHOST])
         getnameinfo((struct sockaddr *) &bound, length, own, NI_MAXHOST, NULL, 0, NI_NUMERICHOST);
     if (fd >= 0)
         close(fd);
-    free(name);
 }
 
 static enum outcome

@@ -1,10 +1,13 @@
 """A connection to the server, as docs/reference/protocol.md describes it.  For a single thread at a time."""
 
 import collections
+import contextlib
 import errno
 import itertools
 import os
 import re
+import selectors
+import socket
 import time
 
 import msgpack
@@ -14,6 +17,7 @@ PROTOCOL = 1
 UNKNOWN = 2**64 - 1  # a size; for `acks`: as configured
 PING_SECONDS = 2
 NODE_SECONDS, SEARCH_SECONDS = 0.2, 8  # for one node at first; longer than a failover
+HEAD_START_SECONDS = 0.1  # of one address of a name before the next
 NOT_GREETED = "GREET must come first"
 
 CAUSES = {
@@ -58,6 +62,56 @@ def unpack(data):
     return list(unpacker)
 
 
+def no_answer(endpoint):
+    return TimeoutError(errno.ETIMEDOUT, "no answer from %s. Does the server run, and are the permissions and keys right?"
+                        % endpoint)
+
+
+def first_to_accept(addresses, timeout):
+    """Race TCP connections to (family, address) pairs, as in RFC 8305.  Return the first address that accepts, or None."""
+    end, idle = time.monotonic() + timeout, collections.deque(addresses)
+    with selectors.DefaultSelector() as selector, contextlib.ExitStack() as sockets:
+        while time.monotonic() < end:
+            if idle:
+                family, address = idle.popleft()
+                try:
+                    attempt = sockets.enter_context(socket.socket(family))
+                    attempt.setblocking(False)
+                    with contextlib.suppress(BlockingIOError):
+                        attempt.connect(address)
+                    selector.register(attempt, selectors.EVENT_WRITE, (family, address))
+                except OSError:
+                    pass  # this machine lacks the family, or a route
+            next_start = min(end, time.monotonic() + HEAD_START_SECONDS)
+            while time.monotonic() < next_start:
+                for key, _ in selector.select(next_start - time.monotonic()):
+                    if not key.fileobj.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                        return key.data[1]
+                    selector.unregister(key.fileobj).fileobj.close()
+                    idle.append(key.data)  # the server may be starting
+    return None
+
+
+def dial(endpoint, timeout):
+    """Return the endpoint with an address that answers.  ZeroMQ would use only the first address of a name.
+
+    IPv4 goes first, because a server at "localhost" listens only there, and any user could take its port at ::1.
+    """
+    parts = re.fullmatch(r"tcp://\[?([^;]+?)\]?:(\d+)", endpoint)
+    if not parts:
+        return endpoint
+    try:
+        found = socket.getaddrinfo(*parts.groups(), type=socket.SOCK_STREAM)
+    except (socket.gaierror, UnicodeError):
+        raise OSError(errno.EHOSTUNREACH, "this machine finds no address for %s" % endpoint) from None
+    addresses = sorted(dict.fromkeys((family, address) for family, *_, address in found), key=lambda pair: pair[0])
+    address = addresses[0][1] if len(addresses) == 1 else first_to_accept(addresses, timeout)
+    if not address:
+        raise no_answer(endpoint)
+    host, port = socket.getnameinfo(address, socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)
+    return ("tcp://[%s]:%s" if ":" in host else "tcp://%s:%s") % (host, port)
+
+
 class Connection:
     """`keys`: the server's public key, and the client's public and secret key.  `timeout`: seconds of silence."""
 
@@ -66,7 +120,7 @@ class Connection:
     def __init__(self, endpoint, account="", user="", keys=None, timeout=30):
         self.endpoint, self.timeout, self.last_id, self.process = endpoint, timeout, 0, os.getpid()
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
-        self.socket.linger, self.socket.ipv6, self.socket.sndhwm = 0, "[" in endpoint, 0
+        self.socket.linger, self.socket.sndhwm = 0, 0
         self.socket.zap_domain = b"keyless"  # makes libzmq refuse ZMTP 1.0 and 2.0, which have no handshake
         self.poller, self.monitor, self.server = zmq.Poller(), None, None
         self.poller.register(self.socket, zmq.POLLIN)
@@ -76,7 +130,9 @@ class Connection:
             # Without the monitor, ZeroMQ would hide a restart of the server.
             self.monitor = self.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED, "inproc://" + os.urandom(16).hex())
             self.poller.register(self.monitor, zmq.POLLIN)
-            self.socket.connect(endpoint)
+            address = dial(endpoint, timeout)
+            self.socket.ipv6 = "[" in address
+            self.socket.connect(address)
             self.greet(account, user)
         except BaseException:
             self.close()
@@ -123,8 +179,7 @@ class Connection:
                 raise ConnectionResetError(errno.ECONNRESET, "the connection to %s was lost; a change may or may not "
                                            "have happened" % self.endpoint)
             if time.monotonic() >= end:
-                raise TimeoutError(errno.ETIMEDOUT, "no answer from %s. Does the server run, and are the permissions "
-                                   "and keys right?" % self.endpoint)
+                raise no_answer(self.endpoint)
             if self.server:
                 self.send("PING", 0)
 

@@ -142,23 +142,6 @@ a_hostile_list_changes_nothing(void)
     end();
 }
 
-static void
-libzmq_gets_a_node_as_a_number(void)
-{
-    static const char *const expected[] = { OWN, "tcp://127.0.0.1:1", "tcp://[::1]:2" };
-
-    begin();
-    servers_learn(&servers, view_of("127.1:1,[::1]:2"));
-    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
-        char *endpoint = servers_resolve(&servers);
-
-        check(endpoint && streq(endpoint, expected[i]));
-        free(endpoint);
-        servers_advance(&servers);
-    }
-    end();
-}
-
 static const struct test tests[] = {
     { "nodes come and go, and the configured address stays",
         nodes_come_and_go_and_the_configured_address_stays },
@@ -167,7 +150,6 @@ static const struct test tests[] = {
         another_server_in_the_configuration_ends_the_list },
     { "the list waits for the disk", the_list_waits_for_the_disk },
     { "a hostile list changes nothing", a_hostile_list_changes_nothing },
-    { "libzmq gets a node as a number", libzmq_gets_a_node_as_a_number },
 };
 
 TEST_MAIN(tests)
