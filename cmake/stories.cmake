@@ -265,6 +265,7 @@ stress(life_buckets lives BUSY life/run --lives 50 --jobs 6 --buckets)
 story(hostile server)
 story(regions server)
 story(ipv6 quick)
+story(addresses lines)
 story(many buckets BUSY)
 # The package in a machine of its own.  cpack writes into the build, as form/install does.
 story(service package)

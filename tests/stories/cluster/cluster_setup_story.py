@@ -11,6 +11,7 @@ import string
 import subprocess
 
 from support import backup, content_of, has, replace, tree, until
+from support.addresses import NOBODY, own_hosts
 from support.cluster import NAMES, in_cluster
 
 Z85 = string.digits + string.ascii_letters + ".-:+=^!/*?&<>()[]{}@%$#"
@@ -286,3 +287,19 @@ def test_a_line_opens_no_backup(rig):
     rig.spawn("out", [os.path.join(rig.programs, "knarr-worker"), "--config", rig.path("worker.conf")])
     until(lambda: "invitation_misused" in rig.log("a"), "the leader refuses the worker")
     assert "worker_joined" not in rig.log("a")
+
+
+@in_cluster(starts=False)
+def test_nodes_join_over_ipv6_if_the_ipv4_addresses_of_their_names_are_silent(rig):
+    ann = Operator(rig)
+    with own_hosts(rig.site) as set_names:
+        set_names({name + ".example": [NOBODY[4], rig.net.address(name, 6)] for name in NAMES})
+        rig.host = lambda name: name + ".example"
+        has(ann.knarr("a", "cluster", "init", "[::1]", "[::2]", "--etcd", ann.etcd, code=1), "needs a name and brackets")
+        ann.knarr("a", "init", "--dir", "data")
+        ann.knarr("a", "config", "set", "server.root_api_key", "secret" * 6, "server.host", rig.net.address("a", 6))
+        printed = ann.init()
+        ann.start("a")
+        until(lambda: rig.leader() == "a", "the first node leads")
+        ann.join_all(printed)
+        has(content_of(rig.path("b/ov.conf")).decode(), '"%s"' % rig.net.address("b", 6))

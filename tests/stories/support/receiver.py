@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import http.server
+import socket
 import threading
 
 from support import until
@@ -22,8 +23,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Receiver(http.server.ThreadingHTTPServer):
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, host="127.0.0.1"):
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        super().__init__((host, 0), Handler)
         self.url = "http://127.0.0.1:%d" % self.server_port
         self.posts, self.taken, self.answer = [], 0, (200, b"OK")
         self.answers = threading.Event()  # while it is cleared, requests hang
