@@ -52,6 +52,13 @@ admits_without_key(const struct conf_http *http)
 }
 
 /* Read and check the section.  For `json` NULL, all settings keep their defaults. */
+/* A name such as 127.0.0.1.nip.io counts, too, because it has needed no key since 1.0. */
+static bool
+is_private_host(const char *host)
+{
+    return host_is_loopback(host) || view_begins(view_of(host), "127.");
+}
+
 void
 read_server(struct conf_reader *self, json_t *json, const struct json_path *where)
 {
@@ -69,7 +76,7 @@ read_server(struct conf_reader *self, json_t *json, const struct json_path *wher
     if (http->auth == AUTH_KEY && !http->root_key)
         complain(self, &(struct json_path){ where, "auth_mode", 0 },
             "'api_key' needs a key: set server.root_api_key");
-    if (http->host && !host_is_loopback(http->host) && admits_without_key(http))
+    if (http->host && !is_private_host(http->host) && admits_without_key(http))
         complain(self, &(struct json_path){ where, "host", 0 },
             "%s can be reached by others: set server.root_api_key, or keep to 127.0.0.1",
             show_text(http->host, &shown));

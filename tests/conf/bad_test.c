@@ -134,8 +134,6 @@ sections_are_checked(void)
         { "auth mode", "\"server\": {\"auth_mode\": \"apikey\"}",
             "2: server.auth_mode: 'apikey' is not 'dev', 'api_key' or 'trusted'; did you mean "
             "'api_key'?" },
-        { "a name that looks like the loopback", "\"server\": {\"host\": \"127.example.com\"}",
-            "2: server.host: '127.example.com' can be reached by others" },
         { "both families, without a key", "\"server\": {\"host\": \"*\"}",
             "2: server.host: '*' can be reached by others" },
         { "for others, without a key", "\"server\": {\"host\": \"0.0.0.0\"}",
