@@ -362,8 +362,8 @@ on_tune(void *arg, struct envelope *envelope)
     self->pulls.window_bytes = m->window_bytes;
     if (self->args.window_bytes > 0 && self->args.window_bytes < m->window_bytes)
         self->pulls.window_bytes = self->args.window_bytes;
-    if (backup_is_bucket(
-            self)) /* it sends whole parts, so slower pulls would only space the bursts */
+    /* A bucket sends whole parts, so slower pulls would only space its bursts. */
+    if (backup_is_bucket(self))
         pace_set(self->args.backend.pace, m->rate);
     else
         rate_set(&self->pulls.rate, m->rate);
