@@ -9,10 +9,11 @@
 #include <sys/param.h>
 
 enum {
-    RECENT_MS = 1000,      /* more than any round trip on an idle line, even by satellite */
-    PACKETS_MIN = 3,       /* a peer delays its acknowledgement of fewer than two full packets */
-    ROOM_MIN_BYTES = 4096, /* a smaller piece would waste packets */
-    FAST_BYTES = 2 << 20,  /* in a second: such a connection soon empties any queue */
+    RECENT_MS = 1000, /* more than any round trip on an idle line, even by satellite */
+    PACKETS_MIN = 3,  /* a peer delays its acknowledgement for fewer than two, of up to 64 KiB */
+    FIRST_BYTES = 16 << 10, /* about TCP's initial window */
+    QUEUE_MS = 500,         /* a longer round trip has probably been through a queue */
+    FAST_BYTES = 2 << 20,   /* in a second: such a connection soon empties any queue */
     WINDOW_MAX_BYTES = 1 << 29,
 };
 
@@ -94,14 +95,22 @@ add_recent(struct recent_bytes *recent, size_t bytes)
     recent->updated_ms = now_ms;
 }
 
-/* Return the bytes that may be in flight in one direction. */
+/*
+ * Return the bytes that may be in flight in one direction. Acknowledgements come in bursts, so after
+ * a long round trip the recent bytes may be those of that whole time. And the extra packets of all
+ * connections add to the queue, so there are fewer once a queue exists.
+ */
 static size_t
 allowance(const struct flow *self, const struct recent_bytes *recent)
 {
-    int packet_bytes = 0; /* up to 64 KiB on the loopback interface */
+    struct tcp_info tcp = { .tcpi_rtt = 0 };
+    size_t round_trip_ms, extra_bytes;
 
-    getsockopt(self->socket, IPPROTO_TCP, TCP_MAXSEG, &packet_bytes, &(socklen_t){ sizeof(int) });
-    return recent->bytes + MAX(FLOW_MIN_BYTES, PACKETS_MIN * (size_t) packet_bytes);
+    getsockopt(self->socket, IPPROTO_TCP, TCP_INFO, &tcp, &(socklen_t){ sizeof tcp });
+    round_trip_ms = (recent == &self->sent ? tcp.tcpi_rtt : tcp.tcpi_rcv_rtt) / 1000;
+    extra_bytes = round_trip_ms < QUEUE_MS ? FIRST_BYTES : FLOW_MIN_BYTES;
+    return recent->bytes * RECENT_MS / MAX(RECENT_MS, round_trip_ms) +
+        MAX(extra_bytes, PACKETS_MIN * (size_t) tcp.tcpi_snd_mss);
 }
 
 void
@@ -123,7 +132,8 @@ flow_room(const struct flow *self)
 {
     const size_t allowed = allowance(self, &self->sent);
 
-    return allowed >= self->unacknowledged + ROOM_MIN_BYTES ? allowed - self->unacknowledged : 0;
+    return allowed >= self->unacknowledged + FLOW_MIN_BYTES / 2 ? allowed - self->unacknowledged
+                                                                : 0;
 }
 
 /*

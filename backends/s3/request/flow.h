@@ -20,7 +20,7 @@
 
 #include <stdint.h>
 
-enum { FLOW_MIN_BYTES = 16 << 10 }; /* the least allowance: about TCP's initial window */
+enum { FLOW_MIN_BYTES = 4096 }; /* the least allowance */
 
 /* The bytes of about the last second. Older ones fade. */
 struct recent_bytes {

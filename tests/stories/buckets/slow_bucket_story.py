@@ -1,4 +1,4 @@
-"""A slow bucket is not a broken one. guarantees/slow_line_story.py has the same on a real link, for which it needs root."""
+"""A slow bucket is not a broken one. network/slow_line_story.py has the same on a real link, for which it needs root."""
 
 import collections
 import os

@@ -82,10 +82,10 @@ class Line:
         same(command.returncode, 0, "%s: %s" % (words[0], b"".join(command.communicate())))
         same(re.findall(r".* (?:warn|error) .*", self.site.logged()), [])
 
-    def put(self, new_files, down=0):
+    def put(self, new_files):
         shutil.rmtree(self.site.path("source"), ignore_errors=True)
         make(self.site, new_files)
-        with self.carries(size_of(new_files), down):
+        with self.carries(up=size_of(new_files)):
             self.calmly("put", "-r", self.site.path("source"), "home")
             self.calmly("wait", "--timeout", str(TIMEOUT_SECONDS))
 
@@ -197,13 +197,17 @@ def test_a_bucket_takes_writes_while_verify_fills_the_line(site, line, far_bucke
 
 
 def test_a_primary_in_a_bucket_keeps_its_lease(site, line, far_bucket):
-    """Many clients write at once, and then read at once."""
-    new_files = {"large.jpg": os.urandom(3 * MIB), **photos(12, 600 * KIB)}
+    """Many clients write at once, and later a scan reads many files at once."""
+    new_files = {"large.jpg": os.urandom(3 * MIB), **photos(23, 400 * KIB)}
     site.primary = {"backend": "s3", "s3": far_bucket}
-    site.configure(knarr=DEFAULTS)
+    site.configure(knarr=DEFAULTS, sync_type="async")
     site.start()
     line.slow_down(2)
-    line.put(new_files, down=size_of(new_files))  # the backup gets its copies from the bucket
+    make(site, new_files)
+    with line.carries(up=size_of(new_files), down=size_of(new_files)):  # the backup gets its copies from the bucket
+        writers = [site.start_client("put", site.path("source", name), "home/" + name) for name in new_files]
+        same([writer.communicate()[1] for writer in writers], [b""] * len(writers))
+        line.calmly("wait", "--timeout", str(TIMEOUT_SECONDS))
     with line.carries(down=size_of(new_files)):
         line.calmly("get", "-r", "home", site.path("out"))
     same_files(files(site.path("out")), new_files)
