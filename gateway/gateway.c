@@ -65,16 +65,13 @@ hash_threads(void)
     return half < 1 ? 1 : half < HASH_THREADS_MAX ? (size_t) half : HASH_THREADS_MAX;
 }
 
-/* Enter the sandbox.  The HTTP API also reads OpenViking's users from the primary. */
 static void
 confine(const struct gateway *self)
 {
     const struct conf *conf = self->conf;
-    const bool reads_primary =
-        self->s3 ? self->root >= 0 : strcmp(conf->primary.kind, "local") == 0;
 
     sandbox_enter(&(struct sandbox){ .endpoint = conf->endpoint,
-        .readable = reads_primary ? conf->primary.place : NULL,
+        .readable = self->root >= 0 ? conf->primary.place : NULL,
         .writable = self->uploads,
         .looks_up_users = !self->s3 && !conf->http.root_key });
 }

@@ -32,8 +32,11 @@ direct_root(const struct conf *conf)
     return disk->openat(AT_FDCWD, conf->primary.place, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
-/* A promotion restarts the gateways, so once the sign is gone we need not look again. */
-bool
+/*
+ * Return false after a promotion, while only the server can tell whether a file is right. A promotion
+ * restarts the gateways, so once the sign is gone we need not look again.
+ */
+static bool
 direct_is_trusted(const struct conf *conf)
 {
     static atomic_bool is_trusted;

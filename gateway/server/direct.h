@@ -18,8 +18,6 @@
 
 /* Return the directory of the primary, or -1: all files come from the server. */
 int direct_root(const struct conf *);
-/* Return false after a promotion, while only the server can tell whether a file is right. */
-bool direct_is_trusted(const struct conf *);
 
 /*
  * Open a regular file. -1: ask the server, which also knows the reason.  Without a session in the

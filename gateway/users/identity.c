@@ -214,6 +214,7 @@ identity_lookup(struct request *request)
     char key[KEY_BYTES_MAX] = "";
     struct user_key parsed;
     bool *needs_hash = &request->exchange->needs_hash;
+    enum users_answer answer = USERS_ANSWERED;
     enum role role = ROLE_ANYONE;
 
     if (!conf->http.root_key) {
@@ -221,9 +222,12 @@ identity_lookup(struct request *request)
         return;
     }
     if (read_key(request, key) && user_key_parse(key, &parsed))
-        *needs_hash = !users_find(request->gateway, key, &parsed, *needs_hash, &role);
+        answer = users_find(request->gateway, key, &parsed, *needs_hash, &role);
+    *needs_hash = answer == USERS_NEED_HASH;
     if (role != ROLE_ANYONE && credential_take_for_user(request, parsed.account, parsed.user))
         set_identity(request, parsed.account, parsed.user, role);
+    else if (answer == USERS_UNAVAILABLE)
+        answer_error(request, CAUSE_IO, NULL, "the server cannot check the key now");
     else if (!*needs_hash)
         identity_refuse(request, "Invalid API Key");
     OPENSSL_cleanse(key, sizeof key);

@@ -1,40 +1,14 @@
 #include "gateway/users/users.h"
 
-#include "base/crypto/cipher.h"
-#include "base/disk.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "gateway/server/direct.h"
 
 #include <argon2.h>
-#include <fcntl.h>
 #include <openssl/sha.h>
 #include <pthread.h>
 
 enum { FILE_BYTES_MAX = 64 << 20 };
-
-/* Return the content of the file, or no bytes if the file cannot be read. */
-static struct bytes
-read_file(const struct conf *conf, const char *path)
-{
-    char *file = memory_print("%s%s", conf->primary.place, path);
-    const int fd = disk->openat(AT_FDCWD, file, O_RDONLY | O_CLOEXEC, 0);
-    struct bytes text = { NULL, 0, 0 };
-    struct stat stat;
-
-    free(file);
-    if (fd < 0)
-        return text;
-    if (disk->stat(fd, &stat) == 0 && stat.st_size > 0 && stat.st_size <= FILE_BYTES_MAX) {
-        const size_t size = (size_t) stat.st_size;
-        const ssize_t got = disk_read_all(fd, bytes_more(&text, size), size, 0);
-
-        text.length = got > 0 ? (size_t) got : 0;
-    }
-    disk->close(fd);
-    return text;
-}
 
 static bool
 collect(void *text, const void *bytes, size_t length, uint64_t size)
@@ -43,37 +17,33 @@ collect(void *text, const void *bytes, size_t length, uint64_t size)
     return size <= FILE_BYTES_MAX;
 }
 
-/* Read a file through the server, because only the server can decrypt and verify it. */
-static void
-read_from_server(const struct gateway *gateway, const char *path, struct bytes *text)
+/*
+ * Ask the server for the account's users, which are NULL if it has none. Never read the disk
+ * instead: the primary may be a promoted backup, whose former owner can have left any file or link
+ * there. Returns false if the server cannot answer now.
+ */
+static bool
+fetch_users(const struct gateway *gateway, const char *of_account, json_t **users)
 {
     const char *account = gateway->conf->default_account, *user = gateway->conf->default_user;
+    char *path = memory_print("/%s/_system/users.json", of_account);
+    struct bytes text = { NULL, 0, 0 };
     struct knarr_result result;
     struct knarr *knarr = session_take(gateway->sessions, account, user, &result);
+    bool has_answer;
 
-    text->length = 0;
-    if (!knarr ||
-        knarr_get(knarr, path, 0, FILE_BYTES_MAX, collect, text,
-            &(struct knarr_read_options){ .backup = "primary" }, &result) != KNARR_DONE)
+    if (knarr &&
+        knarr_get(knarr, path, 0, FILE_BYTES_MAX, collect, &text,
+            &(struct knarr_read_options){ .backup = "primary" }, &result) == KNARR_DONE)
+        *users = text.length ? json_loadb(text.at, text.length, 0, NULL) : NULL;
+    else if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0)
         LOG(WARN, "users_unread", "reason=%s", log_quote(result.reason));
+    has_answer = result.outcome == KNARR_DONE || result.outcome == KNARR_REFUSED;
     session_return(gateway->sessions, &knarr, account, user);
     knarr_result_clear(&result);
-}
-
-static json_t *
-read_users(const struct gateway *gateway, const char *account)
-{
-    char *path = memory_print("/%s/_system/users.json", account);
-    struct bytes text = read_file(gateway->conf, path);
-    json_t *users;
-
-    if (text.length > 0 &&
-        (cipher_is_encrypted(bytes_view(&text)) || !direct_is_trusted(gateway->conf)))
-        read_from_server(gateway, path, &text);
-    users = text.length ? json_loadb(text.at, text.length, 0, NULL) : NULL;
     bytes_free(&text);
     free(path);
-    return users;
+    return has_answer;
 }
 
 /* ---- hashed keys --------------------------------------------------------------------------- */
@@ -137,20 +107,25 @@ check_key(const json_t *user, const char *key, bool may_hash)
     return keys_are_equal(known, key) ? RIGHT : WRONG;
 }
 
-bool
+/* Only a local primary counts, because in a bucket a stranger's wrong keys would cost requests. */
+enum users_answer
 users_find(const struct gateway *gateway, const char *key, const struct user_key *parsed,
     bool may_hash, enum role *role)
 {
-    json_t *all = strcmp(gateway->conf->primary.kind, "local") == 0
-        ? read_users(gateway, parsed->account)
-        : NULL;
-    const json_t *user = json_object_get(json_object_get(all, "users"), parsed->user);
-    const char *name = json_string_value(json_object_get(user, "role"));
-    const enum key_match match = check_key(user, key, may_hash);
+    json_t *all = NULL;
+    const json_t *user;
+    const char *name;
+    enum key_match match;
 
     *role = ROLE_ANYONE;
+    if (strcmp(gateway->conf->primary.kind, "local") == 0 &&
+        !fetch_users(gateway, parsed->account, &all))
+        return USERS_UNAVAILABLE;
+    user = json_object_get(json_object_get(all, "users"), parsed->user);
+    name = json_string_value(json_object_get(user, "role"));
+    match = check_key(user, key, may_hash);
     if (match == RIGHT)
         *role = name && strcmp(name, "admin") == 0 ? ROLE_ADMIN : ROLE_USER;
     json_decref(all);
-    return match != UNKNOWN;
+    return match == UNKNOWN ? USERS_NEED_HASH : USERS_ANSWERED;
 }

@@ -49,7 +49,7 @@ def test_a_key_names_its_user_and_the_root_key_has_no_files(site):
 
 
 def test_the_users_that_openviking_has_registered_keep_their_keys(site):
-    """The gateway reads OpenViking's users.json for each request."""
+    """The gateway asks the server for OpenViking's users.json at each request."""
     def part(text):
         return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
 
@@ -64,7 +64,21 @@ def test_the_users_that_openviking_has_registered_keep_their_keys(site):
     read(site, **{"X-API-Key": ".".join(map(part, ("team", "carl", "6" * 64)))}).error(401, "UNAUTHENTICATED")
     with open(users, "w") as file:
         file.write("{}")
+    site.knarr("verify", "--adopt")
     read(site, **{"X-API-Key": known}).error(401, "UNAUTHENTICATED")
+    assert "users_unread" not in site.logged()
+
+
+def test_a_list_of_users_that_the_server_does_not_know_counts_for_nothing(site):
+    key = "dGVhbQ.Y2FybA.eA"  # team.carl.x
+    serve(site, server={"root_api_key": ROOT})
+    os.makedirs(site.path("data/viking/team/_system"))
+    with open(site.path("data/viking/team/_system/users.json"), "w") as file:
+        json.dump({"users": {"carl": {"key": key}}}, file)
+    assert write(site, "carl's", **{"X-API-Key": key}).status == 401
+    site.knarr("verify", "--adopt")
+    assert write(site, "carl's", **{"X-API-Key": key}).status == 200
+    assert "users_unread" not in site.logged()
 
 
 def test_a_trusted_proxy_names_the_user(site):

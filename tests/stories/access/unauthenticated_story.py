@@ -151,4 +151,5 @@ def test_wrong_keys_get_only_a_few_slots_for_hashing(site):
     peak_kib = int(re.search(rb"VmHWM:\s*(\d+)", content_of("/proc/%d/status" % gateway_of(site))).group(1))
     assert peak_kib < 200 << 10, "%d KiB" % peak_kib
     register(ann="new")
+    site.knarr("verify", "--adopt")
     assert (status(key_of("ann", "right")), status(key_of("ann", "new"))) == (401, 200)
