@@ -185,6 +185,7 @@ copy_mtime_ns(uint64_t mtime_ns)
 
 struct entry {
     bool is_directory;
+    bool is_special; /* a link, pipe, socket or device: only in a listing that `shows_special` */
     uint32_t mode;
     uint64_t size;
     uint64_t holes; /* bytes of a file on a disk that take no space */
@@ -270,7 +271,8 @@ struct listing {
     const char *after; /* begin after this name; NULL: after the last page */
     size_t limit;      /* of names; > 0 */
     bool is_raw; /* one page in any order, also with links and devices; the entries mean nothing */
-    bool sweeps; /* also remove the temporary files that are older than the handle */
+    bool shows_special;        /* also list what is neither a file nor a directory */
+    bool sweeps;               /* also remove the temporary files that are older than the handle */
     struct flat_listing *flat; /* a hint: the caller walks the whole place; or NULL */
 };
 
@@ -307,6 +309,13 @@ static inline bool
 is_absent(enum outcome outcome, const struct report *report)
 {
     return outcome != DONE && cause_is_absent(report->cause);
+}
+
+/* Return true if a lookup has met a link or a special file, at the path or on the way to it. */
+static inline bool
+has_met_special(enum outcome outcome, const struct report *report)
+{
+    return outcome == REFUSED && report->cause == CAUSE_INVALID_PATH;
 }
 
 /* ---- kinds ---------------------------------------------------------------------------------- */

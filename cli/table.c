@@ -70,7 +70,8 @@ static const struct command setup_commands[] = {
         "knarr backup prune usb --versions-before 7d --yes",
         TAKES_PATHS, 1, 2, .run = run_backup_prune, .options = backup_prune_options,
         .details =
-            "Leftovers are files that only this backup has, and files that a repair set aside.\n"
+            "Leftovers are files that only this backup has, files that a repair set aside, and\n"
+            "links or special files that knarr did not create.\n"
             "The command only lists them until you add --yes." },
     { "backup invite", "NAME", "Print an invitation for the worker of a backup",
         "knarr backup invite office --host hq.example.com", 0, 1, 1, .run = run_backup_invite,

@@ -106,6 +106,7 @@ enum task_kind {
     TASK_REMOVE_EMPTY,    /* the same for an empty directory */
     TASK_REPAIR_VERSION,  /* verify a prior, and replace wrong content */
     TASK_GIVE_UP_VERSION, /* the same, but remove wrong content that has no other copy */
+    TASK_REMOVE_SPECIAL,  /* a link or a special file, and its empty parents without a row */
 };
 
 enum pull_kind {

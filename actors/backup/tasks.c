@@ -90,6 +90,22 @@ has_nothing_to_remove(enum outcome outcome, const struct report *report)
         (cause_is_absent(report->cause) || report->cause == CAUSE_DIRECTORY_NOT_EMPTY);
 }
 
+/* Remove a link or a special file, unless a file has taken its place since the scan. */
+static enum outcome
+remove_special(struct job *job, struct report *report)
+{
+    const char *path = job->item.path;
+    enum outcome outcome =
+        blocking_lookup(job_place(job), &(struct lookup){ .path = path }, report);
+
+    if (!has_met_special(outcome, report))
+        return is_absent(outcome, report) ? DONE : outcome;
+    outcome = job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
+    if (outcome == DONE)
+        task_remove_empty_parents(job);
+    return outcome;
+}
+
 /*
  * Remove a file without a row, and its empty parents. The server may be hostile, so a removal never
  * reaches the versions, the redirected content or the manifest.
@@ -101,10 +117,12 @@ task_run(struct job *job, struct report *report)
     struct lookup here = { .path = job->item.path };
     enum outcome outcome;
 
-    if (job->task.kind >= TASK_REPAIR_VERSION) /* or TASK_GIVE_UP_VERSION */
+    if (job->task.kind == TASK_REPAIR_VERSION || job->task.kind == TASK_GIVE_UP_VERSION)
         return repair_version(job, job->task.kind == TASK_GIVE_UP_VERSION, report);
     if (path_is_internal(wanted) && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
+    if (job->task.kind == TASK_REMOVE_SPECIAL)
+        return remove_special(job, report);
     if (job->task.kind == TASK_REMOVE_EMPTY &&
         (blocking_lookup(job_place(job), &here, report) != DONE || !here.entry.is_directory))
         return DONE;

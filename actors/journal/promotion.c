@@ -234,6 +234,10 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
             return REFUSE("'%s' has files that are not the primary's, such as %s. Move them away, "
                           "or run: knarr backup prune %s",
                 name, path_excerpt(finding.path).text, shell_word(name).text);
+        if (finding.kind == FINDING_SPECIAL)
+            return REFUSE("'%s' has links or special files that knarr did not create, such as %s. "
+                          "Move them away, or run: knarr backup prune %s",
+                name, path_excerpt(finding.path).text, shell_word(name).text);
         if (is_repaired && (finding.kind <= FINDING_NO_KEY || finding.kind == FINDING_ARCHIVED))
             return REFUSE("'%s' has no good copy of %s. See knarr verify --repair", name,
                 path_excerpt(finding.path).text);

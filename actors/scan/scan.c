@@ -418,6 +418,7 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
     const enum outcome outcome = blocking_list(place,
         &(struct listing){ .path = level->directory,
             .limit = PAGE_NAMES,
+            .shows_special = true,
             .sweeps = true,
             .flat = &self->flat },
         &level->page, &report);
@@ -435,6 +436,16 @@ list_page(struct scanner *self, struct blocking place, struct level *level)
             &self->seen);
 }
 
+/* Return true for a name that we pass over. Links with internal names are not ours to judge. */
+static bool
+is_ignored(const struct level *level)
+{
+    const struct view path = view_of(level->path);
+
+    return path_flaw(path) ||
+        (level->page.at[level->at - 1].entry.is_special && path_is_internal(path));
+}
+
 /* Go to the next name.  After the last name, the level is gone. */
 static void
 level_advance(struct scanner *self, struct blocking place, struct level *level)
@@ -449,7 +460,7 @@ level_advance(struct scanner *self, struct blocking place, struct level *level)
         free(level->path);
         level->path = memory_print("%s/%s", level->directory[1] ? level->directory : "",
             level->page.at[level->at++].name);
-    } while (path_flaw(view_of(level->path)));
+    } while (is_ignored(level));
 }
 
 /* Begin to list a directory, unless its whole tree lies before `after`. '0' follows '/'. */
@@ -532,6 +543,19 @@ needs_comparison(const struct scanner *self, const struct merged *next,
     return !is_reported && !is_rightly_absent && !is_internal_directory && !is_beyond_depth;
 }
 
+/*
+ * Report a link or a special file. knarr never creates one, so no change can explain it. If it is
+ * in the way of a file, the comparison reports that file as blocked instead.
+ */
+static void
+note_special(struct scanner *self, const char *path)
+{
+    if (strcmp(path, self->after) > 0)
+        message_append(&(struct message){ .tag = SEEN,
+                           .seen = { view_of(path), FINDING_UNKNOWN, .is_special = true } },
+            &self->seen);
+}
+
 static void
 visit(struct scanner *self, struct blocking place, const struct merged *next)
 {
@@ -540,15 +564,18 @@ visit(struct scanner *self, struct blocking place, const struct merged *next)
     const struct expected *expected = &comparison->expected;
     const bool is_ours =
         expect(self, place.fiber, path, &comparison->expected) && expected->kind != EXPECT_SKIPPED;
+    const bool is_stray = is_ours && next->entry.is_special && !must_exist(self, expected);
 
     comparison->scanner = self;
     comparison->place = place;
-    comparison->is_listed = next->is_listed;
+    comparison->is_listed = next->is_listed && !next->entry.is_special;
     comparison->entry = next->entry;
     comparison->path = strcpy((char *) (comparison + 1), path);
     if (is_ours && next->entry.is_directory)
         enter(self, place, path);
-    if (!is_ours || !needs_comparison(self, next, expected))
+    if (is_stray)
+        note_special(self, path);
+    if (!is_ours || is_stray || !needs_comparison(self, next, expected))
         free(comparison);
     else if (place.kind->traits & HAS_NO_NETWORK)
         compare_job(place.fiber, self, comparison, NULL);

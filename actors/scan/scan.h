@@ -12,7 +12,8 @@
  * the row is the same before and after the comparison.  The journal turns differences into findings
  * (actors/journal/scans/scans.h).  The scan works in short turns, so its actor goes on.
  *
- * The listing of a disk also removes the temporary files that a crash has left.
+ * The listing of a disk also removes the temporary files that a crash has left.  Links and special
+ * files are reported, but never followed or opened.  A client's link is stored as an ordinary file.
  *
  * In a bucket, all directories come from one flat listing.  An object with the expected ETag and
  * size needs no request of its own, unless it was uploaded after its last check.

@@ -171,7 +171,8 @@ resize_page(struct backend *self, struct fiber *fiber, const char *directory, st
         struct lookup found = { .path = path, .entry = names->at[i].entry };
 
         snprintf(path, sizeof path, "%s/%s", directory[1] ? directory : "", names->at[i].name);
-        if (encrypted_plain_size(self, fiber, path, 0, NULL, &found.entry, report) == DONE ||
+        if (found.entry.is_special ||
+            encrypted_plain_size(self, fiber, path, 0, NULL, &found.entry, report) == DONE ||
             lookup_plain(self, fiber, &found, NULL, report) == DONE) {
             names->at[i++].entry = found.entry;
             continue;

@@ -110,6 +110,8 @@ list_sorted(const struct backend *self, int dir, const struct listing *listing, 
             const struct entry entry = entry_of(self, &found);
 
             names_add(names, name, &entry);
+        } else if (listing->shows_special) {
+            names_add(names, name, &(struct entry){ .is_special = true });
         }
     }
     return 0;

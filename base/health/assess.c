@@ -412,6 +412,7 @@ static void
 assess_place(const struct place_facts *place, struct health *health)
 {
     const char *name = place->name;
+    const uint64_t specials = place->findings[HEALTH_FILES_SPECIAL];
 
     for (enum health_code code = 0; code < HEALTH_CODES; code++) {
         const uint64_t count = place->findings[code];
@@ -421,6 +422,10 @@ assess_place(const struct place_facts *place, struct health *health)
             add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
                 has_directories ? " or directories" : "", finding_phrases[code]);
     }
+    if (specials > 0)
+        add(health, HEALTH_FILES_SPECIAL, name, NULL,
+            "%s: %" PRIu64 " link%s or special file%s that knarr did not create", name, specials,
+            plural(specials), plural(specials));
     if (place->findings[HEALTH_NO_RECOVERY_POINT] > 0)
         add(health, HEALTH_NO_RECOVERY_POINT, name, NULL, "%s: no space for a recovery point",
             name);

@@ -101,7 +101,8 @@ decide_extra_file(struct extra_file_facts f)
 bool
 decide_may_prune(enum finding_kind kind)
 {
-    return kind == FINDING_UNKNOWN || kind == FINDING_ASIDE || kind == FINDING_BAD_VERSION;
+    return kind == FINDING_UNKNOWN || kind == FINDING_ASIDE || kind == FINDING_BAD_VERSION ||
+        kind == FINDING_SPECIAL;
 }
 
 bool

@@ -12,8 +12,9 @@
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  *
- * PRUNE also removes the files that a repair has set aside (backends/place/aside.h), on the
- * primary, too. And PRUNE gives up the damaged versions that have no other copy.
+ * PRUNE also removes links, special files, and the files that a repair has set aside
+ * (backends/place/aside.h), on the primary, too. And PRUNE gives up the damaged versions that have
+ * no other copy.
  */
 
 #include "actors/journal/core/decide.h"
@@ -172,6 +173,28 @@ remove_aside(struct journal *self, struct step *step)
     return step_change(step, (struct change){ .kind = REMOVE_TREE, .path = step->text }, NULL);
 }
 
+/* Remove a link or a special file, unless a file has taken its place since the scan. */
+static enum outcome
+remove_special(struct journal *self, struct step *step)
+{
+    const enum outcome outcome = step_lookup(step, step->path);
+
+    (void) self;
+    if (has_met_special(outcome, &step->report))
+        return step_change(step, (struct change){ .kind = REMOVE, .path = step->path }, NULL);
+    return is_absent(outcome, &step->report) ? DONE : outcome;
+}
+
+static enum task_kind
+task_for(enum finding_kind kind)
+{
+    switch (kind) {
+    case FINDING_BAD_VERSION: return TASK_GIVE_UP_VERSION;
+    case FINDING_SPECIAL: return TASK_REMOVE_SPECIAL;
+    default: return TASK_REMOVE;
+    }
+}
+
 static enum outcome
 refuse_closed(struct journal *self, unsigned backup, struct report *report)
 {
@@ -197,7 +220,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
         catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))
             continue;
-        if (catalog_row_get(self->catalog, file.path, &row) &&
+        if (catalog_row_get(self->catalog, file.path, &row) && file.kind != FINDING_SPECIAL &&
             row.position > self->lost_position) { /* no extra file any more */
             finding_clear(self, place, file.path);
             continue;
@@ -206,10 +229,11 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
             return refuse_closed(self, place - 1, report);
         ++*count;
         if (place > 0)
-            offload_prune_backup(self, place - 1,
-                file.kind == FINDING_BAD_VERSION ? TASK_GIVE_UP_VERSION : TASK_REMOVE, &row);
+            offload_prune_backup(self, place - 1, task_for(file.kind), &row);
         else
-            offload_prune_primary(self, (struct step){ .run = remove_aside, .path = file.path });
+            offload_prune_primary(self,
+                (struct step){ .run = file.kind == FINDING_SPECIAL ? remove_special : remove_aside,
+                    .path = file.path });
     }
     return DONE;
 }

@@ -440,6 +440,8 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         feed_note_bad_copy(self, place - 1, path, kind);
     } else if (path_is_internal(m->path) || (kind == FINDING_UNREAD && m->is_directory)) {
         finding_note(self, place, path, kind == FINDING_UNKNOWN ? FINDING_ASIDE : kind, m->size);
+    } else if (m->is_special) {
+        finding_note(self, place, path, FINDING_SPECIAL, 0);
     } else if (kind == FINDING_UNKNOWN && place > 0) {
         if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
             extras_found(self, place - 1, path, m->size,

@@ -1,6 +1,7 @@
 /*
- * prune - lists and removes files that a backup has and the primary never had, and files that a
- * repair has set aside. A promoted primary may also have a history from its time as a backup.
+ * prune - lists and removes files that a backup has and the primary never had, files that a repair
+ * has set aside, and links or special files. A promoted primary may also have a history from its time
+ * as a backup.
  */
 
 #include "base/clock.h"
@@ -29,19 +30,19 @@ find_down(void *context, const struct knarr_backup_status *status)
 }
 
 struct extras {
-    uint64_t unknown, versions, lost, set_aside;
+    uint64_t unknown, versions, lost, set_aside, special;
     uint64_t history_bytes;
     struct json json;
 };
 
-/* Return true for a file that the server removes at a prune: set aside, unknown, or a bad version. */
+/* Return true for a file that the server removes at a prune. */
 static bool
 is_prunable(const struct knarr_finding *file)
 {
     const bool is_set_aside = !file->is_fault;
 
     return is_set_aside || strcmp(file->kind, "unknown") == 0 ||
-        strcmp(file->kind, "bad_version") == 0;
+        strcmp(file->kind, "bad_version") == 0 || strcmp(file->kind, "special") == 0;
 }
 
 static void
@@ -68,6 +69,8 @@ print_extra(void *context, const struct knarr_finding *file)
         self->lost++;
     else if (strcmp(file->kind, "bad_version") == 0)
         self->versions++;
+    else if (strcmp(file->kind, "special") == 0)
+        self->special++;
     else if (file->is_fault)
         self->unknown++;
     else
@@ -94,6 +97,11 @@ print_sum(const struct extras *self, const char *name)
             "%" PRIu64
             " unknown: the primary never had them. To remove them: knarr backup prune %s --yes",
             self->unknown, name);
+    if (self->special > 0)
+        text_advice(stdout,
+            "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. To "
+            "remove them: knarr backup prune %s --yes",
+            self->special, name);
     if (self->lost > 0)
         text_advice(stdout,
             "%" PRIu64 " missing on the primary, although no client removed them. See knarr status",
@@ -108,7 +116,9 @@ print_sum(const struct extras *self, const char *name)
             "%s of history: the manifest and versions from the primary's time as a backup. Nothing "
             "reads them. To remove them: knarr backup prune %s --yes",
             size_text(self->history_bytes, size), name);
-    if (self->versions + self->unknown + self->lost + self->set_aside + self->history_bytes == 0)
+    if (self->versions + self->unknown + self->lost + self->set_aside + self->special +
+            self->history_bytes ==
+        0)
         printf("There is nothing to prune on '%s'.\n", name);
     text_advice(stdout, "This list is from the last scan. For a new scan: knarr verify");
 }

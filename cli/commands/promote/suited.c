@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 enum { OTHER_TIMEOUT_MS = 10000 }; /* as long as a recovery waits for a backup's first answer */
+enum { PAGE_NAMES = 256 };
 
 struct candidate {
     const struct promote *promote;
@@ -137,45 +138,42 @@ check_bucket(const struct candidate *self, struct report *report)
 
 /* ---- foreign files --------------------------------------------------------------------------- */
 
-struct stranger_search {
-    const struct backend_kind *kind;
-    struct backend *primary;
-    char found[NAME_BYTES_MAX + 1];
-};
-
 static bool
-find_stranger(void *context, const char *name, const struct entry *entry)
+is_stranger(struct blocking primary, const struct name *name)
 {
-    struct stranger_search *search = context;
-    char *path = memory_print("/%s", name);
+    char *path = memory_print("/%s", name->name);
     struct report report;
-    struct entry own;
+    const bool is = !place_is_own_name(name->name) &&
+        is_absent(blocking_lookup(primary, &(struct lookup){ .path = path }, &report), &report);
 
-    (void) entry;
-    if (!place_is_own_name(name) &&
-        is_absent(backend_lookup(search->kind, search->primary, path, &own, &report), &report))
-        snprintf(search->found, sizeof search->found, "%s", name);
     free(path);
-    return !search->found[0];
+    return is;
 }
 
-/* A backup may share its directory with other files, and its scans never look at those. */
+/* A backup may share its directory with other files and links, and its scans never look at those. */
 static enum outcome
 check_alone(const struct candidate *self, struct report *report)
 {
     const struct conf *conf = self->promote->conf;
-    struct stranger_search search = { backend_kind_find(conf->primary.kind), .found = "" };
+    const struct listing top = { .path = "/", .limit = PAGE_NAMES, .shows_special = true };
+    struct blocking primary = { backend_kind_find(conf->primary.kind), NULL, NULL };
+    struct names names = { .has_more = true };
     enum outcome outcome =
-        place_open_reader(conf, &conf->primary, search.kind, &search.primary, report);
+        place_open_reader(conf, &conf->primary, primary.kind, &primary.backend, report);
 
-    if (outcome == DONE)
-        outcome = backend_each(self->kind, self->backend, "/", find_stranger, &search, report);
-    search.kind->close(&search.primary);
-    if (outcome != DONE || !search.found[0])
-        return outcome;
-    return report_set(report, REFUSED, CAUSE_CONFLICT,
-        "%.200s also has files that are not the primary's, such as %s. Move them away first",
-        self->backup->place, shell_word(search.found).text);
+    while (outcome == DONE && names.has_more) {
+        outcome = blocking_list((struct blocking){ self->kind, self->backend, NULL }, &top, &names,
+            report);
+        for (size_t i = 0; i < names.count && outcome == DONE; i++)
+            if (is_stranger(primary, &names.at[i]))
+                outcome = report_set(report, REFUSED, CAUSE_CONFLICT,
+                    "%.200s also has files that are not the primary's, such as %s. Move them away "
+                    "first",
+                    self->backup->place, shell_word(names.at[i].name).text);
+    }
+    names_free(&names);
+    primary.kind->close(&primary.backend);
+    return outcome;
 }
 
 /* After a loss, no catalog tells whether redirected content is still needed. */

@@ -213,8 +213,9 @@ a_prune_removes_no_lost_file_and_no_copy(void)
 
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
         prunable += decide_may_prune(kind);
-    check(prunable == 3 && decide_may_prune(FINDING_BAD_VERSION) &&
-        decide_may_prune(FINDING_UNKNOWN) && decide_may_prune(FINDING_ASIDE));
+    check(prunable == 4 && decide_may_prune(FINDING_SPECIAL) &&
+        decide_may_prune(FINDING_BAD_VERSION) && decide_may_prune(FINDING_UNKNOWN) &&
+        decide_may_prune(FINDING_ASIDE));
 }
 
 static void
