@@ -27,6 +27,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -401,6 +402,24 @@ prepare(struct catalog *self, struct report *report)
             return describe(self, error, report);
     }
     return DONE;
+}
+
+static int
+copy_path(sqlite3_vfs *vfs, const char *path, int capacity, char *into)
+{
+    (void) vfs;
+    return snprintf(into, (size_t) capacity, "%s", path) < capacity ? SQLITE_OK : SQLITE_CANTOPEN;
+}
+
+void
+catalog_use_paths_as_given(void)
+{
+    static sqlite3_vfs vfs;
+
+    vfs = *sqlite3_vfs_find(NULL);
+    vfs.zName = "paths-as-given";
+    vfs.xFullPathname = copy_path;
+    sqlite3_vfs_register(&vfs, true);
 }
 
 /* Create the file for its owner only. SQLite's companion files inherit this mode. */

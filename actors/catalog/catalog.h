@@ -137,6 +137,11 @@ enum outcome catalog_open(struct catalog **, const char *directory, struct repor
 enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
 /* Open a backup's index, without syncs. Directory NULL: in memory; "": a temporary file. */
 enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
+/*
+ * Keep SQLite from resolving the links in an absolute path, in the whole process. It would otherwise
+ * turn /proc/self/fd/N back into a path that another user may control. Call once, before any catalog is open.
+ */
+void catalog_use_paths_as_given(void);
 bool catalog_is_broken(const struct catalog *, struct report *);
 void catalog_close(struct catalog **); /* rolls back to the last commit */
 

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/system/rights.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -130,16 +131,14 @@ is_empty(int root, bool (*counts)(const char *name))
 }
 
 /*
- * Close a new place to other users.  As at the server's socket, the group counts only if the group
- * may write.  Some file systems have no modes, and `knarr doctor` reports a place that stays open.
+ * Close a new place to other users.  Some file systems have no modes, and `knarr doctor` reports a
+ * place that stays open.
  */
 static void
 make_private_if_new(int root, mode_t mode)
 {
-    const mode_t others_bits = S_IRWXO | (mode & S_IWGRP && !(mode & S_IWOTH) ? 0 : S_IRWXG);
-
-    if (mode & others_bits && is_empty(root, name_shows_use))
-        disk->chmod(root, mode & ALLPERMS & ~others_bits);
+    if (rights_private_mode(mode) != (mode & ALLPERMS) && is_empty(root, name_shows_use))
+        disk->chmod(root, rights_private_mode(mode));
 }
 
 static enum outcome

@@ -77,11 +77,13 @@ path_overlaps(struct view a, struct view b)
 
 enum where { ANYWHERE, AT_ROOT };
 
-static const struct {
+struct reserved_name {
     const char *name;
     bool is_prefix;
     enum where where;
-} internal[] = {
+};
+
+static const struct reserved_name internal[] = {
     { INTERNAL_PREFIX, true, ANYWHERE },
     { ".redirect.json", false, ANYWHERE },
     { ".sync_log.json", false, ANYWHERE },
@@ -90,30 +92,46 @@ static const struct {
     { ".encrypt_stage", false, ANYWHERE },
     { "backend_meta.json", false, AT_ROOT },
     { "_system", false, AT_ROOT },
-    /* Operating systems create these names on every disk. */
+};
+
+/* Operating systems create these names on every disk. */
+static const struct reserved_name systems[] = {
     { "lost+found", false, AT_ROOT },
     { "System Volume Information", false, AT_ROOT },
     { ".Trash-", true, AT_ROOT },
     { ".DS_Store", false, AT_ROOT },
 };
 
-bool
-name_is_internal(struct view name, bool is_at_root)
+static bool
+is_reserved(struct view name, bool is_at_root, const struct reserved_name *table, size_t count)
 {
-    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++) {
+    for (size_t i = 0; i < count; i++) {
         size_t length;
 
-        if (internal[i].where == AT_ROOT && !is_at_root)
+        if (table[i].where == AT_ROOT && !is_at_root)
             continue;
-        if (name.length == 0 || tolower((unsigned char) *name.at) != tolower(*internal[i].name))
+        if (name.length == 0 || tolower((unsigned char) *name.at) != tolower(*table[i].name))
             continue;
-        length = strlen(internal[i].name);
-        if (internal[i].is_prefix ? name.length < length : name.length != length)
+        length = strlen(table[i].name);
+        if (table[i].is_prefix ? name.length < length : name.length != length)
             continue;
-        if (strncasecmp(name.at, internal[i].name, length) == 0)
+        if (strncasecmp(name.at, table[i].name, length) == 0)
             return true;
     }
     return false;
+}
+
+bool
+name_belongs_to_system(struct view name)
+{
+    return is_reserved(name, true, systems, sizeof systems / sizeof *systems);
+}
+
+bool
+name_is_internal(struct view name, bool is_at_root)
+{
+    return is_reserved(name, is_at_root, internal, sizeof internal / sizeof *internal) ||
+        (is_at_root && name_belongs_to_system(name));
 }
 
 bool

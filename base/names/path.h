@@ -35,6 +35,8 @@ bool path_overlaps(struct view a, struct view b); /* equal, or one below the oth
 /* True if any part is an internal name. */
 bool path_is_internal(struct view path);
 bool name_is_internal(struct view name, bool is_at_root);
+/* Return true for an internal name at the root that is not knarr's, such as lost+found. */
+bool name_belongs_to_system(struct view name);
 /* False for the names that an unused disk may have at its root, such as lost+found. */
 bool name_shows_use(const char *name);
 

@@ -350,3 +350,11 @@ rights_are_public(const char *path, mode_t right)
     free(rest);
     return is_public;
 }
+
+mode_t
+rights_private_mode(mode_t mode)
+{
+    const bool keeps_group = mode & S_IWGRP && !(mode & S_IWOTH);
+
+    return mode & ALLPERMS & ~(mode_t) (keeps_group ? S_IRWXO : S_IRWXG | S_IRWXO);
+}

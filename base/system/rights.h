@@ -43,4 +43,10 @@ struct advice rights_advice_for_secret(const char *path, const struct stat *);
 /* Return true if every user can reach the path, and has the `right` there, such as S_IROTH. */
 bool rights_are_public(const char *path, mode_t right);
 
+/*
+ * Return the mode that closes a directory to other users. As at the server's socket, the group keeps
+ * its access only if it may write, and the others may not.
+ */
+mode_t rights_private_mode(mode_t);
+
 #endif

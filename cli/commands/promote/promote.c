@@ -328,9 +328,12 @@ run_promote(struct call *call)
     struct promote self = { call, call->arguments[0], .directory = directory, .without = without,
         .is_consistent = is_consistent };
     const char *mistake = find_mistake(&self);
+    struct report report;
 
     if (mistake)
         return call_usage(call, "%s", mistake);
+    if (directory && pinned_check_way(directory, &report) != DONE)
+        return admin_end(REFUSED, &report);
     if (recovery_given.location)
         return location_run(&self);
     return options_refuse(call, new_machine_options, "needs --location with a directory or a URL")

@@ -22,80 +22,35 @@
 #include "cli/output/recovered.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
-#include "conf/invitation.h"
+#include "conf/places.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WORKSPACE "/" INTERNAL_PREFIX "-unfinished" /* in DIR */
-#define LOG_COPY WORKSPACE "/log"
-#define RECORDS WORKSPACE "/delivered"
-#define STATE WORKSPACE "/" INTERNAL_PREFIX
+#define LOG_COPY "log" /* in the workspace */
+#define STATE INTERNAL_PREFIX
+#define KEPT_LOG INTERNAL_PREFIX "-" RECOVERY_LOG /* in DIR */
 
 enum { COPY_BYTES = 1 << 20 };
 
-static bool
-has(const char *directory, const char *name)
-{
-    char *path = memory_print("%s%s", directory, name);
-    const bool exists = access(path, F_OK) == 0;
-
-    free(path);
-    return exists;
-}
-
-static bool
-remove_below(const char *directory, const char *name)
-{
-    char *path = memory_print("%s%s", directory, name);
-    const bool is_removed = files_remove_tree(path);
-
-    free(path);
-    return is_removed;
-}
-
-/* Call `each` with the paths of an entry in both directories. False: see errno. */
-static bool
-for_each_entry(const char *from, const char *to,
-    bool (*each)(const char *name, const char *from, const char *to))
-{
-    struct dirent **entries = NULL;
-    const int count = scandir(from, &entries, NULL, NULL);
-    bool is_ok = count >= 0;
-
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-        char *source = memory_print("%s/%s", from, name);
-        char *target = memory_print("%s/%s", to, name);
-
-        if (is_ok && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
-            is_ok = each(name, source, target);
-        free(source);
-        free(target);
-        free(entries[i]);
-    }
-    free(entries);
-    return is_ok;
-}
-
 /* ---- the copy of the log ------------------------------------------------------------------- */
 
-/* Copy a regular file. A running server may have removed the file meanwhile. */
+/* Copy a regular file into the directory `to`. A running server may have removed the file meanwhile. */
 static bool
-copy_file(const char *name, const char *from, const char *to)
+copy_file(void *to, int from, const char *name)
 {
-    const int source = open(from, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const int source = openat(from, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    char *copy = places_below(to, name);
     struct stat found;
     const bool is_file = source >= 0 && fstat(source, &found) == 0 && S_ISREG(found.st_mode);
-    const int target = is_file ? open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+    const int target = is_file ? open(copy, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
     char *buffer = memory_new(COPY_BYTES);
-    bool is_ok = target >= 0 || (!is_file && (source >= 0 || errno == ENOENT));
+    bool is_ok = target >= 0 ||
+        (!is_file && (source >= 0 || errno == ENOENT || errno == ELOOP || errno == ENXIO));
     ssize_t got = COPY_BYTES;
 
-    (void) name;
     for (off_t at = 0; target >= 0 && is_ok && got == COPY_BYTES; at += got) {
         got = disk_read_all(source, buffer, COPY_BYTES, at);
         is_ok = got >= 0 && disk_write_all(target, buffer, (size_t) got, at) == 0;
@@ -105,6 +60,7 @@ copy_file(const char *name, const char *from, const char *to)
     if (target >= 0)
         close(target);
     free(buffer);
+    free(copy);
     return is_ok;
 }
 
@@ -123,14 +79,25 @@ redo_copy(const char *name, const char *copy, struct report *report)
     return outcome;
 }
 
+/* Open the directory of the backup's log. -1: there is none. A link could lead root anywhere. */
+static int
+open_log(const struct recovery *self)
+{
+    char *path = self->draft.disk ? places_below(self->probe->backups->place, INTAKE_NAME) : NULL;
+    const int log = path ? open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+
+    free(path);
+    return log;
+}
+
 /* Copy the backup's log into a new directory, and redo its changes there. */
 static enum outcome
-redo_log(struct recovery *self, const char *copy)
+redo_log(struct recovery *self, int log, const char *copy)
 {
     char *from = memory_print("%s/" INTAKE_NAME, self->probe->backups->place);
     char *to = memory_print("%s/" INTAKE_NAME, copy);
     const bool is_copied = files_remove_tree(copy) && mkdir(copy, 0700) == 0 &&
-        mkdir(to, 0700) == 0 && (for_each_entry(from, to, copy_file) || errno == ENOENT);
+        mkdir(to, 0700) == 0 && (files_each(log, copy_file, to) || errno == ENOENT);
     const enum outcome outcome = is_copied
         ? redo_copy(self->draft.name, copy, &self->report)
         : report_errno_at(&self->report, errno, from, "cannot copy %.200s", from);
@@ -141,37 +108,6 @@ redo_log(struct recovery *self, const char *copy)
 }
 
 /* ---- the recovery --------------------------------------------------------------------------- */
-
-static bool
-is_unused_name(const char *name, const char *from, const char *to)
-{
-    (void) from, (void) to;
-    errno = ENOTEMPTY;
-    return !name_shows_use(name);
-}
-
-/* Make or lock the workspace. The lock ends with the process. */
-static enum outcome
-begin_directory(struct recovery *self, const char *directory, const char *workspace)
-{
-    enum outcome outcome;
-    int lock;
-
-    if (access(directory, F_OK) == 0 && access(workspace, F_OK) != 0 &&
-        !for_each_entry(directory, directory, is_unused_name))
-        return errno == ENOTEMPTY
-            ? recovery_refuse(self, "%.200s has files. Name a new or empty directory", directory)
-            : report_errno_at(&self->report, errno, directory, "cannot open %.200s", directory);
-    outcome = invitation_make_directory(view_of(workspace), self->owner, &self->report);
-    if (outcome != DONE)
-        return outcome;
-    lock = open(workspace, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (lock >= 0 && disk->lock(lock, LOCK_EX) != 0 && errno == EWOULDBLOCK)
-        return recovery_refuse(self, "another recovery is writing to %.200s", directory);
-    return lock >= 0 && remove_below(directory, STATE)
-        ? DONE
-        : report_errno_at(&self->report, errno, workspace, "cannot write to %.200s", workspace);
-}
 
 /* Take the escaping of the bucket's keys from the old settings, if there are any. */
 static void
@@ -202,19 +138,33 @@ complete_settings(struct recovery *self, const struct conf *old)
 }
 
 static enum outcome
-make_settings(struct recovery *self, const struct conf *old, const char *directory)
+parse_settings(struct recovery *self, char *workspace)
 {
-    char *workspace = memory_print("%s" WORKSPACE, directory);
     struct draft draft = self->draft;
-    enum outcome outcome = origin_check_kit(self, old);
 
     draft.directory = workspace;
     draft.port = HTTP_PORT;
     draft.vault = NULL;
+    conf_free(&self->conf);
+    return draft_parse(&draft, &self->conf, &self->report);
+}
+
+/* The first settings only refuse an overlap with the backup, before we create anything. */
+static enum outcome
+prepare(struct recovery *self, const struct conf *old, const char *directory, struct outdir *outdir)
+{
+    char *workspace = places_below(directory, OUTDIR_WORKSPACE);
+    enum outcome outcome = origin_check_kit(self, old);
+
     if (outcome == DONE)
-        outcome = draft_parse(&draft, &self->conf, &self->report); /* refuses an overlap */
+        outcome = parse_settings(self, workspace);
     if (outcome == DONE)
-        outcome = begin_directory(self, directory, workspace);
+        outcome = outdir_open(self, outdir);
+    if (outcome == DONE && !outdir_remove(outdir, STATE))
+        outcome =
+            report_errno_at(&self->report, errno, workspace, "cannot write to %.200s", workspace);
+    if (outcome == DONE)
+        outcome = parse_settings(self, outdir->workspace.path);
     if (outcome == DONE)
         complete_settings(self, old);
     free(workspace);
@@ -223,25 +173,39 @@ make_settings(struct recovery *self, const struct conf *old, const char *directo
 
 /* Keep the log beside the files if it names a path. */
 static bool
-keep_log(const char *directory)
+keep_log(const struct outdir *outdir)
 {
-    char *log = memory_print("%s" STATE "/" RECOVERY_LOG, directory);
-    char *kept = memory_print("%s/" INTERNAL_PREFIX "-" RECOVERY_LOG, directory);
+    const char *log = STATE "/" RECOVERY_LOG;
     struct stat found;
-    const bool is_ok = stat(log, &found) == 0 && found.st_size > 0
-        ? rename(log, kept) == 0
-        : unlink(kept) == 0 || errno == ENOENT;
 
-    free(log);
-    free(kept);
-    return is_ok;
+    return disk->statat(outdir->workspace.fd, log, &found) == 0 && found.st_size > 0
+        ? renameat(outdir->workspace.fd, log, outdir->top.fd, KEPT_LOG) == 0
+        : unlinkat(outdir->top.fd, KEPT_LOG, 0) == 0 || errno == ENOENT;
+}
+
+struct display {
+    const struct outdir *outdir;
+    struct recovered *recovered;
+};
+
+/* Show a summary, whose reasons may name the workspace. */
+static bool
+show(void *display, const char *json)
+{
+    const struct display *self = display;
+    char *reworded = pinned_reword(&self->outdir->workspace, json, OUTDIR_WORKSPACE);
+    const bool goes_on = recovered_show(self->recovered, reworded);
+
+    free(reworded);
+    return goes_on;
 }
 
 static enum outcome
-recover_files(struct recovery *self, struct extraction *extraction, struct recovered *recovered)
+recover_files(struct recovery *self, const struct outdir *outdir, struct extraction *extraction,
+    struct recovered *recovered)
 {
-    const bool has_log = self->draft.disk && has(self->probe->backups->place, "/" INTAKE_NAME);
-    char *copy = has_log ? memory_print("%s" LOG_COPY, recovered->workspace) : NULL;
+    const int log = open_log(self);
+    char *copy = log >= 0 ? places_below(outdir->workspace.path, LOG_COPY) : NULL;
     struct recovery_options options = { .backup = self->draft.name,
         .redone_directory = copy,
         .is_consistent = self->is_consistent,
@@ -249,10 +213,12 @@ recover_files(struct recovery *self, struct extraction *extraction, struct recov
         .at_ns = self->at_ns,
         .overwrites = true,
         .extraction = extraction,
-        .show = recovered_show,
-        .context = recovered };
-    enum outcome outcome = copy ? redo_log(self, copy) : DONE;
+        .show = show,
+        .context = &(struct display){ outdir, recovered } };
+    enum outcome outcome = copy ? redo_log(self, log, copy) : DONE;
 
+    if (log >= 0)
+        close(log);
     if (outcome == DONE)
         outcome = serve_recovery(self->conf, &options, &self->report);
     free(copy);
@@ -267,27 +233,25 @@ recover_files(struct recovery *self, struct extraction *extraction, struct recov
 
 /* Fill the directory. `has_all` false: another run may bring more. */
 static enum outcome
-fill_directory(struct recovery *self, struct extraction *extraction, struct recovered *recovered,
-    bool *has_all)
+fill_directory(struct recovery *self, struct outdir *outdir, struct extraction *extraction,
+    struct recovered *recovered, bool *has_all)
 {
-    const char *directory = recovered->workspace;
-    char *records = memory_print("%s" RECORDS, directory);
     struct tree *tree;
-    enum outcome outcome = tree_open(&tree, directory, records, &self->report);
+    enum outcome outcome = tree_open(&tree, outdir, &self->report);
 
     extraction->find = tree_find;
     extraction->context = tree;
     if (outcome == DONE)
-        outcome = recover_files(self, extraction, recovered);
+        outcome = recover_files(self, outdir, extraction, recovered);
     *has_all = !extraction->has_faults;
     if (outcome == DONE)
         outcome =
             tree_deliver(tree, self->conf->workspace, extraction->path, has_all, &self->report);
     tree_close(&tree);
-    free(records);
     if (outcome == DONE &&
-        !(keep_log(directory) && remove_below(directory, *has_all ? WORKSPACE : STATE)))
-        outcome = report_errno(&self->report, errno, "cannot complete %.200s", directory);
+        !(keep_log(outdir) &&
+            (*has_all ? outdir_remove_workspace(outdir) : outdir_remove(outdir, STATE))))
+        outcome = report_errno(&self->report, errno, "cannot complete %.200s", outdir->top.name);
     return outcome;
 }
 
@@ -361,15 +325,16 @@ extract(struct recovery *self)
     enum outcome outcome =
         directory ? DONE : recovery_refuse(self, "the home directory is unknown");
     struct extraction extraction = { .has_faults = false };
+    struct outdir outdir = { .top.fd = -1, .workspace.fd = -1 };
     bool has_all = false;
 
-    self->owner = geteuid();
     if (outcome == DONE)
         outcome = resolve_path(self, old, extraction.path);
     if (outcome == DONE)
-        outcome = make_settings(self, old, directory);
+        outcome = prepare(self, old, directory, &outdir);
     if (outcome == DONE)
-        outcome = fill_directory(self, &extraction, &recovered, &has_all);
+        outcome = fill_directory(self, &outdir, &extraction, &recovered, &has_all);
+    outdir_close(&outdir, outcome, &self->report);
     for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
         if (unread >> b & 1)
             advise_unread(self, &old->backups[b]);

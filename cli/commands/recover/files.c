@@ -17,6 +17,7 @@
 #include "conf/places.h"
 
 #include <czmq.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -38,9 +39,40 @@ files_remove_tree(const char *path)
     return !places_exists(path) || nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
+bool
+files_each(int directory, bool (*each)(void *context, int directory, const char *name),
+    void *context)
+{
+    struct dirent **entries = NULL;
+    const int count = scandirat(directory, ".", &entries, NULL, NULL);
+    bool is_ok = count >= 0;
+
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+
+        if (is_ok && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+            is_ok = each(context, directory, name);
+        free(entries[i]);
+    }
+    free(entries);
+    return is_ok;
+}
+
+/* Open or make the directory of a file. Return the path by which to reach the file, or NULL. */
+static char *
+pin_parent(struct recovery *self, const char *file, struct pinned *parent)
+{
+    char *directory = view_dup(path_parent(view_of(file)));
+    const enum outcome outcome =
+        pinned_make(parent, directory, DIRECTORY_MODE, self->owner, &self->report);
+
+    free(directory);
+    return outcome == DONE ? places_below(parent->path, path_name(view_of(file)).at) : NULL;
+}
+
 /* A repeated command keeps every file that it finds, so it must never find half a file. */
-enum outcome
-files_create(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)
+static enum outcome
+create_whole(const char *path, const char *text, mode_t mode, uid_t owner, struct report *report)
 {
     char *draft = memory_print("%s.knarr-new", path);
     enum outcome outcome;
@@ -53,6 +85,18 @@ files_create(const char *path, const char *text, mode_t mode, uid_t owner, struc
         outcome = report_errno(report, errno, "cannot create %.200s", path);
     free(draft);
     return outcome;
+}
+
+enum outcome
+files_create(struct recovery *self, const char *file, const char *text, mode_t mode, uid_t owner)
+{
+    struct pinned parent;
+    char *path = pin_parent(self, file, &parent);
+    const enum outcome outcome =
+        path ? create_whole(path, text, mode, owner, &self->report) : REFUSED;
+
+    free(path);
+    return pinned_close(&parent, outcome, &self->report);
 }
 
 /* ---- the paths ----------------------------------------------------------------------------- */
@@ -251,15 +295,11 @@ save_content(void *context, const char *entry, struct view content)
     const bool is_last = !entry || strcmp(entry, LAST_ENTRY) == 0;
     char *path = memory_print("%s%s%s", self->path, entry ? "/" : "", entry ? entry : "");
     char *text = view_dup(content);
+    const mode_t mode =
+        entry && !strstr(entry, "_secret") ? 0640 : 0600; /* public keys are for the group */
 
-    if (is_last == self->saves_last && !places_exists(path)) {
-        self->outcome = invitation_make_directory(path_parent(view_of(path)), self->recovery->owner,
-            &self->recovery->report);
-        if (self->outcome == DONE) /* members of the group need the public keys */
-            self->outcome =
-                files_create(path, text, entry && !strstr(entry, "_secret") ? 0640 : 0600,
-                    self->recovery->owner, &self->recovery->report);
-    }
+    if (is_last == self->saves_last && !places_exists(path))
+        self->outcome = files_create(self->recovery, path, text, mode, self->recovery->owner);
     free(path);
     free(text);
     return self->outcome == DONE;
@@ -299,23 +339,31 @@ set_other_key_aside(const struct recovery *self, const char *path)
 }
 
 static enum outcome
-save_key(struct recovery *self)
+save_key_at(struct recovery *self, const char *path)
 {
-    const char *path = self->conf->key_file;
     char *retired = memory_print("%s.retired", path);
-    enum outcome outcome =
-        invitation_make_directory(path_parent(view_of(path)), self->owner, &self->report);
+    enum outcome outcome;
 
     if (self->replaces_package && self->is_service)
         set_other_key_aside(self, path);
-    if (outcome == DONE)
-        outcome = keys_save(self->keys, path, &self->report);
+    outcome = keys_save(self->keys, path, &self->report);
     if (outcome == DONE && geteuid() == 0 && !mount_is_read_only(path) &&
         (lchown(path, self->owner, (gid_t) -1) != 0 ||
             (places_exists(retired) && lchown(retired, self->owner, (gid_t) -1) != 0)))
         outcome = report_errno(&self->report, errno, "cannot change the owner of %.200s", path);
     free(retired);
     return outcome;
+}
+
+static enum outcome
+save_key(struct recovery *self)
+{
+    struct pinned parent;
+    char *path = pin_parent(self, self->conf->key_file, &parent);
+    const enum outcome outcome = path ? save_key_at(self, path) : REFUSED;
+
+    free(path);
+    return pinned_close(&parent, outcome, &self->report);
 }
 
 /*
@@ -327,8 +375,9 @@ replace_lost_key(struct recovery *self)
 {
     const char *directory = self->conf->worker_curve_dir;
     enum outcome outcome;
+    struct pinned parent;
     zcert_t *pair;
-    char *path;
+    char *file, *path;
 
     for (size_t b = 0; b < self->conf->backup_count; b++)
         if (backup_has_worker(&self->conf->backups[b]))
@@ -336,14 +385,15 @@ replace_lost_key(struct recovery *self)
     if (!directory || is_complete(&(struct named_file){ .is_directory = true }, directory))
         return DONE;
     pair = zcert_new();
-    path = memory_print("%s/server", directory);
-    outcome = invitation_make_directory(view_of(directory), self->owner, &self->report);
-    if (outcome == DONE)
-        outcome = invitation_save_key(path, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
-            self->owner, &self->report);
+    file = memory_print("%s/server", directory);
+    path = pin_parent(self, file, &parent);
+    outcome = path ? invitation_save_key(path, zcert_public_txt(pair), zcert_secret_txt(pair), 0,
+                         self->owner, &self->report)
+                   : REFUSED;
     zcert_destroy(&pair);
+    free(file);
     free(path);
-    return outcome;
+    return pinned_close(&parent, outcome, &self->report);
 }
 
 enum outcome

@@ -249,14 +249,8 @@ prepare(struct recovery *self, const struct invitation *invitation, struct view 
 static enum outcome
 save(struct recovery *self, unsigned own)
 {
-    const char *workspace = self->conf->workspace;
-    struct stat found;
-
     if (machine_prepare(self) != DONE)
         return REFUSED;
-    if (geteuid() == 0 && stat(workspace, &found) == 0 && found.st_uid == 0 && /* a new disk */
-        chown(workspace, self->owner, (gid_t) -1) != 0)
-        return report_errno(&self->report, errno, "cannot change the owner of %.200s", workspace);
     if (invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
             DONE ||
         files_save(self) != DONE ||

@@ -11,13 +11,10 @@
 #include "actors/server/places/timed_place.h"
 #include "base/names/path.h"
 #include "base/system/socket_file.h"
-#include "conf/invitation.h"
+#include "cli/setup/owner.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
-#include <pwd.h>
 #include <unistd.h>
 
 #define SERVICE_STATE SERVICE_WORKSPACE "/" INTERNAL_PREFIX
@@ -74,27 +71,7 @@ remove_server(struct recovery *self)
     return DONE;
 }
 
-/* ---- the workspace and the backup ---------------------------------------------------------- */
-
-/* Return true for a directory that is missing, empty, or a workspace. */
-static bool
-may_be_workspace(const char *directory)
-{
-    struct dirent **entries = NULL;
-    const int count = scandir(directory, &entries, NULL, NULL);
-    bool has_own = false,
-         has_others = count < 0 && errno != ENOENT && errno != EACCES && errno != ENOTDIR;
-
-    for (int i = 0; i < count; i++) {
-        const char *name = entries[i]->d_name;
-
-        has_own |= strcmp(name, INTERNAL_PREFIX) == 0 || strcmp(name, "viking") == 0;
-        has_others |= name[0] != '.' && name_shows_use(name);
-        free(entries[i]);
-    }
-    free(entries);
-    return has_own || !has_others;
-}
+/* ---- the workspace ------------------------------------------------------------------------- */
 
 bool
 machine_keeps_catalog(const struct recovery *self)
@@ -179,7 +156,7 @@ check_workspace(struct recovery *self)
     if (!draft_can_create(workspace))
         return recovery_refuse(self,
             "%.200s cannot be written. Name another directory for the files with --dir", workspace);
-    if (!self->keeps_file && !has_backup && !may_be_workspace(workspace))
+    if (!self->keeps_file && !has_backup && !owner_may_take_workspace(workspace))
         return recovery_refuse(self,
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
     if (!replaces_workspace(self) && install_server_runs(workspace))
@@ -204,6 +181,19 @@ check_sockets(struct recovery *self)
     return DONE;
 }
 
+/* Refuse another user's link before the first change. */
+static enum outcome
+check_ways(struct recovery *self)
+{
+    char *settings = view_dup(path_parent(view_of(self->file)));
+    enum outcome outcome = pinned_check_way(self->conf->workspace, &self->report);
+
+    if (outcome == DONE)
+        outcome = pinned_check_way(settings, &self->report);
+    free(settings);
+    return outcome;
+}
+
 enum outcome
 machine_check(struct recovery *self)
 {
@@ -213,52 +203,26 @@ machine_check(struct recovery *self)
         return recovery_refuse(self,
             "a server still writes to %.200s. Stop that server, and repeat the command%s%s", place,
             recovery_hint(self), hint_at_server(self));
+    if (check_ways(self) != DONE)
+        return REFUSED;
     if (replaces_server(self) && check_unused(self) != DONE)
         return REFUSED;
     return check_workspace(self) == DONE ? check_sockets(self) : REFUSED;
 }
 
-static uid_t former_owner, next_owner; /* for nftw() */
-
-static int
-change_owner(const char *path, const struct stat *found, int type, struct FTW *position)
-{
-    (void) type, (void) position;
-    return found->st_uid == former_owner ? lchown(path, next_owner, (gid_t) -1) : 0;
-}
-
-/*
- * Give the backup to the server's user, who has another number on each machine. The top comes
- * last, so an interrupted change goes on. exFAT has no owners, so a failure is left to the recovery.
- */
-static void
-give_backup(const struct recovery *self)
-{
-    const char *place = self->probe->backups->place;
-    const struct passwd *user = getpwuid(self->owner);
-    char *marker = memory_print("%s" PLACE_MARKER, place);
-    struct stat found, top;
-    const bool is_foreign = lstat(marker, &found) == 0 && stat(place, &top) == 0 &&
-        (found.st_uid != self->owner || top.st_uid != self->owner);
-
-    free(marker);
-    if (!is_foreign || geteuid() != 0 || self->owner == 0)
-        return;
-    if (found.st_uid == self->owner)
-        found = top;
-    former_owner = found.st_uid;
-    next_owner = self->owner;
-    if (nftw(place, change_owner, 16, FTW_DEPTH | FTW_PHYS) == 0)
-        fprintf(recovery_out(self), "%s belongs to the user %s now.\n", place,
-            user ? user->pw_name : "of the server");
-}
-
+/* The server's user must own the workspace before we save any keys there. */
 enum outcome
 machine_prepare(struct recovery *self)
 {
+    struct pinned workspace;
+    enum outcome outcome;
+
     if (replaces_server(self) && remove_server(self) != DONE)
         return REFUSED;
     if (self->draft.disk)
-        give_backup(self);
-    return invitation_make_directory(view_of(self->conf->workspace), self->owner, &self->report);
+        backup_owner_change(self);
+    outcome =
+        pinned_make(&workspace, self->conf->workspace, DIRECTORY_MODE, self->owner, &self->report);
+    pinned_close(&workspace, outcome, &self->report);
+    return outcome == DONE ? owner_give_workspace(self->conf, self->owner, &self->report) : outcome;
 }

@@ -185,6 +185,8 @@ recovery_open_backup(struct recovery *self)
 
     log_setup(LEVEL_ERROR, false);
     if (outcome == DONE)
+        outcome = pinned_check_way(self->location, &self->report); /* a URL has no links */
+    if (outcome == DONE)
         outcome = origin_open(self);
     if (outcome == DONE)
         outcome = origin_unlock(self, present);

@@ -4,15 +4,17 @@
 /*
  * recover_internal - one recovery, shared by
  *
- *     recover.c    the options, and the order of the steps
- *     origin.c     the backup: its marker, the key, and the kit
- *     suspect.c    a kit that an intruder may have written: saves its text, and says what to do
- *     settings.c   the ov.conf for this machine
- *     files.c      the root key and the other files that ov.conf names
- *     machine.c    the package's service, and the backup's directory
- *     extract.c    --to
- *     tree.c       the directory of --to
- *     join.c       `knarr cluster join`: the kit comes from a leader, and no backup takes part
+ *     recover.c       the options, and the order of the steps
+ *     origin.c        the backup: its marker, the key, and the kit
+ *     suspect.c       a kit that an intruder may have written: saves its text, and says what to do
+ *     settings.c      the ov.conf for this machine
+ *     files.c         the root key and the other files that ov.conf names
+ *     machine.c       the package's service, and the workspace
+ *     backup_owner.c  the owner of the backup's directory
+ *     extract.c       --to
+ *     outdir.c        the directory of --to, and the workspace in it
+ *     tree.c          the files in that directory
+ *     join.c          `knarr cluster join`: the kit comes from a leader, and no backup takes part
  *
  * `knarr promote --location` sets its machine up with the same steps (promote/location.c).
  */
@@ -23,6 +25,7 @@
 #include "base/memory.h"
 #include "cli/setup/draft.h"
 #include "cli/setup/install.h"
+#include "cli/setup/pinned.h"
 
 #include <popt.h>
 #include <stdio.h>
@@ -31,6 +34,8 @@
 #include <sys/types.h>
 
 #define KEY_FILE_SETTING "encryption.local.key_file"
+
+enum { DIRECTORY_MODE = 0750 }; /* of those that we make for the server */
 
 struct recovery {
     /* The options. The draft has the place, --dir and --port. */
@@ -121,13 +126,21 @@ enum outcome settings_save(struct recovery *);
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */
 enum outcome files_save(struct recovery *);
-enum outcome files_create(const char *path, const char *text, mode_t, uid_t owner, struct report *);
+/* Create a file. Its missing parents go to the server's user. */
+enum outcome files_create(struct recovery *, const char *path, const char *text, mode_t,
+    uid_t owner);
 bool files_remove_tree(const char *path); /* false: see errno */
+/* Call `each` for the names in an open directory, up to a failure. False: see errno. */
+bool files_each(int directory, bool (*each)(void *context, int directory, const char *name),
+    void *context);
 
 /* machine.c */
 enum outcome machine_check(struct recovery *);
 bool machine_keeps_catalog(const struct recovery *); /* the workspace has one, and it will stay */
 enum outcome machine_prepare(struct recovery *);
+
+/* backup_owner.c */
+void backup_owner_change(const struct recovery *); /* only root can */
 
 /* recover.c */
 extern struct recovery recovery_given;             /* by the command line */
@@ -151,10 +164,25 @@ void recovery_fini(struct recovery *);
 /* extract.c */
 enum outcome extract(struct recovery *);
 
-/* tree.c. `records` is a directory for what one run tells the next. */
+/* outdir.c */
+#define OUTDIR_WORKSPACE INTERNAL_PREFIX "-unfinished" /* in the directory */
+#define OUTDIR_RECORDS "delivered" /* in the workspace: what one run tells the next */
+
+struct outdir {
+    struct pinned top, workspace;
+};
+
+/* Make or check both directories, and lock the workspace. Start with two descriptors of -1. */
+enum outcome outdir_open(struct recovery *, struct outdir *);
+/* Remove an entry of the workspace, or all of it. False: see errno. */
+bool outdir_remove(const struct outdir *, const char *name);
+bool outdir_remove_workspace(struct outdir *);
+enum outcome outdir_close(struct outdir *, enum outcome, struct report *); /* as pinned_close() */
+
+/* tree.c */
 struct tree;
 
-enum outcome tree_open(struct tree **, const char *top, const char *records, struct report *);
+enum outcome tree_open(struct tree **, const struct outdir *, struct report *);
 void tree_close(struct tree **); /* also after a failed open */
 bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
 /* Move the files of a recovered workspace into the tree. Each failure is named, and clears the flag. */

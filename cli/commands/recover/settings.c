@@ -618,14 +618,12 @@ settings_show(const struct recovery *self)
 static enum outcome
 save_text(struct recovery *self, const char *text)
 {
-    if (invitation_make_directory(path_parent(view_of(self->file)), self->owner, &self->report) !=
-            DONE ||
-        suspect_save(self) != DONE)
+    if (suspect_save(self) != DONE)
         return REFUSED;
     if (self->replaces_package)
         return conf_replace(self->file, text, &self->report);
-    return files_create(self->file, text, self->is_service ? 0640 : 0600,
-        self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+    return files_create(self, self->file, text, self->is_service ? 0640 : 0600,
+        self->is_service ? OWNER_UNCHANGED : self->owner);
 }
 
 enum outcome

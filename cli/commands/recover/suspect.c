@@ -29,8 +29,8 @@ suspect_save(struct recovery *self)
     if (self->suspect_text && places_exists(path))
         recovery_say(self, "%s already exists, and stays as it is.", path);
     else if (self->suspect_text)
-        outcome = invitation_save(path, self->suspect_text, 0600,
-            self->is_service ? OWNER_UNCHANGED : self->owner, &self->report);
+        outcome = files_create(self, path, self->suspect_text, 0600,
+            self->is_service ? OWNER_UNCHANGED : self->owner);
     free(path);
     return outcome;
 }

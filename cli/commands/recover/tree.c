@@ -21,6 +21,7 @@
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
 #include "client/mirror/symlink.h"
+#include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -54,15 +55,18 @@ struct spot {
 };
 
 enum outcome
-tree_open(struct tree **tree, const char *top, const char *records, struct report *report)
+tree_open(struct tree **tree, const struct outdir *outdir, struct report *report)
 {
     struct tree *self = *tree = memory_new(sizeof *self);
+    char *records = places_below(outdir->workspace.path, OUTDIR_RECORDS);
+    const enum outcome outcome = mkdir(records, 0700) == 0 || errno == EEXIST
+        ? catalog_open(&self->delivered, records, report)
+        : report_errno_at(report, errno, records, "cannot create %.200s", records);
 
-    self->top = top;
-    self->top_fd = disk->openat(AT_FDCWD, top, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
-    if (self->top_fd < 0 || (mkdir(records, 0700) != 0 && errno != EEXIST))
-        return report_errno_at(report, errno, top, "cannot write to %.200s", top);
-    return catalog_open(&self->delivered, records, report);
+    self->top = outdir->top.name;
+    self->top_fd = outdir->top.fd;
+    free(records);
+    return outcome;
 }
 
 void
@@ -70,8 +74,6 @@ tree_close(struct tree **self)
 {
     if (!*self)
         return;
-    if ((*self)->top_fd >= 0)
-        disk->close((*self)->top_fd);
     catalog_close(&(*self)->delivered);
     free(*self);
     *self = NULL;

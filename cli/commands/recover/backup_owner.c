@@ -1,0 +1,162 @@
+/*
+ * backup_owner - gives a backup's directory to the server's user, who has another number on each machine.
+ *
+ * A backup may share its directory with other files, so only knarr's own entries and the accounts
+ * change their owner. The former owner may be hostile, and may swap a directory for a link while we
+ * walk. So each entry is opened relative to its parent, and is changed through its descriptor.
+ */
+#include "cli/commands/recover/recover_internal.h"
+
+#include "actors/backup/manifest.h"
+#include "actors/server/places/identity.h"
+#include "base/disk.h"
+#include "base/names/uri.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <pwd.h>
+#include <unistd.h>
+
+enum { DEPTH_MAX = PATH_BYTES_MAX / 2 };
+
+struct owner_change {
+    uid_t former_owner, next_owner;
+    json_t *accounts; /* as keys: the names at the top that the manifest lists */
+    unsigned depth;
+};
+
+/* ---- what is knarr's ----------------------------------------------------------------------- */
+
+static bool
+note_accounts(void *accounts, const struct message_segment *head, struct view items)
+{
+    struct item item = { .path = NULL };
+
+    (void) head;
+    while (item_next(&items, &item))
+        json_object_setn_new_nocheck(accounts, item.path + 1, strcspn(item.path + 1, "/"),
+            json_true());
+    item_fini(&item);
+    return true;
+}
+
+static json_t *
+read_accounts(const struct conf *probe)
+{
+    struct blocking place = { backend_kind_find("local"), NULL, NULL };
+    json_t *accounts = json_object();
+    struct report ignored;
+
+    if (place_open_reader(probe, probe->backups, place.kind, &place.backend, &ignored) == DONE)
+        manifest_each_segment(place, note_accounts, accounts, &ignored);
+    place.kind->close(&place.backend);
+    return accounts;
+}
+
+static bool
+fits_account(void *has_scope, int directory, const char *name)
+{
+    struct stat found;
+    const bool is_scope = disk->statat(directory, name, &found) == 0 &&
+        name_shows_account(view_of(name), S_ISDIR(found.st_mode));
+
+    *(bool *) has_scope |= is_scope;
+    return is_scope || name_is_internal(view_of(name), false);
+}
+
+/* The manifest may be damaged, or may not list a new account yet. */
+static bool
+looks_like_account(int top, const char *name)
+{
+    const int fd = openat(top, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    bool has_scope = false;
+    const bool has_nothing_else = fd >= 0 && files_each(fd, fits_account, &has_scope);
+
+    if (fd >= 0)
+        close(fd);
+    return has_scope && has_nothing_else;
+}
+
+static bool
+is_ours(const struct owner_change *self, int top, const char *name)
+{
+    if (name_is_internal(view_of(name), true))
+        return !name_belongs_to_system(view_of(name));
+    return json_object_get(self->accounts, name) || looks_like_account(top, name);
+}
+
+/* ---- the change ---------------------------------------------------------------------------- */
+
+/* The kernel also clears the set-id bits of a program that changes its owner. */
+static bool
+change_owner(const struct owner_change *self, int fd, const struct stat *found)
+{
+    return found->st_uid != self->former_owner ||
+        fchownat(fd, "", self->next_owner, (gid_t) -1, AT_EMPTY_PATH) == 0;
+}
+
+/* Give a file or a whole tree. Links and special files are never knarr's. */
+static bool
+give_entry(void *change, int directory, const char *name)
+{
+    struct owner_change *self = change;
+    const int fd = openat(directory, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    struct stat found;
+    bool is_ok = fd >= 0 && disk->stat(fd, &found) == 0;
+
+    if (is_ok && S_ISDIR(found.st_mode) && self->depth < DEPTH_MAX) {
+        self->depth++;
+        is_ok = files_each(fd, give_entry, self);
+        self->depth--;
+    }
+    if (is_ok && (S_ISDIR(found.st_mode) || S_ISREG(found.st_mode)))
+        is_ok = change_owner(self, fd, &found);
+    if (fd >= 0)
+        close(fd);
+    return is_ok;
+}
+
+static bool
+give_if_ours(void *self, int top, const char *name)
+{
+    return !is_ours(self, top, name) || give_entry(self, top, name);
+}
+
+/* The top comes last, so that an interrupted change goes on. */
+static bool
+give_place(const struct recovery *recovery, int top)
+{
+    struct owner_change self = { .next_owner = recovery->owner };
+    struct stat marker, found;
+    bool is_given;
+
+    if (disk->stat(top, &found) != 0 || disk->statat(top, PLACE_MARKER + 1, &marker) != 0)
+        return false;
+    self.former_owner = marker.st_uid != self.next_owner ? marker.st_uid : found.st_uid;
+    if (self.former_owner == self.next_owner)
+        return false;
+    self.accounts = read_accounts(recovery->probe);
+    is_given = files_each(top, give_if_ours, &self) && change_owner(&self, top, &found);
+    json_decref(self.accounts);
+    return is_given;
+}
+
+/* exFAT has no owners, so a failure is left to the recovery. */
+void
+backup_owner_change(const struct recovery *self)
+{
+    const char *place = self->probe->backups->place;
+    const int top =
+        geteuid() == 0 && self->owner != 0 ? open(place, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+
+    if (top < 0)
+        return;
+    if (give_place(self, top)) {
+        const struct passwd *user = getpwuid(self->owner);
+
+        fprintf(recovery_out(self), "The backup in %s belongs to the user %s now.\n", place,
+            user ? user->pw_name : "of the server");
+    }
+    close(top);
+}
