@@ -6,11 +6,13 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum {
     HEAD_BYTES = 32, /* the same in every version */
     AHEAD_MS = 50,   /* the longest burst with a rate limit */
+    GRACE_MAX_MS = 20000,
 };
 
 struct waiting {
@@ -148,11 +150,12 @@ parcel_open(struct parcel *parcel)
 /* ---- sending --------------------------------------------------------------------------- */
 
 void
-link_begin(struct link *link, uint64_t session, uint64_t rate)
+link_begin(struct link *link, uint64_t session, uint64_t rate, int connection)
 {
     link_end(link);
     link->session = session;
     link->rate = rate;
+    tcp_meter_begin(&link->meter, connection);
 }
 
 static void
@@ -233,7 +236,17 @@ link_send_control(void *socket, const struct body *peer, const struct message *m
 bool
 link_receive(struct link *link, struct parcel *parcel)
 {
+    tcp_meter_note_message(&link->meter);
     if (!parcel->has_header)
         return true;
     return parcel->number == ++link->received;
+}
+
+bool
+link_measure(struct link *link)
+{
+    const struct tcp_reading reading = tcp_meter_read(&link->meter);
+
+    link->grace_ms = MIN(2 * reading.delay_ms, GRACE_MAX_MS);
+    return reading.is_receiving;
 }

@@ -19,13 +19,11 @@
  */
 
 #include "transport/message.h"
+#include "transport/tcp_meter.h"
 
 enum { LINK_PROTOCOL = 1 };
 
-/*
- * The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds and
- * shows that the peer is alive.
- */
+/* The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds. */
 enum { PARCEL_BYTES = 128 << 10 };
 
 /* A message with the fields of frame 0. */
@@ -52,9 +50,11 @@ struct link {
     struct waiting *waiting; /* messages that exceed the rate */
     uint64_t rate;           /* bytes a second; 0: unlimited */
     uint64_t free_ns;        /* when all sent bytes have passed at this rate */
+    struct tcp_meter meter;
+    uint64_t grace_ms; /* add this to any limit on the peer's silence; see link_measure() */
 };
 
-void link_begin(struct link *, uint64_t session, uint64_t rate);
+void link_begin(struct link *, uint64_t session, uint64_t rate, int connection);
 void link_end(struct link *);
 
 /* Send or queue a message. `peer` is the address for a ROUTER, or NULL. */
@@ -69,5 +69,13 @@ void link_send_control(void *socket, const struct body *peer, const struct messa
 
 /* Take a message or a heartbeat. False after a gap: the session must end. */
 bool link_receive(struct link *, struct parcel *);
+/*
+ * Look at the connection, once for each heartbeat. True: the next message has not arrived yet, but
+ * some of its bytes have since the last call.
+ *
+ * This also sets `grace_ms`. If other traffic fills a router's deep queue, a round trip takes
+ * seconds, and one lost packet stops even a healthy connection for two of them.
+ */
+bool link_measure(struct link *);
 
 #endif

@@ -16,7 +16,7 @@
 
 enum {
     BEAT_MS = 1000,
-    LOST_MS = 5000,   /* after this silence, the session ends */
+    LOST_MS = 5000,   /* after this silence and the link's grace, the session ends */
     SILENT_MS = 2500, /* after this silence, a second worker may take over */
     STRAYS_MAX = 100, /* answered in one tick */
 };
@@ -181,7 +181,7 @@ session_new(struct hub *self, const struct parcel *parcel, const struct message_
     session->instance = m->instance;
     session->received_ms = clock_ms();
     body_share(&session->peer, &parcel->peer);
-    link_begin(&session->link, random_session_id(), m->rate);
+    link_begin(&session->link, random_session_id(), m->rate, parcel->connection);
     DL_APPEND(self->sessions, session);
     log_joined(session, parcel, m->program);
     hub_history_begin(self, session, address_of(parcel), m->program);
@@ -383,8 +383,10 @@ sessions_tick(struct hub *self)
     {
         if (now < session->beat_ms + BEAT_MS)
             continue;
+        if (link_measure(&session->link))
+            session->received_ms = MAX(session->received_ms, session->beat_ms);
         session->beat_ms = now;
-        if (now >= session->received_ms + LOST_MS)
+        if (now >= session->received_ms + LOST_MS + session->link.grace_ms)
             session_end(self, session, "the worker does not answer");
         else if (!keys_allow(self, session->key, session->backup, why))
             session_end(self, session, "its key was revoked");

@@ -18,10 +18,11 @@
 
 enum {
     BEAT_MS = 1000,
-    SILENT_MS = 4000, /* then the session ends, before the server gives the worker up */
-    WINDOW_PARTS = 4, /* of a second: the content on the way, with a limited bandwidth */
-    SEARCH_MS = 250,  /* between two turns without a session */
-    DIAL_MS = 20,     /* between two turns while the addresses of a name race */
+    SILENT_MS = 4000,     /* then the session ends, before the server gives the worker up */
+    HANDSHAKE_MS = 10000, /* for six round trips behind a full queue */
+    WINDOW_PARTS = 4,     /* of a second: the content on the way, with a limited bandwidth */
+    SEARCH_MS = 250,      /* between two turns without a session */
+    DIAL_MS = 20,         /* between two turns while the addresses of a name race */
     RECONNECT_MS = 500,
     NODE_RECONNECT_MS = 20, /* a new leader is about to listen */
     WARN_MS = 60000,
@@ -69,6 +70,17 @@ disconnect(struct worker *self)
         clock_ms() + (servers_count(&self->servers) > 1 ? NODE_RECONNECT_MS : RECONNECT_MS);
 }
 
+/* Return the time after which a silent server may have given us up. */
+static uint64_t
+silence_ms(const struct worker *self)
+{
+    const bool may_be_slow = self->attempts > 0 && servers_count(&self->servers) == 1;
+
+    if (self->link.session)
+        return SILENT_MS + self->link.grace_ms;
+    return may_be_slow ? HANDSHAKE_MS : SILENT_MS;
+}
+
 /*
  * Return the allowed silence of the server. The first rounds of a search are quick. A far server
  * gets its time in later rounds.
@@ -79,7 +91,7 @@ timeout_ms(const struct worker *self)
     const size_t count = servers_count(&self->servers);
     const size_t round = self->attempts / MAX(count, (size_t) NODES_MAX);
 
-    return !self->link.session && count > 1 && round % 4 < 3 ? RECONNECT_MS : SILENT_MS;
+    return !self->link.session && count > 1 && round % 4 < 3 ? RECONNECT_MS : silence_ms(self);
 }
 
 /*
@@ -91,7 +103,7 @@ note_received(struct worker *self)
 {
     const uint64_t now_ms = clock_boot_ms();
 
-    if (now_ms >= self->received_ms + SILENT_MS)
+    if (now_ms >= self->received_ms + silence_ms(self))
         return false;
     self->received_ms = now_ms;
     return true;
@@ -135,7 +147,7 @@ connect_to_server(struct worker *self, const char *endpoint)
     zsock_set_linger(self->server, 0);
     zsock_set_sndhwm(self->server, 0);
     zsock_set_maxmsgsize(self->server, FRAME_MAX);
-    zsock_set_handshake_ivl(self->server, SILENT_MS); /* six round trips */
+    zsock_set_handshake_ivl(self->server, HANDSHAKE_MS);
     zsock_set_ipv6(self->server, 1);
     set_keys(self);
     if (self->args->node_key) {
@@ -180,7 +192,7 @@ begin_dial(struct worker *self)
 /* ---- messages from the server --------------------------------------------------------------- */
 
 static void
-on_admit(struct worker *self, const struct message_admit *m)
+on_admit(struct worker *self, const struct message_admit *m, int connection)
 {
     if (m->session == 0 && clock_ms() >= self->warn_ms) {
         LOG(WARN, "not_admitted", "server=%s reason=%.*s", servers_current(&self->servers),
@@ -192,7 +204,7 @@ on_admit(struct worker *self, const struct message_admit *m)
         return;
     }
     self->warn_ms = 0;
-    link_begin(&self->link, m->session, self->args->rate);
+    link_begin(&self->link, m->session, self->args->rate, connection);
     LOG(INFO, "admitted", "server=%s backup=%s", servers_current(&self->servers),
         self->args->backup);
     servers_learn(&self->servers, m->nodes);
@@ -210,7 +222,7 @@ on_control(struct worker *self, struct parcel *parcel)
     const uint64_t session = self->link.session;
 
     if (message && message->tag == ADMIT && !session && note_received(self)) {
-        on_admit(self, &message->admit);
+        on_admit(self, &message->admit, parcel->connection);
     } else if (message && message->tag == UNKNOWN_SESSION && session &&
         message->unknown_session.session == session) {
         forget_session(self);
@@ -328,6 +340,8 @@ keep_alive(struct worker *self)
     if (!self->server || now < self->beat_ms + BEAT_MS)
         return;
     self->beat_ms = now;
+    if (link_measure(&self->link)) /* bytes have come since the last beat */
+        self->received_ms = MAX(self->received_ms, clock_boot_ms() - BEAT_MS);
     if (self->link.session)
         link_beat(&self->link, zsock_resolve(self->server), NULL);
     else
@@ -340,7 +354,7 @@ static int
 keep_alive_in_ms(const struct worker *self)
 {
     const int64_t beat_in_ms = (int64_t) (self->beat_ms + BEAT_MS - clock_ms());
-    const int64_t lost_in_ms = (int64_t) (self->received_ms + SILENT_MS - clock_boot_ms());
+    const int64_t lost_in_ms = (int64_t) (self->received_ms + silence_ms(self) - clock_boot_ms());
 
     if (self->dial)
         return DIAL_MS;

@@ -55,7 +55,7 @@ begin(uint64_t rate)
     context = zmq_ctx_new();
     for (unsigned i = 0; i < 2; i++) {
         ends[i] = (struct end){ .next = 1 };
-        link_begin(&ends[i].link, 7, rate);
+        link_begin(&ends[i].link, 7, rate, -1);
     }
     connect_ends();
 }

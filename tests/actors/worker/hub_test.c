@@ -22,7 +22,7 @@ add_worker(uint64_t instance)
     session->instance = instance;
     session->received_ms = session->beat_ms = clock_ms();
     body_copy(&session->peer, view_of("somewhere"));
-    link_begin(&session->link, instance, 0);
+    link_begin(&session->link, instance, 0, -1);
     DL_APPEND(hub.sessions, session);
 }
 
