@@ -13,6 +13,7 @@
 
 #include "client/put.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "client/change.h"
@@ -23,6 +24,9 @@
 
 /* Of a file that may share blocks. A smaller file goes through the journal, and needs fewer syncs. */
 enum { SHARED_BYTES_MIN = (64 << 10) + 1 };
+
+/* The longest time to collect a later chunk, because the server drops an upload that seems silent. */
+enum { FILL_MS = 10000 };
 
 struct put_source {
     ssize_t (*more)(void *context, void *into, size_t capacity);
@@ -58,9 +62,10 @@ least(uint64_t a, uint64_t b)
     return (size_t) (a < b ? a : b);
 }
 
-/* Read the next bytes from the source: `capacity` bytes, or fewer at the end. */
+/* Read the next bytes from the source: `capacity` bytes, or fewer at its end or after `until_ms`. */
 static enum outcome
-fill(struct put_source *source, struct body *chunk, size_t capacity, struct report *report)
+fill(struct put_source *source, struct body *chunk, size_t capacity, uint64_t until_ms,
+    struct report *report)
 {
     size_t length = 0;
     char *bytes;
@@ -68,7 +73,7 @@ fill(struct put_source *source, struct body *chunk, size_t capacity, struct repo
     capacity = least(capacity, source->left);
     bytes = memory_resize(NULL, capacity);
     body_init(chunk);
-    while (length < capacity && !source->is_at_end) {
+    while (length < capacity && !source->is_at_end && (length == 0 || clock_ms() < until_ms)) {
         ssize_t got = source->more(source->context, bytes + length, capacity - length);
 
         if (got < 0 || (size_t) got > capacity - length) {
@@ -138,10 +143,11 @@ send_chunk(struct put *self)
 {
     struct report *report = &self->ending.report;
     size_t capacity = least(self->session->chunk_bytes, self->credit);
+    const uint64_t until_ms = self->has_begun ? clock_ms() + FILL_MS : UINT64_MAX;
     struct message message;
     struct body chunk;
     size_t length;
-    enum outcome outcome = fill(&self->source, &chunk, capacity, report);
+    enum outcome outcome = fill(&self->source, &chunk, capacity, until_ms, report);
 
     length = outcome == DONE ? body_view(&chunk).length : 0;
     if (outcome == DONE)

@@ -97,8 +97,8 @@ ready_for(struct knarr *self)
 }
 
 /*
- * Drain the monitor. Each event has two frames: a frame with the number of the event, and an
- * address.
+ * Drain the monitor. Each event has two frames: a frame with the number of the event and a value,
+ * and an address.
  */
 void
 session_read_events(struct knarr *self)
@@ -107,8 +107,12 @@ session_read_events(struct knarr *self)
 
     while (zmq_recv(self->monitor, event, sizeof event, ZMQ_DONTWAIT) >= 2) {
         uint16_t number;
+        int32_t value;
 
         memcpy(&number, event, sizeof number);
+        memcpy(&value, event + sizeof number, sizeof value);
+        if (number == ZMQ_EVENT_CONNECTED)
+            tcp_meter_begin(&self->meter, value);
         self->is_connected = self->is_connected || number == ZMQ_EVENT_CONNECTED;
         self->has_handshake = self->has_handshake || number == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
         self->is_key_refused = self->is_key_refused || number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH;
@@ -138,6 +142,15 @@ session_sleep(struct knarr *self, short events, uint64_t at_ms, struct report *r
     if (self->is_lost && !(ready_for(self) & events))
         return session_lost(self, how_closed(self), report);
     return DONE;
+}
+
+/* Return true if a large message is making progress. A PING or its answer would wait behind it. */
+static bool
+is_transferring(struct knarr *self)
+{
+    const struct tcp_reading reading = tcp_meter_read(&self->meter);
+
+    return reading.is_receiving || reading.is_sending;
 }
 
 static void
@@ -184,8 +197,11 @@ await_or_ping(struct knarr *self, struct silence *silence, struct report *report
     if (silence->pinged_ms >= silence->since_ms && silence->pinged_ms > 0)
         ping_ms = silence->pinged_ms + ping_after_ms(self);
     if (clock_ms() >= ping_ms) {
+        if (is_transferring(self))
+            silence->since_ms = clock_ms();
         ping(self, silence);
         ping_ms = silence->pinged_ms + ping_after_ms(self);
+        gone_ms = silence->since_ms + self->timeout_ms;
     }
     return session_sleep(self, ZMQ_POLLIN, session_min(gone_ms, ping_ms), report);
 }
@@ -395,6 +411,17 @@ session_is_answer(const struct message *message, uint64_t id)
 }
 
 /*
+ * Return true if the message is the first answer to a PING. That need not be the last PING, because
+ * a round trip may take longer than the pause between two of them.
+ */
+static bool
+answers_ping(const struct knarr *self, const struct message *message)
+{
+    return message->tag == ANSWER && message->answer.id > (ping_bit | self->answered_ping) &&
+        message->answer.id <= (ping_bit | self->last_ping);
+}
+
+/*
  * Filter a received message. Keep an expected answer, accept the answer to a PING as a sign of
  * life, and ignore answers to earlier requests.
  */
@@ -406,6 +433,7 @@ filter_message(struct knarr *self, struct span span, struct silence *silence,
     uint64_t id = request_of(message);
     enum outcome outcome = DONE;
 
+    tcp_meter_note_message(&self->meter);
     if (is_in(span, id) &&
         (is_forgotten(message) || (self->nodes && id > 0 && is_misdirected(message)))) {
         outcome = repeat_request(self, span, 0,
@@ -426,7 +454,8 @@ filter_message(struct knarr *self, struct span span, struct silence *silence,
         outcome = repeat_request(self, span, message->leaving.last_id, "was stopped", report);
         *silence = (struct silence){ .since_ms = clock_ms() };
     }
-    if (message->tag == ANSWER && id == (ping_bit | self->last_ping) && self->last_ping > 0) {
+    if (answers_ping(self, message)) {
+        self->answered_ping = id & ~ping_bit;
         silence->since_ms = clock_ms();
         if (message->answer.outcome != DONE && !is_misdirected(message))
             outcome = session_lost(self, "has restarted meanwhile", report);

@@ -10,7 +10,8 @@
  *
  * Every wait for an answer is in session_receive_message. After two seconds without a sign of life,
  * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any
- * time. Only expected answers count as signs of life.
+ * time. Only expected answers count as signs of life, and the bytes of a message that is still on its
+ * way in either direction (transport/tcp_meter.h).
  *
  * Before a clean stop, the server says which unanswered requests had no effect. If that is true of
  * the only open request, the session sends it to the next server, and waits as long as for an
@@ -22,6 +23,7 @@
 
 #include "client/knarr.h"
 #include "transport/message.h"
+#include "transport/tcp_meter.h"
 
 enum {
     CHUNK_BYTES_MAX = 4 << 20, /* for a body; also the limit for frames in libzmq */
@@ -42,7 +44,8 @@ struct knarr {
     bool is_connected, has_handshake, is_lost, is_key_refused;
     unsigned failures; /* to connect; see dial_new() */
     uint64_t last_id;
-    uint64_t last_ping;
+    uint64_t last_ping, answered_ping;
+    struct tcp_meter meter;
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
     char server[128];
 

@@ -2,6 +2,7 @@
  * put_test - uploads to a fake server.
  */
 
+#include "base/clock.h"
 #include "base/memory.h"
 #include "client/put.h"
 #include "tests/check.h"
@@ -38,7 +39,17 @@ byte_at(uint64_t offset)
 /* `size` test bytes, in portions that fit no chunk. */
 struct test_bytes {
     uint64_t at, size, fail_at;
+    uint64_t portion_s; /* how long each portion seems to take */
 };
+
+static const struct clock_source *clock_real;
+static _Atomic uint64_t ahead_s;
+
+static uint64_t
+shifted_ns(void)
+{
+    return clock_real->monotonic_ns() + ahead_s * 1000000000;
+}
 
 static ssize_t
 more(void *context, void *into, size_t capacity)
@@ -53,6 +64,7 @@ more(void *context, void *into, size_t capacity)
     for (size_t i = 0; i < length; i++)
         ((unsigned char *) into)[i] = byte_at(self->at + i);
     self->at += length;
+    ahead_s += self->portion_s;
     return (ssize_t) length;
 }
 
@@ -161,6 +173,21 @@ a_small_file_needs_one_message(void)
         check(seen.frames == 1);
         check(seen.size == sizes[i]);
     }
+}
+
+/* The first chunk is full all the same: until it leaves, the source may pause for any time. */
+static void
+a_slow_source_sends_what_it_has(void)
+{
+    const struct clock_source shifted = { shifted_ns, clock_source->wall_ns };
+    struct seen seen = { .frames = 0 };
+    struct test_bytes bytes = { .size = CHUNK_BYTES + 40000, .portion_s = 30 };
+
+    clock_real = clock_source;
+    clock_source = &shifted;
+    check(put_bytes(&seen, &bytes, bytes.size).outcome == KNARR_DONE);
+    check(seen.is_right && seen.is_complete && seen.frames == 1 + 5);
+    clock_source = clock_real;
 }
 
 static void
@@ -430,6 +457,7 @@ static const struct test tests[] = {
         bytes_beyond_the_announced_size_are_not_sent },
     { "an overlong URI is refused and the connection stays usable",
         an_overlong_uri_is_refused_and_the_connection_stays_usable },
+    { "a slow source sends what it has", a_slow_source_sends_what_it_has },
     { "attributes are read after the last bytes", attributes_are_read_after_the_last_bytes },
     { "zeroed options wait as configured", zeroed_options_wait_as_configured },
     { "a write in steps survives an evicted session",

@@ -148,6 +148,37 @@ a_slow_server_that_answers_pings_does_not_time_out(void)
     fake_end(&fake);
 }
 
+/* Answer each PING only when the next one comes, and the request long after the timeout. */
+static void
+answer_one_ping_late(struct fake *fake, const struct message *message, struct view body)
+{
+    uint64_t *id = fake->data;
+
+    (void) body;
+    if (message->tag == DELETE)
+        *id = message->delete.id;
+    else if (fake->pings == 5)
+        fake_answer(fake, *id, DONE, CAUSE_NONE, "");
+    else if (fake->pings > 1)
+        fake_answer(fake, message->ping.id - 1, DONE, CAUSE_NONE, "");
+}
+
+static void
+a_late_answer_to_a_ping_is_a_sign_of_life(void)
+{
+    uint64_t id = 0;
+    struct fake fake = { .handle = answer_one_ping_late, .handles_pings = true, .data = &id };
+    struct knarr_result result;
+    struct knarr *knarr;
+
+    fake_start(&fake);
+    knarr = connect_to(&fake, MEDIUM_MS, &result);
+    fake.is_mute = true;
+    check(knarr_remove(knarr, "viking://resources/a", false, NULL, &result) == KNARR_DONE);
+    knarr_close(&knarr);
+    fake_end(&fake);
+}
+
 static void
 hang_up(struct fake *fake, const struct message *message, struct view body)
 {
@@ -438,6 +469,7 @@ static const struct test tests[] = {
         a_refused_greeting_reports_the_servers_reason },
     { "an invalid WELCOME is a protocol error", an_invalid_welcome_is_a_protocol_error },
     { "a silent server times out", a_silent_server_times_out },
+    { "a late answer to a PING is a sign of life", a_late_answer_to_a_ping_is_a_sign_of_life },
     { "a slow server that answers PINGs does not time out",
         a_slow_server_that_answers_pings_does_not_time_out },
     { "a lost connection fails one call and the next call reconnects",

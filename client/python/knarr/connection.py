@@ -8,6 +8,8 @@ import os
 import re
 import selectors
 import socket
+import struct
+import sys
 import time
 
 import msgpack
@@ -18,6 +20,7 @@ UNKNOWN = 2**64 - 1  # a size; for `acks`: as configured
 PING_SECONDS = 2
 NODE_SECONDS, SEARCH_SECONDS = 0.2, 8  # for one node at first; longer than a failover
 HEAD_START_SECONDS = 0.1  # of one address of a name before the next
+PINGS_BYTES = 1024  # the kernel of a server that hangs still acknowledges our PINGs
 NOT_GREETED = "GREET must come first"
 
 CAUSES = {
@@ -112,6 +115,18 @@ def dial(endpoint, timeout):
     return ("tcp://[%s]:%s" if ":" in host else "tcp://%s:%s") % (host, port)
 
 
+def moved_bytes(descriptor):
+    """Return how many bytes a TCP connection has delivered in both directions.  0: the system does not tell."""
+    if descriptor is None or sys.platform != "linux":
+        return 0
+    try:
+        with socket.fromfd(descriptor, socket.AF_INET, socket.SOCK_STREAM) as duplicate:
+            info = duplicate.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 136)
+        return sum(struct.unpack_from("QQ", info, 120))  # tcpi_bytes_acked, tcpi_bytes_received
+    except (OSError, struct.error):
+        return 0
+
+
 class Connection:
     """`keys`: the server's public key, and the client's public and secret key.  `timeout`: seconds of silence."""
 
@@ -122,7 +137,7 @@ class Connection:
         self.socket = zmq.Context.instance().socket(zmq.DEALER)
         self.socket.linger, self.socket.sndhwm = 0, 0
         self.socket.zap_domain = b"keyless"  # makes libzmq refuse ZMTP 1.0 and 2.0, which have no handshake
-        self.poller, self.monitor, self.server = zmq.Poller(), None, None
+        self.poller, self.monitor, self.server, self.descriptor = zmq.Poller(), None, None, None
         self.poller.register(self.socket, zmq.POLLIN)
         try:
             if keys:
@@ -169,25 +184,37 @@ class Connection:
         return self.last_id
 
     def wait(self):
-        """Wait until a message arrives.  A busy server answers PING."""
-        end = time.monotonic() + self.timeout
+        """Wait until a message arrives.  A busy server answers PING.  On a slow line, that answer may wait behind a
+        large message, so the bytes of that message count as a sign of life, too."""
+        end, moved = time.monotonic() + self.timeout, None
         while True:
-            ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout)))
+            ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout / 3)))
             if self.socket in ready or self.socket.poll(0):
                 return
             if ready:
                 raise ConnectionResetError(errno.ECONNRESET, "the connection to %s was lost; a change may or may not "
                                            "have happened" % self.endpoint)
+            before, moved = moved, moved_bytes(self.descriptor)
+            if before is not None and moved > before + PINGS_BYTES:
+                end = time.monotonic() + self.timeout
             if time.monotonic() >= end:
                 raise no_answer(self.endpoint)
             if self.server:
                 self.send("PING", 0)
 
+    def receive_frames(self):
+        """Return the frames of the next message.  The first message also tells us the connection's descriptor."""
+        if self.descriptor is not None:
+            return self.socket.recv_multipart()
+        frames = self.socket.recv_multipart(copy=False)
+        self.descriptor = frames[0].get(zmq.SRCFD) if self.endpoint.startswith("tcp://") else -1
+        return [frame.bytes for frame in frames]
+
     def receive(self, *tags):
         """Return the next message with a wanted tag: the tag, the fields and the body.  A failed ANSWER raises Error."""
         while True:
             self.wait()
-            header, *body = self.socket.recv_multipart()
+            header, *body = self.receive_frames()
             tag, *fields = unpack(header)[0]
             if tag == "LEAVING" and fields[0] < max(self.last_id, 1):
                 raise NotReceived(errno.ECONNRESET, "the server stops")

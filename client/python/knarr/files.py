@@ -3,11 +3,13 @@
 import collections
 import errno
 import io
+import time
 
 from .connection import UNKNOWN
 
 READS_IN_FLIGHT = 4
 READ_BYTES = 1 << 20
+FILL_SECONDS = 10  # the longest time to collect a part, because the server drops an upload that seems silent
 
 Receipt = collections.namedtuple("Receipt", "seq size hash required acked")
 Receipt.__doc__ = "A change: its number, the file's bytes and SHA-256, and the backups that were needed and had the change."
@@ -73,6 +75,7 @@ class Writer(io.BufferedIOBase):
         super().__init__()
         self.client, self.name, self.how, self.options = client, uri, how, options
         self.connection, self.pending, self.sent = None, bytearray(), 0
+        self.sent_at = None  # the time of the last part
         self.receipt = None  # after close()
         self.first_bytes = client._run(lambda connection: min(connection.chunk, connection.credit))
 
@@ -90,6 +93,7 @@ class Writer(io.BufferedIOBase):
         del self.pending[:len(part)]
         self.connection.send("DATA", self.id, self.sent, int(is_last and not self.pending), body=part)
         self.sent += len(part)
+        self.sent_at = time.monotonic()
 
     def write(self, data):
         if self.closed:
@@ -101,6 +105,8 @@ class Writer(io.BufferedIOBase):
                 self.pending += data[start:start + self.first_bytes]
                 while len(self.pending) > self.first_bytes:
                     self._send(False)
+            if self.connection and self.pending and time.monotonic() > self.sent_at + FILL_SECONDS:
+                self._send(False)
         except BaseException:
             self.discard()
             raise
