@@ -171,9 +171,9 @@ sources_receive(struct sources *self, struct envelope *envelope)
     if (m->tag == BACKUP_RESPONSE)
         note_response(self, &m->backup_response);
     for (struct question *question = self->questions; question; question = question->next) {
-        if (m->tag == HASHING) {
-            if (question->backup == 1 + m->hashing.backup)
-                question->due_ms = clock_ms() + LAST_TIMEOUT_MS;
+        if (m->tag == BACKUP_ADVANCES) {
+            if (question->backup == 1 + m->backup_advances.backup)
+                question->due_ms = MAX(question->due_ms, clock_ms() + LAST_TIMEOUT_MS);
         } else if (!question->answer && question->ticket == ticket_of(m)) {
             question->answer = envelope_make(m, envelope_body(envelope));
             end_question(question);

@@ -10,7 +10,7 @@
 
 #include "actors/reader/source.h"
 
-enum { LAST_TIMEOUT_MS = 10000 }; /* for the last backup that may have the content */
+enum { LAST_TIMEOUT_MS = 10000 }; /* of silence, for the last backup that may have the content */
 
 /* One call of source_read(). */
 struct job {
@@ -31,7 +31,7 @@ struct job {
 
 /*
  * Wait for the answer to the newest ticket. `backup` is 0, or 1 + the serial number of a backup
- * whose HASHING extends the wait. NULL: a timeout, or the reader ends.
+ * whose BACKUP_ADVANCES extends the wait. NULL: a timeout, or the reader ends.
  */
 struct envelope *job_await(struct job *, uint64_t backup, uint64_t due_ms);
 const struct conf *job_conf(const struct job *);

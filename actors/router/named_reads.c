@@ -8,7 +8,14 @@
 
 #include <utlist.h>
 
-enum { NAMED_MS = 30000 }; /* longer than any store's retries */
+enum { SILENCE_MS = 30000 };
+
+/* A bucket answers only after a whole piece, but its backend ends a request that has stalled. */
+static uint64_t
+deadline_of(const struct conf_backend *backup)
+{
+    return backup->bucket ? UINT64_MAX : clock_ms() + SILENCE_MS;
+}
 
 static void
 ask_named(struct request *r, struct view backup, struct message *request)
@@ -25,9 +32,9 @@ ask_named(struct request *r, struct view backup, struct message *request)
         return;
     }
     r->named = &conf->backups[b];
-    r->due_ms = clock_ms() + NAMED_MS;
+    r->due_ms = deadline_of(r->named);
     DL_APPEND2(r->router->named_reads, r, named_prev, named_next);
-    host_wake_at(r->router->host, r->router->named_reads->due_ms);
+    host_wake_at(r->router->host, r->due_ms);
     request->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
     host_post(r->router->host, "verifier", request, NULL);
 }
@@ -93,6 +100,16 @@ on_backup_response(void *arg, struct envelope *envelope)
 }
 
 void
+on_backup_advances(void *arg, struct envelope *envelope)
+{
+    const struct router *self = arg;
+
+    for (struct request *r = self->named_reads; r; r = r->named_next)
+        if (r->named->serial == envelope_message(envelope)->backup_advances.backup)
+            r->due_ms = deadline_of(r->named);
+}
+
+void
 named_reads_forget(struct request *r)
 {
     if (r->named)
@@ -100,19 +117,31 @@ named_reads_forget(struct request *r)
     r->named = NULL;
 }
 
+/* Return the request with the earliest deadline, or NULL. */
+static struct request *
+first_due(const struct router *self)
+{
+    struct request *first = self->named_reads;
+
+    for (struct request *r = first; r; r = r->named_next)
+        if (r->due_ms < first->due_ms)
+            first = r;
+    return first;
+}
+
 /* Fail the overdue requests to named backups. A place can hang, as on a dead file server. */
 void
 named_reads_expire(struct router *self)
 {
     struct report report;
+    struct request *r;
 
-    while (self->named_reads && self->named_reads->due_ms <= clock_ms()) {
-        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
-            self->named_reads->named->name);
-        request_failed(self->named_reads, RETRY, &report);
+    for (r = first_due(self); r && r->due_ms <= clock_ms(); r = first_due(self)) {
+        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer", r->named->name);
+        request_failed(r, RETRY, &report);
     }
-    if (self->named_reads)
-        host_wake_at(self->host, self->named_reads->due_ms);
+    if (r)
+        host_wake_at(self->host, r->due_ms);
 }
 
 /* Find the request's backup in the new configuration, or fail the request. */

@@ -392,6 +392,7 @@ static const struct handler handlers[] = {
     { READS, on_reads },
     { ROUTED, on_routed },
     { BACKUP_RESPONSE, on_backup_response },
+    { BACKUP_ADVANCES, on_backup_advances },
     { ADMIN_RESPONSE, on_admin_response },
     { RELEASE_FILE, on_release_file },
     { REWRITE_FILE, on_rewrite_file },

@@ -30,6 +30,7 @@
 #include "backends/backend.h"
 #include "base/path_locks.h"
 #include "transport/handover.h"
+#include "transport/tcp_meter.h"
 
 #include <uthash.h>
 
@@ -52,6 +53,8 @@ struct session {
     bool is_watcher, is_monitor; /* as in GREET */
     bool awaits_news[NEWS_TOPICS];
     uint64_t active_ms;
+    struct tcp_meter meter;
+    uint64_t arriving_ms;  /* when bytes of an unfinished message were last seen; or 0 */
     uint64_t credit_bytes; /* as sent to the client */
     uint64_t last_id;      /* the highest request id */
 
@@ -175,8 +178,8 @@ struct router {
     struct session *blocked;
     struct request *requests; /* by number */
     uint64_t next_number;
-    bool has_recalled;           /* since the start, content has come back from a backup */
-    struct request *named_reads; /* the earliest deadline first */
+    bool has_recalled; /* since the start, content has come back from a backup */
+    struct request *named_reads;
     struct message_primary_status primary_status; /* counts of finished READs */
     struct message_reads reads[BACKUPS_MAX];      /* by slot */
     uint64_t answered[MESSAGE_TAGS][REFUSED + 1]; /* requests, by outcome */
@@ -362,6 +365,7 @@ void named_reads_list(struct request *, const struct message_list_copy *);
 void named_reads_forget(struct request *);
 void named_reads_expire(struct router *);
 void on_backup_response(void *, struct envelope *);
+void on_backup_advances(void *, struct envelope *);
 
 /* lookups.c */
 /* Begin waiting lookups, after the end of a lookup or the delivery of an answer. */

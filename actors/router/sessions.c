@@ -79,6 +79,8 @@ sessions_probe(struct router *self)
     {
         if (now - session->active_ms < SILENT_MS)
             return;
+        if (session->requests && tcp_meter_read(&session->meter).is_receiving)
+            session->arriving_ms = now;
         if (session->requests)
             session_end_if_gone(self, session);
     }
@@ -212,6 +214,7 @@ on_greet(void *arg, struct envelope *envelope)
     evict_if_full(self);
     host_welcome(self->host, envelope);
     session = session_new(self, peer, account, user);
+    tcp_meter_begin(&session->meter, envelope_connection(envelope));
     session->is_watcher = m->is_watcher;
     session->is_monitor = m->is_monitor;
     session_send(self, session,
@@ -237,6 +240,7 @@ session_of(struct router *self, struct envelope *envelope)
     if (!session)
         return NULL;
     session->active_ms = clock_ms();
+    tcp_meter_note_message(&session->meter);
     DL_DELETE(self->by_age, session);
     DL_APPEND(self->by_age, session);
     if (session->is_monitor)

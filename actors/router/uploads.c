@@ -17,6 +17,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -269,7 +270,8 @@ on_staged(void *arg, struct envelope *envelope)
 
 /*
  * Return an upload whose client has timed out, or NULL. A client with unconfirmed bytes may be
- * waiting for the journal, and does not count as silent.
+ * waiting for the journal, and does not count as silent. Nor does one whose next piece is still
+ * crossing a slow line.
  */
 static struct request *
 find_silent(struct router *self)
@@ -278,7 +280,7 @@ find_silent(struct router *self)
 
     for (struct request *r = self->requests; r; r = r->hh.next)
         if (r->is_upload && r->takes_pieces && r->received_bytes == r->staged_bytes &&
-            now - r->active_ms > SILENCE_MS)
+            now - MAX(r->active_ms, r->session ? r->session->arriving_ms : 0) > SILENCE_MS)
             return r;
     return NULL;
 }

@@ -22,7 +22,7 @@ enum {
     BROWSES_MAX = 8,        /* each has many jobs */
     VERIFICATIONS_MAX = 16, /* at once, for one backup */
     QUESTIONS_MAX = 4096,   /* only a hostile worker asks more */
-    HASHING_MS = 100,       /* between two HASHING messages */
+    ADVANCES_MS = 100,      /* between two BACKUP_ADVANCES messages */
 };
 
 /* A READ_BACKUP. */
@@ -43,8 +43,8 @@ struct backup_handle {
     struct fibers jobs, verifications, browses;
     size_t questions;
     struct verified_copies verified;
-    uint64_t hashing_ms; /* of the last HASHING */
-    char *spare;         /* a buffer of CHUNK_BYTES, or NULL */
+    uint64_t advanced_ms; /* of the last BACKUP_ADVANCES */
+    char *spare;          /* a buffer of CHUNK_BYTES, or NULL */
 };
 
 struct verifier {
@@ -419,6 +419,21 @@ on_past(void *arg, struct envelope *envelope)
     archive_receive(self->archive, envelope);
 }
 
+/* Tell those who wait for the backup that it is only slow. One answer may need a whole file. */
+static void
+send_advance(struct backup_handle *self)
+{
+    const struct message message = { .tag = BACKUP_ADVANCES,
+        .backup_advances = { self->route.backup } };
+    const bool is_awaited = self->jobs.running || self->browses.running;
+
+    if (!is_awaited || clock_ms() - self->advanced_ms < ADVANCES_MS)
+        return;
+    self->advanced_ms = clock_ms();
+    host_post(self->route.host, "reader", &message, NULL);
+    host_post(self->route.host, "router", &message, NULL);
+}
+
 static void
 on_accessed(void *arg, struct envelope *envelope)
 {
@@ -427,6 +442,8 @@ on_accessed(void *arg, struct envelope *envelope)
 
     if (handle)
         proxy_receive(handle->route.handle, envelope);
+    if (handle && envelope_message(envelope)->accessed.outcome == DONE)
+        send_advance(handle);
     if (self->archive)
         archive_receive(self->archive, envelope);
 }
@@ -457,11 +474,8 @@ verifier_after_batch(void *arg)
 
         if (!handle)
             continue;
-        if (handle->jobs.paused && clock_ms() - handle->hashing_ms >= HASHING_MS) {
-            handle->hashing_ms = clock_ms();
-            host_post(self->host, "reader",
-                &(struct message){ .tag = HASHING, .hashing = { handle->route.backup } }, NULL);
-        }
+        if (handle->jobs.paused)
+            send_advance(handle);
         fibers_resume(&handle->jobs);
         if (fibers_resume(&handle->verifications) || handle->jobs.paused)
             host_wake_at(self->host, 0);

@@ -10,7 +10,8 @@
  *               RECONFIGURE                    from the journal; goes on to the reader
  *     sends     ACCESS PIECE                   to the backups
  *               BACKUP_RESPONSE PAGE_RESPONSE  to the router
- *               BACKUP_RESPONSE HASHING        to the reader
+ *               BACKUP_RESPONSE                to the reader
+ *               BACKUP_ADVANCES                to the router and the reader
  *
  * A backup has no key, and a worker may lie. So a backup answers with stored bytes, and the server
  * checks them (backends/place/verified_read.h). The verifier touches no place. So one verifier

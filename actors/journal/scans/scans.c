@@ -295,6 +295,20 @@ follow_failover(struct journal *self, unsigned place)
     return scan->failover_ms;
 }
 
+/*
+ * Return true if the place seems to hang. A bucket's scan waits for many large pieces at once, which
+ * may take minutes on a slow line. But its backend ends a request that has stalled.
+ */
+static bool
+is_silent(struct journal *self, unsigned place)
+{
+    const struct conf *conf = self->conf;
+
+    if (place == 0 ? conf->primary.bucket : conf->backups[place - 1].bucket)
+        return false;
+    return journal_listening_ms(self) > scanning_of(self, place)->received_ms + SILENT_MS;
+}
+
 /* End a scan that cannot go on, or begin a scan that is due. Only a client's scan has a timeout. */
 static uint64_t
 scan_work(struct journal *self, unsigned place)
@@ -305,8 +319,7 @@ scan_work(struct journal *self, unsigned place)
     if (scan->running && feed && feed->session.number != scan->order.session) {
         scan_give_up(self, place, feed->down.text[0] ? feed->down.text : "the storage was closed");
         scan->due_ms = 0;
-    } else if (scan->running == ASKED_SCAN &&
-        journal_listening_ms(self) > scan->received_ms + SILENT_MS) {
+    } else if (scan->running == ASKED_SCAN && is_silent(self, place)) {
         scan_give_up(self, place, "the disk or bucket does not answer");
     } else if (scan->running == ASKED_SCAN &&
         journal_listening_ms(self) > self->scans->verifying.asked_ms + ABANDONED_MS) {
