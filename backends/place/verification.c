@@ -1,6 +1,7 @@
 #include "backends/place/verification.h"
 
 #include "backends/request.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 enum {
     PIECE_BYTES = 1 << 20,
     UNPAUSED_BYTES = 16 << 20, /* a handle keeps only one decrypted file of up to this size */
+    SLOW_PIECE_MS = 500,
 };
 
 void
@@ -97,6 +99,29 @@ verification_read_gap(struct blocking place, struct verification *self, size_t l
     return read_piece(place, self, length, 0, report);
 }
 
+/*
+ * Hash the remaining pieces. On a very slow disk, even a small file needs pauses, or its actor would
+ * seem to hang. A slow first piece does not show that, because it may have decrypted the whole file.
+ */
+static enum outcome
+read_rest(struct blocking place, struct verification *self, uint64_t ahead_key,
+    struct report *report)
+{
+    enum outcome outcome = DONE;
+    bool is_slow = false;
+
+    for (size_t i = 0; outcome == DONE && self->hashed < self->entry.size; i++) {
+        uint64_t began_ms;
+
+        if (is_slow || self->entry.size > UNPAUSED_BYTES)
+            fiber_pause(place.fiber);
+        began_ms = clock_ms();
+        outcome = read_piece(place, self, PIECE_BYTES, ahead_key, report);
+        is_slow = i > 0 && clock_ms() - began_ms >= SLOW_PIECE_MS;
+    }
+    return outcome;
+}
+
 enum outcome
 verify_copy(struct blocking place, struct verification *self, const struct fingerprint *wanted,
     struct report *report)
@@ -108,11 +133,8 @@ verify_copy(struct blocking place, struct verification *self, const struct finge
 
     if (outcome == DONE && is_known && self->entry.size != wanted->size)
         return refuse(self, report);
-    while (outcome == DONE && self->hashed < self->entry.size) {
-        if (self->entry.size > UNPAUSED_BYTES)
-            fiber_pause(place.fiber);
-        outcome = read_piece(place, self, PIECE_BYTES, ahead_key, report);
-    }
+    if (outcome == DONE)
+        outcome = read_rest(place, self, ahead_key, report);
     if (outcome == DONE && is_known && !content_hash_is(self->hash, wanted->hash))
         return refuse(self, report);
     return outcome;

@@ -1,6 +1,7 @@
 #include "backends/place/verified_read.h"
 
 #include "backends/place/verification.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "tests/check.h"
 
@@ -99,6 +100,41 @@ a_file_that_is_replaced_in_a_pause_is_neither_right_nor_wrong(void)
     end();
 }
 
+/* Each look at this clock takes a second, so every read seems slow. */
+static uint64_t
+racing_ns(void)
+{
+    static uint64_t now_ns;
+
+    return now_ns += 1000000000;
+}
+
+static void
+a_small_file_on_a_very_slow_disk_has_pauses_too(void)
+{
+    static char content[5 * PIECE_BYTES];
+    const struct clock_source *real = clock_source, racing = { racing_ns, real->wall_ns };
+    struct fibers fibers = { .limit = 1 };
+    enum cause cause = CAUSE_NONE;
+
+    begin(true);
+    check(blocking_change(place,
+              &(struct change){ .kind = PUT, .path = "/f", .size = sizeof content }, content,
+              &report) == DONE);
+    wanted.size = sizeof content;
+    content_hash_of((struct view){ content, sizeof content }, wanted.hash);
+    clock_source = &racing;
+    fiber_start(&fibers, verify_job, NULL, &cause);
+    check(fibers.paused);
+    while (fibers_resume(&fibers))
+        continue;
+    check(cause == CAUSE_NONE);
+    clock_source = real;
+    wanted.size = FILE_BYTES;
+    fibers_cancel(&fibers);
+    end();
+}
+
 static void
 no_part_of_a_wrong_copy_is_read(void)
 {
@@ -136,6 +172,8 @@ static const struct test tests[] = {
     { "the hash decides", the_hash_decides },
     { "a file that is replaced in a pause is neither right nor wrong",
         a_file_that_is_replaced_in_a_pause_is_neither_right_nor_wrong },
+    { "a small file on a very slow disk has pauses, too",
+        a_small_file_on_a_very_slow_disk_has_pauses_too },
     { "no part of a wrong copy is read", no_part_of_a_wrong_copy_is_read },
     { "a larger wrong copy loses its last piece, and then all",
         a_larger_wrong_copy_loses_its_last_piece_and_then_all },
