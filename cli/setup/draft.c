@@ -1,6 +1,7 @@
 #include "cli/setup/draft.h"
 
 #include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
 #include "actors/server/places/workspace.h"
 #include "backends/place/place.h"
 #include "backends/s3/s3.h"
@@ -164,15 +165,13 @@ draft_check(const struct draft *self, struct report *report)
 
 /* ---- a later change of the backups --------------------------------------------------------- */
 
-enum { ANSWER_MS = 20000 };
-
 /* Refuse a place with foreign files.  An earlier backup of this workspace may return. */
 static enum outcome
 check_unused(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
     struct place place, primary;
 
-    if (place_inspect_timed(conf, backup, ANSWER_MS, &place, report) != DONE)
+    if (place_inspect_timed(conf, backup, PLACE_TIMEOUT_MS, &place, report) != DONE)
         return REFUSED;
     if (!place.marker.id[0] && place.is_empty)
         return DONE;
@@ -180,7 +179,7 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s has files. Choose a new or empty %s, such as %.200s/knarr", backup->place,
             backup->bucket ? "prefix" : "directory", backup->place);
-    if (place_inspect_timed(conf, &conf->primary, ANSWER_MS, &primary, report) != DONE)
+    if (place_inspect_timed(conf, &conf->primary, PLACE_TIMEOUT_MS, &primary, report) != DONE)
         return REFUSED;
     if (strcmp(place.marker.id, primary.marker.id) == 0)
         return report_set(report, REFUSED, CAUSE_CONFIG,

@@ -59,6 +59,28 @@ a_line_before_a_crash_arrives(void)
     check(run_child(print_and_crash) == CHILD_CRASHED);
 }
 
+static bool
+print_slowly(void *unused)
+{
+    (void) unused;
+    for (int i = 0; i < 12; i++) {
+        puts("line");
+        usleep(200000);
+    }
+    return true;
+}
+
+static void
+each_line_renews_the_timeout(void)
+{
+    struct child child = { .timeout_ms = 2000 };
+    int lines = 0;
+
+    child_start(&child, print_slowly, NULL);
+    children_receive(&child, 1, count_line, &lines);
+    check(child.end == CHILD_SUCCEEDED);
+}
+
 static pid_t doomed_parent;
 
 static void
@@ -104,6 +126,7 @@ an_orphan_does_not_begin_its_work(void)
 static const struct test tests[] = {
     { "buffered output arrives with the answer", buffered_output_arrives_with_the_answer },
     { "a line before a crash arrives", a_line_before_a_crash_arrives },
+    { "each line renews the timeout", each_line_renews_the_timeout },
     { "an orphan does not begin its work", an_orphan_does_not_begin_its_work },
 };
 

@@ -134,13 +134,13 @@ abandon(struct child *self)
     self->end = CHILD_TIMED_OUT;
 }
 
+/* Output shows that the child is making progress, so its time begins again. */
 static void
-extend_timeout(struct child *self)
+renew_timeout(struct child *self)
 {
-    if (self->later_timeout_ms <= self->timeout_ms)
-        return;
-    self->until_ms += (uint64_t) (self->later_timeout_ms - self->timeout_ms);
-    self->timeout_ms = self->later_timeout_ms;
+    if (self->later_timeout_ms > self->timeout_ms)
+        self->timeout_ms = self->later_timeout_ms;
+    self->until_ms = clock_ms() + (uint64_t) self->timeout_ms;
 }
 
 /* Return the time until the next timeout of a child; -1: all children have ended. */
@@ -173,7 +173,7 @@ children_receive(struct child *at, size_t count, void (*on_line)(void *, const c
             continue;
         for (size_t i = 0; i < count; i++)
             if (outputs[i].revents) {
-                extend_timeout(&at[i]);
+                renew_timeout(&at[i]);
                 child_receive(&at[i], on_line, context);
             } else if (at[i].output >= 0 && clock_ms() >= at[i].until_ms) {
                 abandon(&at[i]);

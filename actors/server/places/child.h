@@ -9,8 +9,8 @@
  *        └───children_receive───┘ a pipe
  *
  * A system call on a dead NFS server returns when the NFS server is back.  Until then no signal
- * ends the process.  So the doctor opens places in child processes only.  A child that takes too
- * long is killed and left behind, and Ctrl-C ends the command at once.
+ * ends the process.  So the doctor opens places in child processes only.  A child that is silent
+ * for too long is killed and left behind, and Ctrl-C ends the command at once.
  *
  * The parent must have no threads, and so no ZeroMQ sockets: a fork copies locks, but not the
  * threads that hold them.
@@ -24,8 +24,8 @@
 enum child_end { CHILD_CRASHED, CHILD_SUCCEEDED, CHILD_FAILED, CHILD_TIMED_OUT };
 
 struct child {
-    const void *about; /* free for the parent's use */
-    int timeout_ms;
+    const void *about;    /* free for the parent's use */
+    int timeout_ms;       /* without output */
     int later_timeout_ms; /* replaces that once the child has sent a line; 0: no change */
 
     enum child_end end; /* after children_receive */

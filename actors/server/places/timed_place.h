@@ -12,7 +12,7 @@
 #include "backends/place/place.h"
 
 enum {
-    PLACE_TIMEOUT_MS = 1000,
+    PLACE_TIMEOUT_MS = 20000,        /* a disk may have to spin up, and a line may be full */
     PRIMARY_TIMEOUT_MS = 60000,      /* a busy disk syncs for seconds */
     PLACE_SCAN_TIMEOUT_MS = 3600000, /* enough to list every file of a place that has answered */
 };
