@@ -11,7 +11,7 @@
 #include "backends/shorthand.h"
 #include "base/clock.h"
 
-enum { NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000 };
+enum { NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000, ALIVE_MS = 2000 };
 
 struct access {
     struct access *prev, *next;
@@ -43,6 +43,12 @@ accesses_drop(struct backup *self)
         access_free(self, self->accesses.open);
 }
 
+static const char *
+asker_of(const struct access *access)
+{
+    return envelope_message(access->envelope)->access.for_recovery ? "recovery" : "verifier";
+}
+
 /* Send the ACCESSED. On a slow link, small parts show the server that the worker is alive. */
 static void
 answer(struct backup *self, struct access *access, enum outcome outcome,
@@ -70,9 +76,7 @@ answer(struct backup *self, struct access *access, enum outcome outcome,
             body_copy(&body, (struct view){ rest.at, length });
         rest = view_after(rest, length);
         m->continues = rest.length > 0;
-        backup_post(self,
-            envelope_message(access->envelope)->access.for_recovery ? "recovery" : "verifier",
-            message, &body);
+        backup_post(self, asker_of(access), message, &body);
     } while (m->continues);
 }
 
@@ -372,6 +376,8 @@ on_access(void *arg, struct envelope *envelope)
     }
     if (!self->claim)
         self->assigned.backup = m->backup; /* for the answer, without an ASSIGN */
+    if (!self->accesses.open)
+        self->accesses.alive_ms = clock_ms();
     DL_APPEND(self->accesses.open, access);
 }
 
@@ -389,6 +395,38 @@ awaits_round(struct backup *self, const struct access *access)
     return true;
 }
 
+static void
+send_empty_part(struct backup *self, const struct access *access)
+{
+    const uint64_t ticket = envelope_message(access->envelope)->access.ticket;
+
+    backup_post(self, asker_of(access),
+        (struct message){ .tag = ACCESSED, .accessed = { .ticket = ticket, .continues = true } },
+        NULL);
+}
+
+/*
+ * A bucket gives us only whole pieces, which may take minutes on a shared line. As long as its bytes
+ * arrive, we send empty parts, so that those who wait can tell it from a bucket that hangs.
+ */
+static void
+send_signs_of_life(struct backup *self)
+{
+    const struct bucket *bucket = self->args.backend.bucket;
+    struct accesses *accesses = &self->accesses;
+
+    if (!bucket || !accesses->open)
+        return;
+    if (clock_ms() >= accesses->alive_ms + ALIVE_MS) {
+        const bool is_alive = bucket->received_ms > accesses->alive_ms;
+
+        for (struct access *access = accesses->open; access && is_alive; access = access->next)
+            send_empty_part(self, access);
+        accesses->alive_ms = clock_ms();
+    }
+    host_wake_at(self->host, accesses->alive_ms + ALIVE_MS);
+}
+
 /* Start the waiting requests, except during the check of the place's marker. */
 void
 accesses_work(struct backup *self)
@@ -397,6 +435,7 @@ accesses_work(struct backup *self)
 
     while (self->accesses.bookmarks && self->accesses.bookmarks->until_ms <= clock_ms())
         drop_oldest_bookmark(self);
+    send_signs_of_life(self);
     if (self->phase == CLOSING || (self->phase == OPENING && !self->backend))
         return;
     DL_FOREACH_SAFE(self->accesses.open, access, next)

@@ -191,6 +191,7 @@ struct accesses {
     struct access *open;        /* the requests that are not answered yet */
     struct bookmark *bookmarks; /* of unfinished listings, the oldest first */
     struct answers answers;
+    uint64_t alive_ms; /* when we last checked that a bucket makes progress */
 };
 
 struct stored_kit {

@@ -50,24 +50,8 @@ has_changed(struct job *job)
 
 /* ---- from backups --------------------------------------------------------------------------- */
 
-/*
- * Return the deadline for a backup that shows no progress. A bucket shows none within a piece, which
- * may take minutes on a shared line. But its backend ends a request that has stalled.
- */
-static uint64_t
-deadline_of(const struct job *job, uint64_t serial, bool is_last)
-{
-    const struct conf *conf = job_conf(job);
-    const unsigned b = conf_index_of(conf, serial);
-
-    if (!is_last)
-        return clock_ms() + TIMEOUT_MS;
-    return b < conf->backup_count && conf->backups[b].bucket ? UINT64_MAX
-                                                             : clock_ms() + LAST_TIMEOUT_MS;
-}
-
 static struct envelope *
-ask_backup(struct job *job, uint64_t backup, struct envelope *located, bool is_last)
+ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t timeout_ms)
 {
     const struct reading *reading = job->reading;
     struct body paths;
@@ -88,7 +72,7 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, bool is_l
                 .wanted =
                     reading->shows_damage ? view_of("") : fingerprint_view(&job->file.recorded) } },
         &paths);
-    return job_await(job, 1 + backup, deadline_of(job, backup, is_last));
+    return job_await(job, 1 + backup, clock_ms() + timeout_ms);
 }
 
 /*
@@ -187,7 +171,8 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
             VIEW(m->absent));
     for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
          i++) {
-        struct envelope *answer = ask_backup(job, backups[i], located, i + 1 >= count);
+        struct envelope *answer =
+            ask_backup(job, backups[i], located, i + 1 < count ? TIMEOUT_MS : LAST_TIMEOUT_MS);
 
         if (answer) {
             outcome = take_answer(job, answer, why);

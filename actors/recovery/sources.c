@@ -23,7 +23,7 @@
 enum {
     FIRST_ANSWER_MS = 10000,
     SILENCE_MS = 30000,
-    BUCKET_SILENCE_MS = 300000, /* a listing may wait behind whole pieces */
+    BUCKET_SILENCE_MS = 300000, /* the backend may need several attempts */
     RECONNECT_MS = 12000,       /* for a worker to notice a new server, and to connect */
     BACKOFF_MS = 200,
 };
@@ -59,7 +59,6 @@ add_backup(struct recovery_run *self, const struct conf_backend *backup)
         .for_recovery = true,
         .is_far = is_far(backup),
         .is_unassigned = !self->is_beside_server,
-        .awaits_reads = backup->bucket && self->is_beside_server, /* they queue behind uploads */
         .silence_ms = self->is_beside_server ? SILENCE_MS : FIRST_ANSWER_MS };
     strcpy(source->route.mailbox, backup_mailbox(backup, name));
     source->place.kind = &proxy_kind;
@@ -680,7 +679,6 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
         outcome = read_marker(self, source, fiber, report);
     while (outcome != DONE && source_await_retry(self, source, fiber, &until_ms, report));
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
-    source->route.awaits_reads = source->backup->bucket != NULL;
     if (outcome == DONE)
         outcome = check_guard(self, source, fiber, report);
     if (outcome == DONE)

@@ -10,13 +10,6 @@
 
 enum { SILENCE_MS = 30000 };
 
-/* A bucket answers only after a whole piece, but its backend ends a request that has stalled. */
-static uint64_t
-deadline_of(const struct conf_backend *backup)
-{
-    return backup->bucket ? UINT64_MAX : clock_ms() + SILENCE_MS;
-}
-
 static void
 ask_named(struct request *r, struct view backup, struct message *request)
 {
@@ -32,7 +25,7 @@ ask_named(struct request *r, struct view backup, struct message *request)
         return;
     }
     r->named = &conf->backups[b];
-    r->due_ms = deadline_of(r->named);
+    r->due_ms = clock_ms() + SILENCE_MS;
     DL_APPEND2(r->router->named_reads, r, named_prev, named_next);
     host_wake_at(r->router->host, r->due_ms);
     request->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
@@ -106,7 +99,7 @@ on_backup_advances(void *arg, struct envelope *envelope)
 
     for (struct request *r = self->named_reads; r; r = r->named_next)
         if (r->named->serial == envelope_message(envelope)->backup_advances.backup)
-            r->due_ms = deadline_of(r->named);
+            r->due_ms = clock_ms() + SILENCE_MS;
 }
 
 void

@@ -118,6 +118,8 @@ proxy_receive(struct backend *self, struct envelope *envelope)
     if (!call || call->has_ended)
         return;
     self->answers++;
+    if (m->continues && body_view(envelope_body(envelope)).length == 0) /* only a sign of life */
+        return;
     call->answer = *m;
     report_set(call->report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     if (!take_answer(call, m->found, body_view(envelope_body(envelope))) && m->outcome == DONE)
@@ -185,22 +187,14 @@ await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
     }
 }
 
-/* Return the longest silence during a request of this kind; 0: no limit. */
-static uint64_t
-silence_ms_of(const struct backend *self, uint64_t kind)
-{
-    if (kind == ACCESS_SPACE)
-        return SPACE_MS;
-    if (!self->route || (kind == ACCESS_READ && self->route->awaits_reads))
-        return 0;
-    return self->route->silence_ms;
-}
-
 /* Send a request, and wait for its answer. The caller frees the body of a successful listing. */
 static enum outcome
 ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
 {
     const uint64_t kind = call->asked.kind;
+    const uint64_t silence_ms = kind == ACCESS_SPACE ? SPACE_MS
+        : self->route                                ? self->route->silence_ms
+                                                     : 0;
 
     call->asked.ticket = ++self->ticket;
     call->report = report;
@@ -209,7 +203,7 @@ ask(struct backend *self, struct fiber *fiber, struct call *call, struct report 
         .fd = self->socket ? &self->fd : NULL };
     HASH_ADD(hh, self->calls, asked.ticket, sizeof self->ticket, call);
     send_call(self, call);
-    await_answer(self, call, silence_ms_of(self, kind));
+    await_answer(self, call, silence_ms);
     HASH_DEL(self->calls, call);
     if (!call->has_ended)
         call->answer.outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s does not answer",

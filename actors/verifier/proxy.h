@@ -24,8 +24,7 @@ struct proxy_route {
     bool for_recovery;  /* the actor is `recovery`, not the verifier */
     bool is_unassigned; /* no journal runs, so the caller checks the place */
     bool is_far;        /* the backup is behind a network, so the proxy reads ahead; needs a pool */
-    uint64_t silence_ms; /* without any answer, before a request fails; 0: no limit */
-    bool awaits_reads; /* without a limit. A bucket is silent within a piece, but notices a stall */
+    uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */
     uint64_t first_ticket;  /* for a second handle of one backup */
     struct backend *handle; /* set by open() */
 };

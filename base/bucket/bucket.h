@@ -46,6 +46,7 @@ struct bucket {
     atomic_bool limits_metadata;           /* the service has answered MetadataTooLarge */
     _Atomic enum bucket_style found_style; /* that the service has accepted */
     _Atomic(char *) found_escaped;         /* from the place's marker; or NULL */
+    _Atomic uint64_t received_ms;          /* when the service last sent a byte, as clock_ms() */
     atomic_uint holders;
     _Atomic uint64_t
         as_of_ns; /* only for a recovery: all reads see the bucket of this time; 0: the present */

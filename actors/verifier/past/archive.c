@@ -31,7 +31,6 @@ add_backup(struct archive *self, unsigned b)
         .backup = conf->serial,
         .is_far = archive_distance(conf) != ON_DISK,
         .silence_ms = SILENCE_MS,
-        .awaits_reads = conf->bucket != NULL,
         .first_ticket = FIRST_TICKET + clock_ns() };
     strcpy(backup->route.mailbox, backup_mailbox(conf, name));
     backup->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;

@@ -168,6 +168,14 @@ set_method(struct transfer *transfer)
 
 /* ---- the response --------------------------------------------------------------------------- */
 
+static void
+note_arrival(struct transfer *transfer)
+{
+    transfer->progress_ms = clock_ms();
+    if (transfer->call->received_ms)
+        *transfer->call->received_ms = transfer->progress_ms;
+}
+
 /* Copy as many bytes as fit. libcurl aborts the response unless all bytes are taken. */
 static size_t
 fill(struct transfer *transfer, const char *bytes, size_t count)
@@ -192,7 +200,7 @@ on_body(char *bytes, size_t size, size_t count, void *context)
     long status = 0;
 
     (void) size; /* always 1 */
-    transfer->progress_ms = clock_ms();
+    note_arrival(transfer);
     if (call->into && !take_turn(transfer, count))
         return CURL_WRITEFUNC_PAUSE;
     flow_receive(transfer->flow, count);
@@ -214,7 +222,7 @@ on_header(char *bytes, size_t size, size_t count, void *context)
     char *line = memory_copy(bytes, count), *value = line;
 
     (void) size; /* always 1 */
-    transfer->progress_ms = clock_ms();
+    note_arrival(transfer);
     for (char *end = line + strlen(line); end > line && strchr(" \t\r\n", end[-1]); end--)
         end[-1] = '\0';
     if (view_begins(view_of(line), "HTTP/")) {

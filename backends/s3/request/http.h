@@ -52,6 +52,7 @@ struct http_call {
      * waits for that, unless its last bytes are in the kernel. Then the request is cut off.
      */
     const _Atomic uint64_t *fence_ms;
+    _Atomic uint64_t *received_ms; /* gets clock_ms() whenever bytes arrive; or NULL */
 
     int status;        /* 200; 0 without a response */
     unsigned sent;     /* times sent; the result of all but the last is unknown */

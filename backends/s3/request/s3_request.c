@@ -175,6 +175,7 @@ write_request(struct backend *self, struct s3_request *request)
     request->http.needs_lease = self->renews_lease
         ? request->method == HTTP_DELETE
         : self->is_primary || !s3_request_is_read(request);
+    request->http.received_ms = &self->bucket->received_ms;
     request->http.silence_ms = silence_ms(self, request);
     free(host);
     free(path);

@@ -11,7 +11,7 @@ from unittest import mock
 import knarr
 from regions import Regions
 from services import free_ports
-from support import MIB, ROOT, TIMEOUT_SECONDS, content_of, flaky, needs_root, suspended, until
+from support import MIB, ROOT, TIMEOUT_SECONDS, content_of, flaky, has, needs_root, suspended, until
 from support.buckets import bucket, store
 from support.damage import ask
 from support.redirects import extensions, rule
@@ -90,7 +90,7 @@ def test_reads_of_a_named_backup_wait_for_their_turn_at_a_slow_disk(site):
 
 
 def test_a_slow_bucket_is_read_and_verified(site):
-    """A piece takes 35 s, and the backup says nothing meanwhile."""
+    """A piece takes 35 s."""
     with bucket(site) as service:
         relay = Relay(service.port)
         site.configure([store(service, "far", s3={"endpoint": "http://" + relay.address})], agfs=REDIRECTS)
@@ -99,7 +99,18 @@ def test_a_slow_bucket_is_read_and_verified(site):
         content = put_redirected(site, MIB)
         site.in_sync()
         relay.slow_down(20000, 35)
-        at_once(lambda: gets(site, "a.zip", content), lambda: reads_copy(site, "b"), lambda: site.knarr("verify", "--content"))
+        at_once(lambda: gets(site, "a.zip", content), lambda: reads_copy(site, "b"), lambda: site.knarr("verify", "--content"),
+                lambda: site.knarr("drill", "--all"))
+
+
+def test_a_read_from_a_bucket_that_hangs_fails_long_before_the_request_does(site):
+    with bucket(site) as service:
+        relay = Relay(service.port)
+        site.configure([store(service, "far", s3={"endpoint": "http://" + relay.address, "stall_ms": 3600000})], agfs=REDIRECTS)
+        site.start()
+        put_redirected(site, MIB)
+        relay.rate = 1  # it sleeps for minutes after the request
+        has(site.refused("get", "a.zip", "-"), "does not answer")
 
 
 def test_a_worker_stays_connected_while_a_message_trickles_in(site):
