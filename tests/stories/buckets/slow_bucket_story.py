@@ -76,7 +76,7 @@ def test_a_small_write_and_a_read_do_not_wait_for_many_slow_uploads(site, servic
         make(site, {"%d.jpg" % number: os.urandom(2 * MIB) for number in range(40)})
         site.knarr("put", "-r", site.path("source"), "photos")
         until(lambda: proxy.received_bytes() > MIB, "the uploads are under way")
-        site.write("note", "urgent", "--wait")
+        site.write("note", "urgent", "--wait", "--timeout", "60")
         proxy.count()
         assert site.knarr("cat", "note") == "urgent"
         assert "GET /knarr/openviking/default/resources/note" in proxy.count()
