@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/log_budget.h"
 
 #include <argon2.h>
 #include <openssl/sha.h>
@@ -15,6 +16,16 @@ collect(void *text, const void *bytes, size_t length, uint64_t size)
 {
     bytes_add(text, (struct view){ bytes, length });
     return size <= FILE_BYTES_MAX;
+}
+
+/* Anybody can make up a key for any account, so each account gets only one line a minute. */
+static void
+warn_unread(const char *account, const char *reason)
+{
+    static struct log_budget budget;
+
+    if (log_budget_take(&budget, account, 1))
+        LOG(WARN, "users_unread", "reason=%s", log_quote(reason));
 }
 
 /*
@@ -37,7 +48,7 @@ fetch_users(const struct gateway *gateway, const char *of_account, json_t **user
             &(struct knarr_read_options){ .backup = "primary" }, &result) == KNARR_DONE)
         *users = text.length ? json_loadb(text.at, text.length, 0, NULL) : NULL;
     else if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0)
-        LOG(WARN, "users_unread", "reason=%s", log_quote(result.reason));
+        warn_unread(of_account, result.reason);
     has_answer = result.outcome == KNARR_DONE || result.outcome == KNARR_REFUSED;
     session_return(gateway->sessions, &knarr, account, user);
     knarr_result_clear(&result);

@@ -81,6 +81,14 @@ def test_a_list_of_users_that_the_server_does_not_know_counts_for_nothing(site):
     assert "users_unread" not in site.logged()
 
 
+def test_made_up_keys_cannot_fill_the_log(site):
+    key = "YmFja2VuZF9tZXRhLmpzb24.Y2FybA.eA"  # backend_meta.json.carl.x: the account has a reserved name
+    serve(site, server={"root_api_key": ROOT})
+    for _ in range(5):
+        assert read(site, **{"X-API-Key": key}).status == 401
+    assert site.logged().count("users_unread") == 1
+
+
 def test_a_trusted_proxy_names_the_user(site):
     """A proxy in front has authenticated the user."""
     serve(site, server={"auth_mode": "trusted", "root_api_key": ROOT})
