@@ -250,13 +250,18 @@ findings_facts(struct journal *self, unsigned place, bool is_scan_overdue)
     return facts;
 }
 
+/*
+ * A link or a special file is shown by its path, because you can only reach it on the disk. In place
+ * of an account, its URI would even be viking://, and a prune would seem to remove everything.
+ */
 static void
 pack_finding(struct journal *self, unsigned place, const struct catalog_finding *finding,
     struct bytes *packed)
 {
     char owner[PATH_BYTES_MAX + 1], uri[URI_BYTES_MAX + 1];
-    const bool has_uri = finding_owner(self, place, finding->path, owner) &&
-        !path_is_internal(view_of(owner)) && path_to_uri(view_of(owner), uri);
+    const bool has_uri = finding->kind != FINDING_SPECIAL &&
+        finding_owner(self, place, finding->path, owner) && !path_is_internal(view_of(owner)) &&
+        path_to_uri(view_of(owner), uri);
 
     message_append(
         &(struct message){ .tag = FINDING,

@@ -99,8 +99,8 @@ print_sum(const struct extras *self, const char *name)
             self->unknown, name);
     if (self->special > 0)
         text_advice(stdout,
-            "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. To "
-            "remove them: knarr backup prune %s --yes",
+            "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. "
+            "Move away any that you need, and remove the rest: knarr backup prune %s --yes",
             self->special, name);
     if (self->lost > 0)
         text_advice(stdout,

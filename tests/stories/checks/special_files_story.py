@@ -36,9 +36,9 @@ def prune_ends_the_problem(site, name, place):
     site.in_sync()
     before = tree(site.path(place, "default"))
     plant(site, place)
-    has(site.knarr("verify", code=1), "special", "viking://resources/pipe", "5 links or special files")
+    has(site.knarr("verify", code=1), "special", "/default/resources/pipe", "5 links or special files")
     remedy = expect(site, "files_special", name)
-    has(site.knarr("backup", "prune", name), "viking://resources/d/file", "5 special")
+    has(site.knarr("backup", "prune", name), "/default/resources/d/file", "5 special")
     follow(site, remedy, "knarr backup prune " + name, "--yes")
     ends_ok(site)
     site.knarr("verify", "--content")
@@ -62,6 +62,25 @@ def test_a_prune_removes_those_at_a_worker(site):
     site.start()
     with worker(site):
         prune_ends_the_problem(site, "eu", "eu")
+
+
+def test_a_user_can_keep_a_link_that_an_imported_primary_had(site):
+    os.makedirs(site.path(PRIMARY, "default/resources"))
+    os.symlink("elsewhere", at(site, PRIMARY, "link"))
+    os.symlink("another-disk", site.path(PRIMARY, "team"))
+    site.configure()
+    site.start()
+    listed = site.knarr("verify", code=1)
+    has(listed, "/team", "/default/resources/link", "Move away any that you need")
+    assert "viking://" not in listed
+
+    os.mkdir(site.path("links"))
+    os.rename(at(site, PRIMARY, "link"), site.path("links/link"))
+    site.knarr("put", "-r", "links", "viking://resources")
+    site.knarr("backup", "prune", "primary", "--yes")
+    site.knarr("verify")
+    site.knarr("get", "-r", "viking://resources", "back")
+    assert os.readlink(site.path("back/link")) == "elsewhere"
 
 
 def test_a_clients_link_and_other_programs_entries_are_no_findings(site):
