@@ -43,17 +43,21 @@ check_unused(struct recovery *self, const struct pinned *top)
         : report_errno_at(&self->report, errno, top->name, "cannot open %.200s", top->name);
 }
 
-/* The files will be decrypted, and belong to all accounts. Some disks have no modes. */
+/*
+ * The files will be decrypted, and belong to all accounts. If the directory is not ours to close,
+ * tree.c closes the accounts in it. Neither works on a disk without modes, as the workspace shows.
+ */
 static void
-make_private(const struct pinned *top)
+make_private(const struct outdir *outdir)
 {
+    const struct pinned *top = &outdir->top;
     struct stat found;
 
     if (disk->stat(top->fd, &found) != 0 ||
         rights_private_mode(found.st_mode) == (found.st_mode & ALLPERMS))
         return;
     disk->chmod(top->fd, rights_private_mode(found.st_mode));
-    if (rights_are_public(top->name, S_IXOTH))
+    if (rights_are_public(outdir->workspace.name, S_IXOTH))
         fprintf(stderr,
             "knarr recover: warning: cannot change the mode of %s, so other users can read the "
             "files there\n",
@@ -154,7 +158,7 @@ outdir_open(struct recovery *self, struct outdir *outdir)
     if ((is_new && check_unused(self, &outdir->top) != DONE) ||
         open_workspace(self, outdir) != DONE)
         return REFUSED;
-    make_private(&outdir->top);
+    make_private(outdir);
     catalog_use_paths_as_given();
     return is_new ? check_unused(self, &outdir->top) : DONE;
 }

@@ -20,6 +20,7 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
+#include "base/system/rights.h"
 #include "client/mirror/symlink.h"
 #include "conf/places.h"
 
@@ -45,6 +46,7 @@ struct tree {
     struct catalog *delivered, *recovered;
     struct pending *pending; /* children first */
     bool has_all;
+    bool is_public; /* we could not close `top` to other users */
 };
 
 /* An entry of the user's tree. */
@@ -65,6 +67,7 @@ tree_open(struct tree **tree, const struct outdir *outdir, struct report *report
 
     self->top = outdir->top.name;
     self->top_fd = outdir->top.fd;
+    self->is_public = rights_are_public(outdir->top.name, S_IXOTH);
     free(records);
     return outcome;
 }
@@ -97,23 +100,32 @@ add_local_name(struct bytes *local, struct view path)
     free(copy);
 }
 
+/* Return the mode for a directory. If the top stays open to other users, the accounts keep them out. */
+static mode_t
+directory_mode(const struct tree *self, const char *path, mode_t wanted)
+{
+    const bool is_account = strchr(path, '/') == strrchr(path, '/');
+
+    return self->is_public && is_account ? wanted & S_IRWXU : wanted;
+}
+
 /* Open the directory, and make it first if it is missing. A parent may have no row. */
 static int
-open_or_make(int top_fd, char *path)
+open_or_make(const struct tree *self, char *path)
 {
-    int fd = disk->openat(top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0), parent;
+    int fd = disk->openat(self->top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0), parent;
     char *slash = strrchr(path, '/');
 
     if (fd >= 0 || errno != ENOENT || !slash)
         return fd;
     *slash = '\0';
-    parent = open_or_make(top_fd, path);
+    parent = open_or_make(self, path);
     *slash = '/';
     if (parent < 0)
         return -1;
-    disk->mkdirat(parent, slash + 1, 0755);
+    disk->mkdirat(parent, slash + 1, directory_mode(self, path, 0755));
     disk->close(parent);
-    return disk->openat(top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
+    return disk->openat(self->top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
 static struct spot
@@ -133,7 +145,7 @@ spot_open(const struct tree *self, const char *path, bool makes_parents)
     spot.name = slash + 1;
     *slash = '\0';
     spot.parent = makes_parents
-        ? open_or_make(self->top_fd, spot.path)
+        ? open_or_make(self, spot.path)
         : disk->openat(self->top_fd, spot.path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
     *slash = '/';
     return spot;
@@ -330,7 +342,7 @@ deliver_directory(struct tree *self, const struct catalog_row *row, const struct
         set_mode(spot, (found.st_mode & 07777) | 0700);
     pending = memory_new(sizeof *pending);
     *pending = (struct pending){ .path = view_dup(view_of(row->path)),
-        .mode = (found.st_mode & 07000) | row->mode,
+        .mode = (found.st_mode & 07000) | directory_mode(self, row->path, row->mode),
         .mtime_ns = row->mtime_ns ? row->mtime_ns : row->changed_ns };
     LL_PREPEND(self->pending, pending);
     return 0;

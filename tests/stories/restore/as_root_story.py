@@ -119,6 +119,16 @@ def test_to_closes_its_directory_to_all_but_the_owner_and_goes_on_there(site):
     assert [can_read(user, os.path.join(out, RESOURCES, "x")) for user in (ANN, NOBODY)] == [True, False]
 
 
+@pytest.mark.parametrize("path", [(), ("viking://resources/x",)])
+def test_to_closes_the_accounts_if_the_directory_is_not_the_users_to_close(site, path):
+    stopped_server(site, encrypts=True)
+    subprocess.run(["chown", "-R", str(ANN), site.directory], check=True)
+    out = directory(site, "disk", mode=0o777)
+    done = site.run("recover", *path, "--to", out, user=ANN, group=ANN, extra_groups=[])
+    assert (done.returncode, b"warning" in done.stderr) == (0, False), done.stderr
+    assert [can_read(user, os.path.join(out, RESOURCES, "x")) for user in (ANN, NOBODY)] == [True, False]
+
+
 def test_to_leaves_the_mode_of_a_directory_that_it_refuses(site):
     stopped_server(site)
     replace(os.path.join(directory(site, "used"), "file"), "mine")
