@@ -28,6 +28,15 @@ def on_copies(proxy, answer):
     proxy.choose_fault = lambda method, path: lambda ask: answer(ask) if "x-amz-copy-source" in ask.headers else ask()
 
 
+def copy_slowly(seconds, copies):
+    """Return an answer for on_copies() that takes so long, and adds each request to the list."""
+    def answer(ask):
+        copies.append(ask)
+        time.sleep(seconds)
+        return ask()
+    return answer
+
+
 def overwrite(site, old, new):
     """Replace a file, and check that the bucket keeps the old version."""
     site.knarr("put", "-", "image", "--wait", stdin=old)
@@ -87,26 +96,22 @@ def test_a_small_write_and_a_read_do_not_wait_for_many_slow_uploads(site, servic
 @pytest.mark.slow
 def test_a_slow_copy_of_the_old_version_is_not_cut_off(site, service):
     copies = []
-
-    def copy_slowly(ask):
-        copies.append(ask)
-        time.sleep(LONGER_THAN_THE_FENCE)
-        return ask()
-
     with Proxy(service) as proxy:
         begin(site, proxy, keep_days=30)
-        on_copies(proxy, copy_slowly)
+        on_copies(proxy, copy_slowly(LONGER_THAN_THE_FENCE, copies))
         overwrite(site, os.urandom(2 * MIB), b"new")
         assert (len(copies), content(service, "image")) == (1, b"new")
 
 
 @pytest.mark.slow
 def test_a_copy_that_is_slower_than_expected_gets_more_time_with_each_attempt(site, service):
-    """7 MiB get 1 s plus 0.9 s at first."""
+    """7 MiB get 1 s plus 0.9 s at first, then 2.8 s, and then 4.6 s."""
+    copies = []
     with Proxy(service) as proxy:
         begin(site, proxy, keep_days=30, s3={"stall_ms": 1000})
-        on_copies(proxy, lambda ask: time.sleep(4) or ask())
+        on_copies(proxy, copy_slowly(3, copies))
         overwrite(site, os.urandom(7 * MIB), b"new")
+        assert len(copies) <= 4  # one more on a busy machine
 
 
 @pytest.mark.slow
