@@ -481,13 +481,18 @@ s3_allow_work_ms(struct s3_request *request, uint64_t work_ms)
     request->work_ms = request->silent_ms = work_ms;
 }
 
-/* rclone, which loses metadata, does this work across the line to the real storage. */
+/*
+ * rclone, which loses metadata, does this work across the line to the real storage. A busy service is
+ * slow even with a small object, so the estimate has a fixed part for silence_ms() to double.
+ */
 void
 s3_allow_work_bytes(struct s3_request *request, uint64_t bytes)
 {
-    s3_allow_work_ms(request, bytes / WORK_BYTES_PER_MS);
-    if (request->place->bucket->loses_metadata)
-        request->silent_ms = bytes / LINE_BYTES_PER_MS;
+    const struct bucket *bucket = request->place->bucket;
+
+    request->work_ms = bytes / WORK_BYTES_PER_MS;
+    request->silent_ms =
+        bucket->stall_ms + (bucket->loses_metadata ? bytes / LINE_BYTES_PER_MS : request->work_ms);
 }
 
 /* ---- common requests ------------------------------------------------------------------------ */

@@ -105,12 +105,12 @@ def test_a_slow_copy_of_the_old_version_is_not_cut_off(site, service):
 
 @pytest.mark.slow
 def test_a_copy_that_is_slower_than_expected_gets_more_time_with_each_attempt(site, service):
-    """7 MiB get 1 s plus 0.9 s at first, then 2.8 s, and then 4.6 s."""
+    """The attempts get 2, 3 and 5 s, although the size adds next to nothing."""
     copies = []
     with Proxy(service) as proxy:
         begin(site, proxy, keep_days=30, s3={"stall_ms": 1000})
-        on_copies(proxy, copy_slowly(3, copies))
-        overwrite(site, os.urandom(7 * MIB), b"new")
+        on_copies(proxy, copy_slowly(4, copies))
+        overwrite(site, os.urandom(100 * KIB), b"new")
         assert len(copies) <= 4  # one more on a busy machine
 
 
