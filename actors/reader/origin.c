@@ -14,8 +14,9 @@
 #include <string.h>
 
 enum {
-    TIMEOUT_MS = 1000, /* for a backup, if another backup remains */
-    BACKOFF_MS = 20,   /* between attempts while places open */
+    TIMEOUT_MS = 1000,        /* for a backup, if another backup remains */
+    BUCKET_TIMEOUT_MS = 5000, /* for two of a bucket's signs of life: see backup/access.c */
+    BACKOFF_MS = 20,          /* between attempts while places open */
 };
 
 /* Ask the journal which backups have the content. NULL: the reader ends. */
@@ -149,6 +150,25 @@ order_backups(const struct job *job, struct view serials, uint64_t backups[BACKU
     return count;
 }
 
+static bool
+is_bucket(const struct job *job, uint64_t serial)
+{
+    const struct conf *conf = job_conf(job);
+    const unsigned b = conf_index_of(conf, serial);
+
+    return b < conf->backup_count && conf->backups[b].bucket;
+}
+
+/*
+ * Return how long to wait for a backup before we also ask the next one. Two buckets probably share a
+ * line. If that is slow, asking both would only bring each piece twice, at half the speed.
+ */
+static uint64_t
+timeout_before(const struct job *job, uint64_t serial, uint64_t next)
+{
+    return is_bucket(job, serial) && is_bucket(job, next) ? BUCKET_TIMEOUT_MS : TIMEOUT_MS;
+}
+
 /*
  * Ask the backups in turn for the bytes. The first backup that times out gets a second try: the
  * backup may have the only right copy.
@@ -171,8 +191,8 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
             VIEW(m->absent));
     for (size_t i = 0, end = count; i < end && outcome != DONE && why->cause != CAUSE_CONFLICT;
          i++) {
-        struct envelope *answer =
-            ask_backup(job, backups[i], located, i + 1 < count ? TIMEOUT_MS : LAST_TIMEOUT_MS);
+        struct envelope *answer = ask_backup(job, backups[i], located,
+            i + 1 < count ? timeout_before(job, backups[i], backups[i + 1]) : LAST_TIMEOUT_MS);
 
         if (answer) {
             outcome = take_answer(job, answer, why);

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import knarr
+from proxy import Proxy
 from regions import Regions
 from services import free_ports
 from support import MIB, ROOT, TIMEOUT_SECONDS, content_of, flaky, has, needs_root, suspended, until
@@ -101,6 +102,20 @@ def test_a_slow_bucket_is_read_and_verified(site):
         relay.slow_down(20000, 35)
         at_once(lambda: gets(site, "a.zip", content), lambda: reads_copy(site, "b"), lambda: site.knarr("verify", "--content"),
                 lambda: site.knarr("drill", "--all"))
+
+
+def test_only_one_of_two_slow_buckets_sends_a_redirected_file(site):
+    with bucket(site) as service, Proxy(service) as proxy:
+        relay = Relay(proxy.server.server_port)
+        site.configure([store(service, name, name, s3={"endpoint": "http://" + relay.address}) for name in ("one", "two")],
+                       agfs={"redirects": [rule(extensions("zip"), "one", "two")]})
+        site.start()
+        content = put_redirected(site, MIB)
+        site.in_sync()
+        proxy.count()
+        relay.rate = MIB / 7
+        gets(site, "a.zip", content)
+        assert len({request.split("/")[2] for request in proxy.count() if "/.knarr-kept/" in request}) == 1
 
 
 def test_a_read_from_a_bucket_that_hangs_fails_long_before_the_request_does(site):
