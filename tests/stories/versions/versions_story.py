@@ -76,6 +76,7 @@ def test_a_worker_keeps_versions(site):
 
 
 def test_a_prune_does_not_guess_whether_m_means_minutes_or_months(site):
+    needs_no_worker("the story has a disk and a worker of its own")
     site.configure([keeping(site), FAR])
     site.start()
     worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
