@@ -188,7 +188,7 @@ class Connection:
         large message, so the bytes of that message count as a sign of life, too."""
         end, moved = time.monotonic() + self.timeout, None
         while True:
-            ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout / 3)))
+            ready = dict(self.poller.poll(1000 * min(PING_SECONDS, self.timeout)))
             if self.socket in ready or self.socket.poll(0):
                 return
             if ready:
