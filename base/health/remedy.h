@@ -4,26 +4,35 @@
 /*
  * remedy - adapts the commands in a message to its reader, so that they run as printed.
  *
- * Whoever writes a message knows the cause, but not who will read it. So a message names the plain
+ * Whoever writes a message knows the cause, but not who will read it. So a message marks the plain
  * command, with shell_word() around each path, and the program that prints it adds the rest:
  *
- *     To get them, stop the server, then knarr recover --from usb. To give them up: knarr backup accept usb
+ *     "%s is ahead. " ADVICE "To get its files, stop the server" HOW_TO_STOP ", then "
+ *     COMMAND("knarr recover --from %s") ". To give them up: " COMMAND("knarr backup accept %s")
  *
- *     To get them, stop the server: sudo systemctl stop knarr
+ *     usb is ahead. To get its files, stop the server: sudo systemctl stop knarr
  *       then sudo knarr recover --from usb
  *       To give them up: sudo knarr backup accept usb
  *
- * A command begins the message, or follows a colon, "run", "see" or "then". It ends with the
- * message, at a bracket, or at a full stop, comma or semicolon. In the middle of a clause, put it
- * between `backticks`. remedy.c lists the commands, and the rights that each one needs.
- *
- * Messages also name files, and anybody may call a file "a: knarr rm b". So pass a name that somebody
- * else has chosen through remedy_escape().
+ * A line ends after each command, unless a backtick or " && " follows. remedy.c lists the rights
+ * that each command needs. Print such a message with text_advice(), call_failed() or call_notice().
  */
 
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
+
+/* A command that the reader should run. */
+#define COMMAND(text) text
+
+/* These follow words such as "stop the server", and become ": " and this machine's command, if any. */
+#define HOW_TO_START ""
+#define HOW_TO_STOP ""
+#define HOW_TO_RESTART ""
+#define HOW_TO_SEE_LOG ""
+
+/* Follows the cause and its punctuation, in a report whose advice the status shows as the remedy. */
+#define ADVICE ""
 
 /* What a reader may do without sudo. */
 enum rights {
