@@ -483,6 +483,50 @@ remedy_for_silence(const struct folder_facts *folder)
                          : memory_print("knarr folder add %s", shell_word(folder->directory).text);
 }
 
+/* Return what follows `start` and a slash in the text; or NULL. */
+static const char *
+find_after(const char *text, const char *start)
+{
+    const size_t length = strlen(start);
+
+    return strncmp(text, start, length) == 0 && text[length] == '/'
+        ? text + length + strspn(text + length, "/")
+        : NULL;
+}
+
+/* Return what follows the folder's path or "./" in a pattern; or NULL. Any parent may be the ~. */
+static const char *
+find_below_folder(const char *pattern, const char *directory)
+{
+    const char *rest = find_after(pattern, *pattern == '.' ? "." : directory);
+
+    for (const char *end = directory; *pattern == '~' && end && !rest; end = strchr(end + 1, '/'))
+        rest = find_after(pattern + strcspn(pattern, "/"), end);
+    return rest;
+}
+
+/* 1.0 stored such patterns as they were given, and so does an edit by hand. Name one at a time. */
+static void
+assess_excludes(const struct folder_facts *folder, size_t index, struct health *health)
+{
+    for (size_t i = 0; folder->excludes && folder->excludes[i]; i++) {
+        const char *rest = find_below_folder(folder->excludes[i], folder->directory);
+        char *anchored;
+
+        if (!rest || !*rest)
+            continue;
+        anchored = memory_print("/%s", rest);
+        add_for_folder(health, folder, HEALTH_FOLDER_EXCLUDE_IS_PATH,
+            memory_print(COMMAND("knarr config set 'knarr.folders[%zu].exclude[%zu]' %s"), index, i,
+                shell_word(anchored).text),
+            "the exclude '%.400s' does not match '%.400s', because patterns start at the top of "
+            "the folder",
+            folder->excludes[i], rest);
+        free(anchored);
+        return;
+    }
+}
+
 static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
@@ -530,8 +574,10 @@ health_assess(const struct health_facts *facts)
     assess_backups(facts, &health);
     for (size_t i = 0; i < facts->place_count; i++)
         assess_place(&facts->places[i], &health);
-    for (size_t i = 0; i < facts->folder_count; i++)
+    for (size_t i = 0; i < facts->folder_count; i++) {
         assess_folder(&facts->folders[i], &health);
+        assess_excludes(&facts->folders[i], i, &health);
+    }
     assess_snapshots(facts, &health);
     return health;
 }

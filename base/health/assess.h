@@ -75,6 +75,7 @@ struct place_facts {
 
 struct folder_facts {
     const char *uri, *directory;
+    char *const *excludes; /* as in base/names/patterns.h */
     bool is_external;
     bool is_packaged;      /* the watcher is silent, and the server is the package's service */
     const char *unit;      /* of systemd, for an external watcher; or "" */

@@ -197,7 +197,7 @@ run(struct tree_transfer self)
     struct frontend frontend = terminal_frontend(&self.progress);
     struct copy_plan *plan = &self.plan;
 
-    if (!exclude_options_read())
+    if (!exclude_options_read(plan->is_upload ? plan->directory : NULL))
         return EXIT_USAGE;
     if (options.json)
         frontend.on_receipt = add_receipt;

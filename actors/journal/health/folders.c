@@ -692,6 +692,7 @@ facts_of(struct journal *self, struct watched_folder *folder)
     struct version_gap *gap = &folder->version_gap;
     struct folder_facts facts = { .uri = folder->conf->uri,
         .directory = folder->conf->path,
+        .excludes = folder->conf->excludes,
         .is_external = folder->conf->is_external,
         .is_silent = state == WATCHER_SILENT,
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",

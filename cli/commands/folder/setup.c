@@ -300,17 +300,13 @@ examine(struct revision *revision, struct new_folder *folder)
     return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
 }
 
-/* NULL: a pattern is not UTF-8. */
 static json_t *
 excludes_as_json(void)
 {
     json_t *list = json_array();
 
     for (char *const *pattern = exclude_options_patterns(); pattern && *pattern; pattern++)
-        if (json_array_append_new(list, json_string(*pattern)) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        json_array_append_new(list, json_string(*pattern));
     return list;
 }
 
@@ -482,11 +478,13 @@ run_folder_add(struct call *call)
     struct revision revision;
     char *name;
 
-    if (!exclude_options_read())
-        return EXIT_USAGE;
     folder.directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL;
     if (!folder.directory)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
+    if (!exclude_options_read(folder.directory)) {
+        free(folder.directory);
+        return EXIT_USAGE;
+    }
     name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
     resolve_links(&folder.directory);
     if (revision_begin(&revision)) {

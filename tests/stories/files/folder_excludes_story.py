@@ -121,3 +121,59 @@ def test_an_external_watcher_follows_more_excludes_and_ends_at_fewer(site):
     assert watcher.wait(TIMEOUT_SECONDS) == 1
     start_watcher(site)
     assert copied(site) == ["a", "b.tmp"]
+
+
+def planned(site, top, *options):
+    """Return the files that `put -r` would send, and its notices."""
+    done = site.run("put", "-r", top, URI, "--dry-run", *options)
+    assert done.returncode == 0, done.stderr
+    return sorted(done.stdout.decode().splitlines()[:-1]), done.stderr.decode()
+
+
+def test_a_path_as_an_exclude_becomes_a_pattern(site):
+    top = site.path("docs [old]")
+    make(site, {"a": b"a", "private/diary": b"d", "d/private/kept": b"k"}, "docs [old]")
+    os.symlink(top, site.path("link"))
+    serve(site, keeping(site))
+    home = "~/docs [old]"
+    for directory, pattern in ((top, top + "/private"), (top + "/", top + "//private/"), (top, "./private"), (top, home + "/private"),
+                               ("docs [old]", "docs [old]/private"), ("docs [old]", "./docs [old]/private/"),
+                               (top, site.path(r"docs \[old\]/private")), ("link", top + "/private"), (top, site.path("link/private"))):
+        make(site, {"list": pattern.encode()}, ".")
+        for options in ["--exclude=" + pattern], ["--exclude-from", "list"]:
+            files, notices = planned(site, directory, *options)
+            assert files == ["a", "d/private/kept"], pattern
+            has(notices, "becomes /private")
+            assert "no file" not in notices
+    for whole in top, top + "/", "./", home:
+        for command in ("put", "-r", top, URI), ("folder", "add", top):
+            has(site.refused(*command, "--exclude", whole, code=2), "names the whole directory")
+    has(site.run("folder", "add", "link", URI, "--exclude", site.path("link/private/")).stderr.decode(), "becomes /private/")
+    assert copied(site) == ["a", "d/private/kept"]
+    has(site.refused("folder", "add", top, "--exclude", "./private", "--exclude", top + "/d/private"), "1 file", "--yes")
+    site.knarr("folder", "add", top, "--exclude", "./private", "--exclude", top + "/d/private", "--yes")
+    assert copied(site) == ["a"]
+
+
+def test_a_pattern_that_matches_as_it_is_keeps_its_meaning(site):
+    make(site, {name: b"x" for name in ("a", "b", "c", "source/a", "source/b2", "source/c")})
+    serve(site, keeping(site))
+    assert planned(site, "source", "--exclude", "source/") == (["a", "b", "c"], "")
+    assert planned(site, "source", "--exclude", "source/b2") == (["a", "b", "c", "source/a", "source/c"], "")
+    assert planned(site, "source", "--exclude", "source/b")[0] == ["a", "c", "source/a", "source/b2", "source/c"]
+    files, notices = planned(site, "source", "--exclude", "source/a")
+    assert files == ["b", "c", "source/b2", "source/c"]
+    has(notices, "also counts as /a")
+
+
+def test_excludes_that_match_nothing_are_mentioned_and_includes_are_refused(site):
+    make(site, {"a.x": b"a", "d/b.tmp": b"b", "!c": b"c", "#d#": b"d"})
+    make(site, {"list": b"*.tmp\n/elsewhere/private\n"}, ".")
+    serve(site, keeping(site))
+    for command in ("put", "-r", "source", URI), ("folder", "add", "source", URI):
+        for pattern, reason in ("!c", "take an exclude back"), ("+ c", "take an exclude back"), ("", "is missing"):
+            has(site.refused(*command, "--exclude", pattern, code=2), reason)
+        done = site.run(*command, "--exclude", "*.{x,y}", "--exclude", r"\!c", "--exclude", "#*#", "--exclude-from", "list")
+        assert done.returncode == 0
+        has(done.stderr.decode(), "these excludes match no file", ": /elsewhere/private '*.{x,y}'\n")
+    assert copied(site) == ["a.x"]

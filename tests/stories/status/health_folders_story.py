@@ -1,6 +1,7 @@
 """The verdict about watched folders, and about OpenViking's snapshots: each problem, and its remedy."""
 
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -9,7 +10,7 @@ from support import LeftOut, attach, has
 from support.folders import MANY, folder, keeping, mirrored, start_watcher
 from support.health import begin, ends_ok, expect, follow, restart
 from support.processes import children
-from support.trees import URI, make
+from support.trees import URI, make, on
 
 WATCHES = "/proc/sys/user/max_inotify_watches"  # of the user namespace
 
@@ -42,6 +43,21 @@ def test_a_refused_name_a_missing_folder_a_new_exclude_and_lost_files_are_proble
     os.mkdir(site.path("source"))
     has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr folder accept " + URI)
     site.knarr("get", "-r", URI, "source")
+    ends_ok(site)
+
+
+def test_a_stored_exclude_that_begins_with_the_folders_path_keeps_its_meaning_and_is_noted(site):
+    names = ["my diary/x", "home/x", "dot/x"]
+    make(site, {name: b"x" for name in names + ["kept"]})
+    begin(site, keeping(site), knarr=folder(site, exclude=["*.tmp", site.path("source/my diary"), "~/source/home/", "./dot", "~/other/x"]))
+    for name in names:
+        remedy = expect(site, "folder_exclude_is_path", URI, os.path.dirname(name))
+        has(site.knarr("status", "--check"), "OK")
+        assert os.path.exists(on(site, "b1", name))
+        has(site.refused(*shlex.split(remedy)[1:]), "1 file", "--yes")
+        site.knarr(*shlex.split(remedy)[1:], "--yes")
+        site.in_sync()
+        assert not os.path.exists(on(site, "b1", name))
     ends_ok(site)
 
 
