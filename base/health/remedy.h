@@ -7,8 +7,8 @@
  * Whoever writes a message knows the cause, but not who will read it. So a message marks the plain
  * command, with shell_word() around each path, and the program that prints it adds the rest:
  *
- *     "%s is ahead. " ADVICE "To get its files, stop the server" HOW_TO_STOP ", then "
- *     COMMAND("knarr recover --from %s") ". To give them up: " COMMAND("knarr backup accept %s")
+ *     "%s is ahead. " ADVICE "To get its files, stop the server" HOW_TO_STOP ", then " CMD
+ *     "knarr recover --from %s" CMD_END ". To give them up: " CMD "knarr backup accept %s" CMD_END
  *
  *     usb is ahead. To get its files, stop the server: sudo systemctl stop knarr
  *       then sudo knarr recover --from usb
@@ -22,8 +22,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A command that the reader should run. */
-#define COMMAND(text) text
+/* These enclose a command. They take no arguments, because clang-format would scatter the text. */
+#define CMD ""
+#define CMD_END ""
+#define COMMAND(text) CMD text CMD_END /* until the last use is gone */
 
 /* These follow words such as "stop the server", and become ": " and this machine's command, if any. */
 #define HOW_TO_START ""
