@@ -46,6 +46,7 @@
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -153,9 +154,8 @@ remove_path(struct job *job, enum removal removal, struct report *report)
     if (job->item.row.kind != PUT || job->item.row.excluded)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
-        "%s: the directory %s is in the way of a file. Move the directory away, or see knarr "
-        "backup prune "
-        "%s",
+        "%s: the directory %s is in the way of a file. " ADVICE
+        "Move the directory away, or see " CMD "knarr backup prune %s" CMD_END,
         name, path_excerpt(job->item.path).text, name);
 }
 

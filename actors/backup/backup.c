@@ -18,6 +18,7 @@
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "conf/conf.h"
 
@@ -61,7 +62,8 @@ enum outcome
 report_wrong_content(struct report *report, const char *place, const char *path)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged, or another program has changed the file. Run knarr verify --repair",
+        "%s: %s is damaged, or another program has changed the file. " ADVICE "Run " CMD
+        "knarr verify --repair" CMD_END,
         place, path_excerpt(path).text);
 }
 

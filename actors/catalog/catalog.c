@@ -21,6 +21,7 @@
 #include "actors/catalog/catalog_internal.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 
@@ -114,8 +115,8 @@ static enum outcome
 damaged(const struct catalog *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s is damaged (%s). Rebuild it from the backups: knarr recover. Without a backup, give "
-        "the file another name, and start again",
+        "%s is damaged (%s). " ADVICE "Rebuild it from the backups: " CMD "knarr recover" CMD_END
+        ". Without a backup, give the file another name, and start again",
         self->file, sqlite3_errmsg(self->db));
 }
 

@@ -2,6 +2,7 @@
  * role - which role a node takes now.
  */
 #include "actors/cluster/cluster.h"
+#include "base/health/remedy.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -185,10 +186,12 @@ explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, str
     else if (self->record.id == 0 && missing[0])
         NOT_LEADER("the new cluster waits for %s", missing);
     else if (self->record.id == 0)
-        NOT_LEADER("several nodes have files. Choose the first leader: knarr cluster switch NODE");
+        NOT_LEADER("several nodes have files. " ADVICE "Choose the first leader: " CMD
+                   "knarr cluster switch NODE" CMD_END);
     else
-        NOT_LEADER("no node with all changes is running. Start %s with the same disk as before. If "
-                   "those disks are lost: knarr cluster switch %s --accept-loss",
+        NOT_LEADER(
+            "no node with all changes is running. Start %s with the same disk as before. " ADVICE
+            "If those disks are lost: " CMD "knarr cluster switch %s --accept-loss" CMD_END,
             missing, only_running(self, conf));
 }
 
@@ -197,14 +200,15 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
     struct report *report)
 {
     if (cluster_is_set_back(self))
-        NOT_LEADER("etcd has lost its data, or was set back. To go on from the newest node: knarr "
-                   "cluster switch");
+        NOT_LEADER("etcd has lost its data, or was set back. " ADVICE
+                   "To go on from the newest node: " CMD "knarr cluster switch" CMD_END);
     else if (node != NO_NODE && cluster_is_foreign(self, node))
         NOT_LEADER("'%s' has files that are not from this cluster. Check the mount, or give the "
                    "node an empty workspace",
             conf->nodes[node].name);
     else if (node != NO_NODE && self->nodes[node].is_ahead && self->leader != NO_NODE)
-        NOT_LEADER("'%s' is the leader, and '%s' is ahead. See knarr status",
+        NOT_LEADER("'%s' is the leader, and '%s' is ahead. " ADVICE "See " CMD
+                   "knarr status" CMD_END,
             conf->nodes[self->leader].name, conf->nodes[node].name);
     else if (node != NO_NODE && cluster_has_other_key(self, node))
         NOT_LEADER("'%s' does not have the same cluster key as the leader '%s'. Copy the leader's "

@@ -17,6 +17,7 @@
 
 #include "backends/s3/request/http.h"
 #include "base/bucket/credentials.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
 
@@ -360,8 +361,8 @@ retire(const struct vault *self, json_t *fields, struct report *report)
 
     if (json_array_size(retired) >= ROOTS_MAX - 1)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
-            "the secret has %zu retired keys already: run `knarr key audit`, and remove its "
-            "field " RETIRED " if none is needed",
+            "the secret has %zu retired keys already: run `" CMD "knarr key audit" CMD_END
+            "`, and remove its field " RETIRED " if none is needed",
             json_array_size(retired));
     outcome = make_root(self, &encrypted, report);
     if (outcome != DONE)

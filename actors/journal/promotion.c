@@ -9,6 +9,7 @@
 #include "actors/policy/rules.h"
 #include "backends/place/place.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/shell.h"
@@ -172,7 +173,7 @@ check_rules_applied(struct journal *self, unsigned b, uint64_t position, struct 
     if (!search.found[0])
         return DONE;
     return REFUSE("a rule redirects %s, but the file is still on the primary, and '%s' does not "
-                  "have it. First run: knarr config apply --wait",
+                  "have it. First run: " CMD "knarr config apply --wait" CMD_END,
         path_excerpt(search.found).text, self->backups[b].name);
 }
 
@@ -183,8 +184,8 @@ check_holds_nothing(struct journal *self, unsigned b, struct report *report)
 
     if (!search_redirected(&search, ALL_REDIRECTED, find_held))
         return DONE;
-    return REFUSE("'%s' still keeps redirected files, such as %s. First run: knarr config apply "
-                  "--wait",
+    return REFUSE("'%s' still keeps redirected files, such as %s. First run: " CMD
+                  "knarr config apply --wait" CMD_END,
         self->backups[b].name, path_excerpt(search.found).text);
 }
 
@@ -203,13 +204,14 @@ check_redirects(struct journal *self, struct report *report)
 
     if (config_apply_may_undo_redirects(self->catalog))
         return REFUSE("the redirect rules have changed, so some files may not be in their places. "
-                      "First run: knarr config apply --wait");
+                      "First run: " CMD "knarr config apply --wait" CMD_END);
     if (self->has_unknown_maps)
         return REFUSE("some files that OpenViking has redirected are not found yet, and only the "
-                      "old primary lists them. See knarr status");
+                      "old primary lists them. See " CMD "knarr status" CMD_END);
     if (!search_redirected(&search, OPEN_REDIRECTED, find_stranded))
         return DONE;
-    return REFUSE("%s waits for a target of its redirect that is paused or down. See knarr status",
+    return REFUSE("%s waits for a target of its redirect that is paused or down. See " CMD
+                  "knarr status" CMD_END,
         path_excerpt(search.found).text);
 }
 
@@ -224,29 +226,30 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
 
     while (catalog_finding_next(self->catalog, self->ids[b], &finding)) {
         if (finding.kind == FINDING_LOST)
-            return REFUSE("'%s' has files that the primary has lost, such as %s. See knarr status",
+            return REFUSE("'%s' has files that the primary has lost, such as %s. See " CMD
+                          "knarr status" CMD_END,
                 name, path_excerpt(finding.path).text);
         if (finding.kind == FINDING_ASIDE && !path_is_internal(view_of(finding.path)))
             return REFUSE("'%s' keeps versions that a recovery has set aside, such as %s. Save "
-                          "those that you need, and then run: knarr backup prune %s",
+                          "those that you need, and then run: " CMD "knarr backup prune %s" CMD_END,
                 name, path_excerpt(finding.path).text, shell_word(name).text);
         if (finding.kind == FINDING_UNKNOWN)
             return REFUSE("'%s' has files that are not the primary's, such as %s. Move them away, "
-                          "or run: knarr backup prune %s",
+                          "or run: " CMD "knarr backup prune %s" CMD_END,
                 name, path_excerpt(finding.path).text, shell_word(name).text);
         if (finding.kind == FINDING_SPECIAL)
             return REFUSE("'%s' has links or special files that knarr did not create, such as %s. "
-                          "Move them away, or run: knarr backup prune %s",
+                          "Move them away, or run: " CMD "knarr backup prune %s" CMD_END,
                 name, path_excerpt(finding.path).text, shell_word(name).text);
         if (is_repaired && (finding.kind <= FINDING_NO_KEY || finding.kind == FINDING_ARCHIVED))
-            return REFUSE("'%s' has no good copy of %s. See knarr verify --repair", name,
-                path_excerpt(finding.path).text);
+            return REFUSE("'%s' has no good copy of %s. See " CMD "knarr verify --repair" CMD_END,
+                name, path_excerpt(finding.path).text);
     }
     if (catalog_finding_count(self->catalog, 0, FINDING_ADDED) > 0 ||
         catalog_finding_count(self->catalog, 0, FINDING_CHANGED) > 0)
-        return REFUSE(
-            "another program has added or changed files on the primary, and '%s' does "
-            "not have them. To list them: knarr verify. To keep them: knarr verify --adopt",
+        return REFUSE("another program has added or changed files on the primary, and '%s' does "
+                      "not have them. To list them: " CMD "knarr verify" CMD_END
+                      ". To keep them: " CMD "knarr verify --adopt" CMD_END,
             name);
     return DONE;
 }
@@ -257,12 +260,13 @@ check_available(struct journal *self, unsigned b, struct report *report)
     const char *name = self->backups[b].name, *down = feed_down_reason(self, b);
 
     if (limits_is_paused(self, b))
-        return REFUSE("'%s' is paused. First run: knarr backup resume %s", name,
+        return REFUSE("'%s' is paused. First run: " CMD "knarr backup resume %s" CMD_END, name,
             shell_word(name).text);
     if (down)
         return REFUSE("'%s' is down: %s", name, down);
     if (feed_of(self, b)->failed > 0 && feed_backlog(self, b)->faults > 0)
-        return REFUSE("some files could not be copied to '%s'. See knarr status", name);
+        return REFUSE("some files could not be copied to '%s'. See " CMD "knarr status" CMD_END,
+            name);
     return feeds_check_promoted(self, report);
 }
 

@@ -6,6 +6,7 @@
 #include "actors/encryption/mac.h"
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/mtime.h"
 #include "conf/conf.h"
@@ -181,8 +182,8 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     uint64_t backups[BACKUPS_MAX + 1];
     const size_t count = order_backups(job, m->holders, backups);
     enum outcome outcome = report_set(why, RETRY, CAUSE_NETWORK,
-        "it is redirected, and no backup has confirmed its copy yet. Run `knarr wait`, and try "
-        "again");
+        "it is redirected, and no backup has confirmed its copy yet. Run `" CMD "knarr wait" CMD_END
+        "`, and try again");
 
     if (m->absent.length > 0)
         report_set(why, RETRY, CAUSE_NETWORK,
@@ -363,7 +364,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
         LOG(WARN, "edited", "path=%s", log_quote(reading->path));
     if (!is_unreadable)
         outcome = report_set(job->report, REFUSED, CAUSE_DAMAGED,
-            "%s %s, and no backup can supply a good copy. See knarr verify",
+            "%s %s, and no backup can supply a good copy. See " CMD "knarr verify" CMD_END,
             path_excerpt(reading->path).text,
             is_missing      ? "is missing on the primary"
                 : is_edited ? "was changed by another program"

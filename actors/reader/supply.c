@@ -8,6 +8,7 @@
 #include "actors/reader/source.h"
 #include "backends/backend.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 #include "transport/link.h"
 
 #include <sys/param.h>
@@ -218,8 +219,8 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "%s is missing on the primary, though no client removed the file. Run knarr verify "
-            "--repair, or write the file again",
+            "%s is missing on the primary, though no client removed the file. Run " CMD
+            "knarr verify --repair" CMD_END ", or write the file again",
             path_excerpt(reading->path).text);
     if (outcome != DONE)
         return outcome;

@@ -17,6 +17,7 @@
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
 #include "actors/recovery/decide.h"
+#include "base/health/remedy.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
 #include "transport/folder.h"
@@ -175,7 +176,7 @@ check_promoted_line(const struct recovery_run *self, const struct recovery_sourc
     if (source == self->named)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "'%s' has changes that this server never made; the server at %.200s used it last. Is "
-            "the right disk mounted? To add its files: knarr recover --from %s",
+            "the right disk mounted? To add its files: " CMD "knarr recover --from %s" CMD_END,
             name, source->marker.used_by, shell_word(name).text);
     if (are_related(self->line, source) &&
         verified_epoch_of(self, source) < verified_epoch_of(self, self->line))
@@ -210,7 +211,7 @@ handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_g
     if (action == FORK_REFUSE)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "different servers wrote to '%s' (%.100s) and to '%s' (%.100s). Choose the one to "
-            "follow, for example: knarr %s %s",
+            "follow, for example: " CMD "knarr %s %s" CMD_END,
             line->name, line->marker.used_by, source->name, source->marker.used_by,
             self->destination ? "recover --from" : "drill", line->name);
     source->limit = shared_seq(line, source);
@@ -220,14 +221,12 @@ handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_g
     if (action == FORK_SKIP_CHANGES)
         summary_warn(self,
             "'%s' has changes of another server, or from before a snapshot or a recovery. These "
-            "are "
-            "left out. To add them: knarr recover --from %s",
+            "are left out. To add them: " CMD "knarr recover --from %s" CMD_END,
             source->name, source->name);
     else
         summary_warn(self,
-            "'%s' belongs to the workspace at %s, and is left out. To add its files: knarr recover "
-            "--from "
-            "%s",
+            "'%s' belongs to the workspace at %s, and is left out. To add its files: " CMD
+            "knarr recover --from %s" CMD_END,
             source->name, source->marker.used_by, source->name);
     return DONE;
 }
@@ -351,15 +350,16 @@ check_sources(const struct recovery_run *self, struct report *report)
             json_string_value(json_array_get(self->summary.names[NOTE_AWAY], 0)));
     if (has_own_files && first)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "nothing can be recovered: %.280s. If that backup is lost, too: knarr backup remove "
-            "%.64s --force. Once no backup is left, a start takes the primary's files as they are",
+            "nothing can be recovered: %.280s. If that backup is lost, too: " CMD
+            "knarr backup remove %.64s --force" CMD_END
+            ". Once no backup is left, a start takes the primary's files as they are",
             json_string_value(first), self->sources[SOURCE_BACKUPS].name);
     return report_set(report, REFUSED, CAUSE_NOT_FOUND, "nothing can be recovered: %.400s%s",
         first ? json_string_value(first)
               : "the configuration has no backup on a disk, in a bucket or at a worker",
-        is_seen && !self->is_beside_server
-            ? ". To take the files as they are: knarr recover --unlisted"
-            : "");
+        is_seen && !self->is_beside_server ? ". To take the files as they are: " CMD
+                                             "knarr recover --unlisted" CMD_END
+                                           : "");
 }
 
 /*

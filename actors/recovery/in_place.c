@@ -16,6 +16,7 @@
 #include "actors/journal/journal.h"
 #include "backends/place/aside.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 #include "base/mtime.h"
 
 #include <inttypes.h>
@@ -51,12 +52,12 @@ in_place_check(struct recovery_run *self, struct report *report)
     if (lacks_rows(self))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "'%s' has just been the primary, and its list of files is not complete yet. Copy the "
-            "files back as they are: knarr recover --unlisted",
+            "files back as they are: " CMD "knarr recover --unlisted" CMD_END,
             named->name);
     if (named->has_gap || named->has_forgery || source_has_forked(named))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "the list of files in '%s' is missing, damaged or not signed with your key. Promote "
-            "another backup, or copy the files back: knarr recover",
+            "another backup, or copy the files back: " CMD "knarr recover" CMD_END,
             named->name);
     return unseen_refuse(self, report);
 }
@@ -120,8 +121,8 @@ check_space(const struct recovery_run *self, struct blocking stored, uint64_t ne
         space.free_bytes >= missing_bytes)
         return DONE;
     return report_set(report, REFUSED, CAUSE_NO_SPACE,
-        "'%s' lacks %" PRIu64 " MiB of files, and has room for %" PRIu64 " MiB. Promote another "
-        "backup, or copy the files back: knarr recover",
+        "'%s' lacks %" PRIu64 " MiB of files, and has room for %" PRIu64
+        " MiB. Promote another backup, or copy the files back: " CMD "knarr recover" CMD_END,
         self->named->name, (missing_bytes >> 20) + 1, space.free_bytes >> 20);
 }
 

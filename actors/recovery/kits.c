@@ -14,6 +14,7 @@
 #include "actors/encryption/root_keys.h"
 #include "actors/recovery/location.h"
 #include "backends/shorthand.h"
+#include "base/health/remedy.h"
 #include "base/names/shell.h"
 
 static void
@@ -125,12 +126,11 @@ check_bucket(struct recovery_run *self, const struct recovery_source *source, st
     if (way.outcome == DONE)
         text = memory_print("'%s': %s", source->name, command);
     else if (ca_file && way.report.cause == CAUSE_CONFIG)
-        text =
-            memory_print("%.200s. A new machine lacks the ca_file, so keep a copy of it with the "
-                         "root key. There and here, let the system trust it: sudo cp %s "
-                         "/usr/local/share/ca-certificates/knarr-%s.crt && sudo "
-                         "update-ca-certificates",
-                way.report.text, shell_word(ca_file).text, source->name);
+        text = memory_print("%.200s. A new machine lacks the ca_file, so keep a copy of it with "
+                            "the root key. There and here, let the system trust it: " CMD
+                            "sudo cp %s /usr/local/share/ca-certificates/knarr-%s.crt" CMD_END
+                            " && " CMD "sudo update-ca-certificates" CMD_END,
+            way.report.text, shell_word(ca_file).text, source->name);
     else
         text = memory_print("%s", way.report.text);
     summary_note(self, way.outcome == DONE ? NOTE_KEY_ADVICE : NOTE_UNREACHABLE, NULL, text);
@@ -247,11 +247,11 @@ kits_check_keys(struct recovery_run *self)
     if (self->key_copy != 0)
         check_key_copy(self);
     else if (!kit_keys(conf))
-        advice = memory_print("without a root key, no backup has the settings. To make a key: "
-                              "knarr key init, then knarr config reload");
+        advice = memory_print("without a root key, no backup has the settings. To make a key: " CMD
+                              "knarr key init" CMD_END ", then " CMD "knarr config reload" CMD_END);
     else if (kit_lacks_key_copy(conf))
-        advice = memory_print("keep a copy of %s on another machine, and test the copy: knarr "
-                              "drill --key COPY",
+        advice = memory_print("keep a copy of %s on another machine, and test the copy: " CMD
+                              "knarr drill --key COPY" CMD_END,
             conf->key_file);
     if (advice)
         summary_note(self, NOTE_KEY_ADVICE, NULL, advice);

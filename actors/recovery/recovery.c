@@ -2,6 +2,7 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/recovery/decide.h"
+#include "base/health/remedy.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -194,8 +195,7 @@ refuse_empty(const struct recovery_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "nothing can be recovered: no file is signed with your root key%s%.250s. The files are "
             "forged, belong to another key, or are older than the encryption. If you trust the "
-            "backups: "
-            "knarr recover --unverified",
+            "backups: " CMD "knarr recover --unverified" CMD_END,
             unseen ? ", and " : "", unseen ? unseen : "");
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "nothing can be recovered: the backups that were seen have no file and no recovery point");

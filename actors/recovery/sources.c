@@ -11,6 +11,7 @@
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "base/bucket/escaping.h"
+#include "base/health/remedy.h"
 #include "base/names/uri.h"
 
 #include <errno.h>
@@ -498,8 +499,8 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
     if (source == self->named && (run_takes_unlisted(self) || run_time(self)))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-        "%.200s is not a knarr backup. Is its disk mounted? If files are there: knarr recover "
-        "--from %s --unlisted",
+        "%.200s is not a knarr backup. Is its disk mounted? If files are there: " CMD
+        "knarr recover --from %s --unlisted" CMD_END,
         source->backup->place, source->name);
 }
 

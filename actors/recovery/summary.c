@@ -6,6 +6,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 
@@ -22,7 +23,8 @@ static const struct {
     [NOTE_BACKUP] = { "backups", "files may be missing or old because of these backups" },
     [NOTE_FORGED] = { "forged",
         "these entries are not signed with your root key, so they were ignored. If you have "
-        "removed their key, or they are older than the encryption: knarr recover --unverified" },
+        "removed their key, or they are older than the encryption: " CMD
+        "knarr recover --unverified" CMD_END },
     [NOTE_KEY_COPY] = { "key_copy", "this copy of the root key would not open every backup" },
     [NOTE_NO_KIT] = { "no_kit", "no backup that was seen has the settings for a new machine" },
     [NOTE_UNREACHABLE] = { "unreachable", "a new machine could not open these buckets" },
@@ -34,7 +36,7 @@ static const struct {
         "the directory has something else here, which stays. To get the backup's version, move it "
         "away and repeat the command" },
     [NOTE_DAMAGED] = { "damaged",
-        "these copies are damaged or unreadable. See knarr verify --repair" },
+        "these copies are damaged or unreadable. See " CMD "knarr verify --repair" CMD_END },
     [NOTE_ARCHIVED] = { "archived",
         "retrieve these objects with the service's RestoreObject, then repeat the command" },
     [NOTE_UNVERIFIED] = { "unproved", "taken as they are, because no hash is recorded" },
@@ -44,10 +46,11 @@ static const struct {
     [NOTE_DISPLACED] = { "displaced",
         "left out, because a newer file has the name of their removed directory" },
     [NOTE_UNLISTED] = { "unlisted",
-        "left out, because no backup lists them. To recover them, too: knarr recover --unlisted" },
+        "left out, because no backup lists them. To recover them, too: " CMD
+        "knarr recover --unlisted" CMD_END },
     [NOTE_SET_ASIDE] = { "aside",
-        "the primary had other files here, which were set aside. To list them: knarr backup prune "
-        "primary" },
+        "the primary had other files here, which were set aside. To list them: " CMD
+        "knarr backup prune primary" CMD_END },
     [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
     [NOTE_PENDING] = { "pending", "on their way to a backup" },
     [NOTE_EXCLUDED] = { "excluded",
@@ -61,7 +64,8 @@ static const struct {
     [NOTE_NO_POINT] = { "unconfirmed",
         "no recovery point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
-    [NOTE_KIT] = { "kit", "these backups lack the present settings. See knarr verify" },
+    [NOTE_KIT] = { "kit",
+        "these backups lack the present settings. See " CMD "knarr verify" CMD_END },
     [NOTE_KEY_ADVICE] = { "recovery", "advice for a recovery on a new machine" },
 };
 

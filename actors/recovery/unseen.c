@@ -11,6 +11,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/policy/rules.h"
+#include "base/health/remedy.h"
 #include "base/names/shell.h"
 
 /* Return what the operator can do to let a recovery read this backup. The caller frees the text. */
@@ -18,9 +19,9 @@ static char *
 print_way_to(const struct conf_backend *backup)
 {
     if (backup_has_worker(backup))
-        return memory_print(
-            "set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
-            "address of this machine, and run there: sudo systemctl restart knarr-worker@%s",
+        return memory_print("set \"server\" in /etc/knarr/%s.conf on its worker's machine to the "
+                            "address of this machine, and run there: " CMD
+                            "sudo systemctl restart knarr-worker@%s" CMD_END,
             backup->name, backup->name);
     return memory_print(backup->bucket ? "check the address and the keys of %.200s in ov.conf"
                                        : "connect its disk at %.200s",
@@ -45,8 +46,8 @@ unseen_warn(struct recovery_run *self)
         if (unseen >> b & 1)
             summary_warn(self,
                 "'%s' may have acknowledged writes that no other backup has. To get them, %s, and "
-                "repeat this command before you start the server. To go on without them: knarr "
-                "backup remove %s --force",
+                "repeat this command before you start the server" HOW_TO_START
+                ". To go on without them: " CMD "knarr backup remove %s --force" CMD_END,
                 backup->name, way, backup->name);
         free(way);
     }

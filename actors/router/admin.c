@@ -8,6 +8,7 @@
 #include "actors/recovery/recovery.h"
 #include "actors/runtime/sender.h"
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/names/moment.h"
 #include "transport/folder.h"
@@ -115,7 +116,7 @@ prune_former_history(struct request *r, const struct envelope *envelope,
         request_answer(r,
             report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
                 "the primary keeps no versions. To see what it still has from its time as a "
-                "backup: knarr backup prune primary"),
+                "backup: " CMD "knarr backup prune primary" CMD_END),
             &report);
     else if (m->is_dry || may_free_versions(r, envelope, r->router->conf->primary.name))
         send_journal(r->router,
@@ -158,8 +159,9 @@ on_prune_versions(void *arg, struct envelope *envelope)
         return;
     }
     report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
-        "the server cannot remove the versions of '%s'. At the worker, run: sudo knarr-worker "
-        "--config /etc/knarr/%s.conf --versions-before %s%s (or name its own file)",
+        "the server cannot remove the versions of '%s'. At the worker, run: " CMD
+        "sudo knarr-worker --config /etc/knarr/%s.conf --versions-before %s%s" CMD_END
+        " (or name its own file)",
         backup->name, backup->name, moment_print(m->before_ns, time), m->is_dry ? "" : " --yes");
     request_answer(r, REFUSED, &report);
 }
@@ -359,8 +361,9 @@ may_restart(struct request *r, const struct envelope *envelope)
     if (sender_is_owner(envelope) && !sender_may_be_gateway(envelope))
         return true;
     report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-        "only root and the server's user may restart the server, and plain TCP does not "
-        "identify the user. Run the command with sudo, or stop the server first");
+        "only root and the server's user may restart the server" HOW_TO_RESTART
+        ", and plain TCP does not identify the user. Run the command with sudo, or stop the server "
+        "first" HOW_TO_STOP);
     request_answer(r, REFUSED, &report);
     return false;
 }

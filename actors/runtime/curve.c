@@ -1,6 +1,7 @@
 #include "actors/runtime/curve.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -29,8 +30,8 @@ check_secret_file(const char *directory, struct report *report)
 
     if (fd < 0 && errno == ENOENT)
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "no key for encrypted connections at %.200s; to make one: knarr access keygen "
-            "%s/server",
+            "no key for encrypted connections at %.200s; " ADVICE "to make one: " CMD
+            "knarr access keygen %s/server" CMD_END,
             path, shell_word(directory).text);
     else if (fd < 0 || disk->stat(fd, &found) != 0)
         outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);

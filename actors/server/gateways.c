@@ -3,6 +3,7 @@
 #include "actors/runtime/curve.h"
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/listener.h"
@@ -465,8 +466,9 @@ record_end(struct gateway_process *self, int status)
     self->pid = 0;
     self->has_crashed = true;
     report_set(&self->failure, RETRY, CAUSE_IO,
-        "knarr-gateway keeps stopping, most recently with %s %d; see the server's log", how,
-        number);
+        "knarr-gateway keeps stopping, most recently with %s %d; " ADVICE
+        "see the server's log" HOW_TO_SEE_LOG,
+        how, number);
     if (delay_ms < BACKOFF_MAX_MS)
         LOG(WARN, self->is_s3 ? "s3_ended" : "http_ended", "%s=%d again_ms=%d", how, number,
             delay_ms);

@@ -6,6 +6,7 @@
 #include "actors/server/places/workers.h"
 #include "actors/verifier/proxy.h"
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/mount.h"
@@ -105,10 +106,11 @@ static const char *
 step_after_rotation(const struct conf *conf)
 {
     if (!conf->encrypts)
-        return "run knarr config reload, or start the server";
-    return conf->cluster.name ? "copy the key files, restart the standbys, run `knarr "
-                                "cluster switch NODE`, and then `knarr config apply --wait`"
-                              : "run knarr key encrypt";
+        return "run " CMD "knarr config reload" CMD_END ", or start the server" HOW_TO_START;
+    return conf->cluster.name ? "copy the key files, restart the standbys, run `" CMD
+                                "knarr cluster switch NODE" CMD_END "`, and then `" CMD
+                                "knarr config apply --wait" CMD_END "`"
+                              : "run " CMD "knarr key encrypt" CMD_END;
 }
 
 /*
@@ -170,7 +172,7 @@ keyring_check(const struct conf *conf, struct report *report)
     if (conf->cluster.name)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "the root key is missing, and all nodes need the same key. Copy the key from another "
-            "node; for a new cluster, run once: knarr key init");
+            "node; " ADVICE "for a new cluster, run once: " CMD "knarr key init" CMD_END);
     return check_unencrypted(conf, false, report);
 }
 

@@ -13,6 +13,7 @@
 #include "actors/server/places/timed_place.h"
 #include "actors/worker/worker.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/lease.h"
@@ -47,9 +48,9 @@ check_disk(const struct conf *conf, unsigned node, struct report *report)
     if (outcome != DONE || !cluster.had_files[node])
         return outcome;
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "there is nothing at %.200s, where the node '%s' had files. Is the disk mounted? If the "
-        "disk is new, run knarr backup accept primary; the node then gets all files from the "
-        "leader",
+        "there is nothing at %.200s, where the node '%s' had files. " ADVICE
+        "Is the disk mounted? If the disk is new, run " CMD "knarr backup accept primary" CMD_END
+        "; the node then gets all files from the leader",
         conf->primary.place, conf->cluster.nodes[node].name);
 }
 

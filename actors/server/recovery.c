@@ -22,6 +22,7 @@
 #include "backends/s3/s3.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
@@ -372,8 +373,9 @@ check_overwrite(const struct offline_recovery *self, struct report *report)
         workspace_read_text(self->target.directory, RECOVERING, command, sizeof command) == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
-        "the primary has files. To set aside those that are newer than that time, add --overwrite. "
-        "To keep them and only get earlier files back, see knarr restore --help");
+        "the primary has files. To set aside those that are newer than that time, add "
+        "--overwrite. " ADVICE "To keep them and only get earlier files back, see " CMD
+        "knarr restore --help" CMD_END);
 }
 
 /* Find out whether the named backup is a bucket whose own versions reach back to the time. */

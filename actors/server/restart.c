@@ -11,6 +11,7 @@
 #include "actors/encryption/root_keys.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/primary.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/system/program.h"
 #include "conf/changes.h"
@@ -32,7 +33,9 @@ refuse_change(const struct conf_change *change, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "ov.conf has another change, which the server does not use yet: %.200s. First %s",
-        change->path, change->needs_restart ? "restart the server" : "run knarr config reload");
+        change->path,
+        change->needs_restart ? "restart the server" HOW_TO_RESTART
+                              : "run " CMD "knarr config reload" CMD_END);
 }
 
 static enum outcome
@@ -124,7 +127,7 @@ restart_check_unchanged(const struct server *s, struct report *report)
         outcome = report_set(report, REFUSED, CAUSE_BUSY, "another command is changing the server");
     else if (!next)
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "the server cannot use its ov.conf. See knarr config reload");
+            "the server cannot use its ov.conf. " ADVICE "See " CMD "knarr config reload" CMD_END);
     else
         outcome = changes.count > 0 ? refuse_change(changes.at, report) : check_program(report);
     conf_changes_free(&changes);

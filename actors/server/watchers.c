@@ -11,6 +11,7 @@
 
 #include "actors/server/server.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/program.h"
@@ -244,7 +245,8 @@ watchers_reap(struct server *s, pid_t ended, int status)
     close(child->reports);
     if (clock_ms() < child->restart_ms)
         report_set(&child->failure, RETRY, CAUSE_IO,
-            "its process stopped right after it started; see the server's log");
+            "its process stopped right after it started; " ADVICE
+            "see the server's log" HOW_TO_SEE_LOG);
 }
 
 const char *

@@ -12,6 +12,7 @@
 
 #include "actors/encryption/kit.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/system/log_budget.h"
 #include "conf/invitation.h"
@@ -29,7 +30,7 @@ exchange(const struct hub *self, const struct roster_key *invitation, struct byt
 
     if (outcome != DONE || !conf->cluster.name)
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
-            "the leader's ov.conf has a mistake; on the leader, run knarr doctor");
+            "the leader's ov.conf has a mistake; on the leader, run " CMD "knarr doctor" CMD_END);
     else if (disk->unlinkat(AT_FDCWD, invitation->file, 0) != 0 ||
         !disk_sync_parent(invitation->file))
         outcome = report_errno(report, errno, "the leader cannot change its directory %.200s",

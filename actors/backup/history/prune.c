@@ -5,6 +5,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/names/shell.h"
 
@@ -176,7 +177,8 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
     if (is_complete || prune->bytes > 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_BUSY,
-        "'%s' cannot free these versions now: pending changes may need them. See knarr status",
+        "'%s' cannot free these versions now: pending changes may need them. See " CMD
+        "knarr status" CMD_END,
         self->args.backend.name);
 }
 
@@ -230,7 +232,8 @@ prune_ask(struct backup *self, const struct message_access *m)
     }
     report_set(&report, REFUSED, CAUSE_BUSY, "'%s' %s", self->args.backend.name,
         self->prune.running ? "is busy with another prune"
-                            : "is paused or down, so nothing was removed. See knarr status");
+                            : "is paused or down, so nothing was removed. See " CMD
+                              "knarr status" CMD_END);
     answer(self, &(struct prune){ .ticket = m->ticket }, REFUSED, &report);
 }
 
@@ -330,13 +333,12 @@ prune_advise(const struct backup *self, struct report *report)
         return;
     }
     command = self->args.relay
-        ? memory_print(" at the worker: knarr-worker --config %s",
+        ? memory_print("knarr-worker --config %s",
               shell_word(self->args.config ? self->args.config : "FILE").text)
-        : memory_print(": knarr backup prune %s", self->args.backend.name);
+        : memory_print("knarr backup prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
-        "%.240s. To see how much its versions take, run%s --versions-before 1s. To free the "
-        "oldest, "
-        "choose an age, and add --yes",
-        full.text, command);
+        "%.240s. " ADVICE "To see how much its versions take, run%s: " CMD
+        "%s --versions-before 1s" CMD_END ". To free the oldest, choose an age, and add --yes",
+        full.text, self->args.relay ? " at the worker" : "", command);
     free(command);
 }

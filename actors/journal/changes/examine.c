@@ -19,6 +19,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/place/walk.h"
+#include "base/health/remedy.h"
 #include "base/mtime.h"
 
 #include <string.h>
@@ -146,7 +147,8 @@ refuse_damaged(struct journal *self, struct step *step, const char *how)
 {
     journal_repair_primary(self, step->path);
     return report_set(&step->report, REFUSED, CAUSE_DAMAGED,
-        "primary: %.400s is %s. Run knarr verify --repair, and try again", step->path, how);
+        "primary: %.400s is %s. Run " CMD "knarr verify --repair" CMD_END ", and try again",
+        step->path, how);
 }
 
 /*
@@ -177,8 +179,8 @@ examine_base(struct journal *self, struct step *step, const struct op *op)
         return refuse_damaged(self, step, "damaged");
     finding_note(self, 0, op->path, FINDING_CHANGED, step->entry.size);
     return report_set(&step->report, REFUSED, CAUSE_INVALID_OPERATION,
-        "Another program has changed the file on the primary. Write the whole file, or run `knarr "
-        "verify --adopt`: %.400s",
+        "Another program has changed the file on the primary. Write the whole file, or run `" CMD
+        "knarr verify --adopt" CMD_END "`: %.400s",
         op->path);
 }
 

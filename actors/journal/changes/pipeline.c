@@ -18,6 +18,7 @@
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 
 #include <assert.h>
 #include <string.h>
@@ -112,8 +113,8 @@ check_base(struct journal *self, const struct op *op, struct report *report)
     backup = (unsigned) __builtin_ctzll(op->targets);
     feed_suspect(self, backup, op->path); /* the backup reports the file as missing */
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "The file is missing on the primary, though no client removed it. Get it back with `knarr "
-        "verify --repair`, or write the whole file: %s",
+        "The file is missing on the primary, though no client removed it. Get it back with `" CMD
+        "knarr verify --repair" CMD_END "`, or write the whole file: %s",
         op->path);
 }
 

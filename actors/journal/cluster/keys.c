@@ -24,6 +24,7 @@
 #include "actors/journal/core/terms.h"
 #include "actors/journal/feed/leader.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 
 #include <sys/param.h>
 #include <utlist.h>
@@ -232,7 +233,7 @@ confirm(struct journal *self,
 
     if (!worker_keys_directory(self->conf))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "the running leader has no worker_curve_dir; run knarr config reload");
+            "the running leader has no worker_curve_dir; run " CMD "knarr config reload" CMD_END);
     if (node->keys.failure.text[0]) {
         *report = node->keys.failure;
         return REFUSED;
@@ -247,8 +248,8 @@ confirm(struct journal *self,
 
         if (!has_step(self, b, known))
             outcome = report_set(report, RETRY, CAUSE_QUORUM,
-                "the node '%s' has not confirmed the change, so a failover may undo it. See knarr "
-                "cluster status",
+                "the node '%s' has not confirmed the change, so a failover may undo it. See " CMD
+                "knarr cluster status" CMD_END,
                 name);
     }
     return outcome;

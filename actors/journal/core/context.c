@@ -3,6 +3,7 @@
 #include "backends/place/ownership.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 
 #define SEGMENT_LIMIT "segment_limit" /* a number in the catalog */
@@ -18,7 +19,8 @@ last_words(const struct journal *self, const struct report *report)
 
     if (report->cause == CAUSE_IO && conf_keeps_manifests(self->conf) && !self->conf->cluster.name)
         report_set(&words, RETRY, CAUSE_IO,
-            "%.300s. If the disk is lost, replace it and run: knarr recover. " PROMOTION_ADVICE,
+            "%.300s. " ADVICE "If the disk is lost, replace it and run: " CMD
+            "knarr recover" CMD_END ". " PROMOTION_ADVICE,
             report->text);
     return words;
 }

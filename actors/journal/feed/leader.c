@@ -5,6 +5,7 @@
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/feed/throttle.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -321,7 +322,7 @@ leader_refuse_alone(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_QUORUM,
         "a change must reach two nodes, but only the leader is up to date. Nothing was changed. "
-        "See knarr cluster status");
+        "See " CMD "knarr cluster status" CMD_END);
 }
 
 bool
@@ -357,8 +358,8 @@ leader_confirm(struct journal *self, uint64_t position, bool with_all_earlier,
 {
     if (!is_writable(self))
         return report_set(report, leader_is_alone(self) ? REFUSED : RETRY, CAUSE_QUORUM,
-            "no second node has confirmed the change, so a failover may undo it. See knarr cluster "
-            "status");
+            "no second node has confirmed the change, so a failover may undo it. See " CMD
+            "knarr cluster status" CMD_END);
     if (with_all_earlier && self->leader->stable < position)
         return RETRY;
     for (unsigned b = leader_first_standby(self); b < self->backup_count; b++) {

@@ -19,6 +19,7 @@
 #include "actors/backup/presence.h"
 #include "actors/journal/core/numbers.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/size.h"
@@ -308,21 +309,21 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
     report->text[0] = '\0';
     if (limits_is_paused_for_cluster(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "this server has left its cluster. If no other node will serve again: knarr backup "
-            "resume %s",
+            "this server has left its cluster. If no other node will serve again: " CMD
+            "knarr backup resume %s" CMD_END,
             self->backups[backup].name);
     else if (limits_awaits_end_of_alarm(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
             "the disk is back, but stays paused because a watched folder has lost files; to "
-            "continue now: knarr backup resume %s",
+            "continue now: " CMD "knarr backup resume %s" CMD_END,
             self->backups[backup].name);
     else if (ends_with_return(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "paused until the disk is unplugged and connected again; to continue now: knarr backup "
-            "resume %s",
+            "paused until the disk is unplugged and connected again; to continue now: " CMD
+            "knarr backup resume %s" CMD_END,
             self->backups[backup].name);
     else if (limits_is_paused(self, backup))
-        report_set(report, RETRY, CAUSE_NONE, "to continue: knarr backup resume %s",
+        report_set(report, RETRY, CAUSE_NONE, "to continue: " CMD "knarr backup resume %s" CMD_END,
             self->backups[backup].name);
     else if (rate > 0)
         report_set(report, DONE, CAUSE_NONE, "the rate is %s", rate_text(rate, text));

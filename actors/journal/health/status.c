@@ -10,6 +10,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/policy/rules.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <stdio.h>
@@ -152,8 +153,8 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
     const bool lacks =
         is_wrong || (row->seq >= feed_of(self, b)->record.older_seq && feed_lacks(self, b, row));
-    struct catalog_failed failed = { .reason = is_wrong
-            ? "the copy is missing or wrong; see knarr verify"
+    struct catalog_failed failed = { .reason = is_wrong ? "the copy is missing or wrong; see " CMD
+                                                          "knarr verify" CMD_END
             : lacks ? feed_of(self, b)->down.text
                     : "" };
     char uri[URI_BYTES_MAX + 1] = "";

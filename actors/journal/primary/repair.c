@@ -16,6 +16,7 @@
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -170,7 +171,7 @@ write_fetched(struct fetch *self)
         if (self->asked.offset < size ? bytes.length == 0
                                       : is_recorded && !content_hash_is(hash, self->wanted.hash))
             outcome = report_set(&step->report, REFUSED, CAUSE_DAMAGED,
-                "primary: %.200s is damaged. Run knarr verify --repair", step->path);
+                "primary: %.200s is damaged. Run " CMD "knarr verify --repair" CMD_END, step->path);
         else if (upload_write(&self->upload, bytes))
             outcome = fetch_next(self);
         else

@@ -37,6 +37,7 @@
 #include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "conf/policy.h"
@@ -185,7 +186,7 @@ send_answer(struct journal *self, uint64_t request)
     if (is_partial && work->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
-            "To find and repair them: knarr verify --repair",
+                       "To find and repair them: " CMD "knarr verify --repair" CMD_END,
             work->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,

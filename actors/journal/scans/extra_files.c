@@ -26,6 +26,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans_internal.h"
 #include "backends/place/aside.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <string.h>
@@ -202,7 +203,7 @@ refuse_closed(struct journal *self, unsigned backup, struct report *report)
 
     return report_set(report, RETRY, CAUSE_NETWORK,
         "'%s' is not open now, so nothing was removed: %s", self->backups[backup].name,
-        reason ? reason : "see knarr status");
+        reason ? reason : "see " CMD "knarr status" CMD_END);
 }
 
 /*

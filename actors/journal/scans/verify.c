@@ -12,6 +12,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
@@ -121,8 +122,8 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
     backlog = feed_backlog(self, place - 1);
     if (backlog->faults > 0 ||
         feed_of(self, place - 1)->record.cursor < self->scans->verifying.position)
-        report_set(unseen, RETRY, CAUSE_NONE, "%" PRIu64 " pending; see knarr status",
-            backlog->rows);
+        report_set(unseen, RETRY, CAUSE_NONE,
+            "%" PRIu64 " pending; see " CMD "knarr status" CMD_END, backlog->rows);
 }
 
 /* Return a time after which no version is plain: the end of the encryption, or the present. */
@@ -153,7 +154,7 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
         : memory_print("knarr backup prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
         "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
-        "encryption, run%s: %s --versions-before %s --yes",
+        "encryption, run%s: " CMD "%s --versions-before %s --yes" CMD_END,
         asked->plain_versions, asked->plain_versions == 1 ? " is" : "s are",
         has_worker ? " at the worker" : "", command, moment_print(plain_until_ns(self), time));
     free(command);

@@ -6,6 +6,7 @@
 #include "backends/shorthand.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/lease.h"
@@ -161,8 +162,8 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
     if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
     return report_other_server(self, marker.used_by, REFUSED,
-        conf && conf_keeps_manifests(conf) ? TAKE_OVER "knarr recover"
-                                           : TAKE_OVER "knarr backup accept primary",
+        conf && conf_keeps_manifests(conf) ? TAKE_OVER CMD "knarr recover" CMD_END
+                                           : TAKE_OVER CMD "knarr backup accept primary" CMD_END,
         report);
 }
 

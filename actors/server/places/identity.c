@@ -8,6 +8,7 @@
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/request.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
@@ -289,8 +290,10 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
             continue;
         files = describe_sole(&sole);
         report_set(report, REFUSED, CAUSE_CONFLICT,
-            "removing '%s' loses %s%s. To keep them, take it only out of the rules, and run: knarr "
-            "config apply --wait. If it is lost for good: knarr backup remove %s --lost --yes",
+            "removing '%s' loses %s%s. " ADVICE
+            "To keep them, take it only out of the rules, and run: " CMD
+            "knarr config apply --wait" CMD_END ". If it is lost for good: " CMD
+            "knarr backup remove %s --lost --yes" CMD_END,
             name, files,
             continuing & absent ? " (backups that are down or paused do not count)" : "", name);
         free(files);
@@ -356,8 +359,8 @@ refuse_while_unverified(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "the primary has not been verified and repaired since its promotion, so '%s' may have the "
-        "only good copy of a file. First run: knarr verify --repair. To remove the backup anyway: "
-        "knarr backup remove %s --force",
+        "only good copy of a file. " ADVICE "First run: " CMD "knarr verify --repair" CMD_END
+        ". To remove the backup anyway: " CMD "knarr backup remove %s --force" CMD_END,
         backup, backup);
 }
 
@@ -388,8 +391,9 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "removing the backup '%s' would leave %" PRIu64
-        " file%s with no backup, such as %s: the other backups exclude such files, or are away. "
-        "Let another backup get the files first, or run: knarr backup remove %s --force",
+        " file%s with no backup, such as %s: the other backups exclude such files, or are "
+        "away. " ADVICE "Let another backup get the files first, or run: " CMD
+        "knarr backup remove %s --force" CMD_END,
         files.backup, files.count, files.count == 1 ? "" : "s", path_excerpt(files.uri).text,
         files.backup);
 }
@@ -404,8 +408,8 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
         return DONE;
     files = describe_sole(&sole);
     report_set(report, REFUSED, CAUSE_CONFLICT,
-        "the previous disk or bucket of '%s' has the only copy of %s. Bring it back, or give them "
-        "up: knarr backup accept %s --yes",
+        "the previous disk or bucket of '%s' has the only copy of %s. " ADVICE
+        "Bring it back, or give them up: " CMD "knarr backup accept %s --yes" CMD_END,
         row->name, files, row->name);
     free(files);
     return REFUSED;
@@ -489,8 +493,8 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     }
     if (self->is_own_place && places->has_left_cluster && !self->is_forced)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
-            "this server has left a cluster, and the other nodes may need '%s'. If no other node "
-            "will serve again: knarr backup accept %s --yes",
+            "this server has left a cluster, and the other nodes may need '%s'. " ADVICE
+            "If no other node will serve again: " CMD "knarr backup accept %s --yes" CMD_END,
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     wanted.has_escaped = false; /* a promoted primary has a spelling of its own */

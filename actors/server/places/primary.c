@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/wal/wal.h"
@@ -632,8 +633,8 @@ check_acceptable(const struct startup *self, struct report *report)
     if (!is_ours || self->place.is_empty || !conf_keeps_manifests(conf))
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "%.200s has this server's own files, and only the backups can tell whether they are right. "
-        "If the server does not start, %srun: knarr recover",
+        "%.200s has this server's own files, and only the backups can tell whether they are "
+        "right. " ADVICE "If the server does not start, %srun: " CMD "knarr recover" CMD_END,
         conf->primary.place,
         conf->cluster.name ? "move them away and repeat this command, or " : "");
 }

@@ -3,6 +3,7 @@
 #include "actors/catalog/catalog.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -250,9 +251,10 @@ workspace_check_recovered(const char *directory, struct report *report)
         return DONE;
     if (view_begins(view_of(command), PROMOTING))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "a promotion was interrupted. To finish it: %.*s", (int) strcspn(command, "\n"),
-            command);
+            "a promotion was interrupted. " ADVICE "To finish it: " CMD "%.*s" CMD_END,
+            (int) strcspn(command, "\n"), command);
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "a recovery was interrupted, so the primary has only a part of its files. To go on: %s",
+        "a recovery was interrupted, so the primary has only a part of its files. " ADVICE
+        "To go on: " CMD "%s" CMD_END,
         command);
 }
