@@ -1,6 +1,7 @@
 #include "client/session_internal.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -61,8 +62,8 @@ session_lost(struct knarr *self, const char *how, struct report *report)
     self->was_closed = self->is_lost;
     session_close(self);
     return report_set(report, RETRY, CAUSE_NETWORK,
-        "%s %s; is the server running? If not, start the server. If it hangs or does not start: "
-        "knarr doctor",
+        "%s %s; " ADVICE "is the server running? If not, start the server" HOW_TO_START
+        ". If it hangs or does not start: " CMD "knarr doctor" CMD_END,
         self->endpoint, how);
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/system/mount.h"
 #include "base/system/rights.h"
@@ -378,8 +379,8 @@ find_usual(struct conf_reader *reader)
     }
     complain_line(reader, 0, NULL,
         "no configuration: neither --config nor $OPENVIKING_CONFIG_FILE names a file, and neither "
-        "%s nor %s exists. After losing a machine, see knarr recover --help. For a new server: "
-        "knarr init",
+        "%s nor %s exists. " ADVICE "After losing a machine, see " CMD
+        "knarr recover --help" CMD_END ". For a new server: " CMD "knarr init" CMD_END,
         usual_files[0], usual_files[1]);
     return NULL;
 }

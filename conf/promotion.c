@@ -1,6 +1,7 @@
 #include "conf/promotion.h"
 
 #include "base/bucket/lifecycle.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "conf/changes.h"
@@ -38,7 +39,8 @@ check_backup(const struct conf *conf, const struct conf_backend *backup, bool is
 
     if (backup_has_worker(backup))
         return REFUSE("a worker keeps '%s', so promote it on that machine: %sgive the worker's "
-                      "directory with --location; see knarr promote --help",
+                      "directory with --location; " ADVICE "see " CMD
+                      "knarr promote --help" CMD_END,
             name, is_planned ? "let it catch up with 'knarr wait', stop this server, and " : "");
     if (!backup->receives || backup->is_volatile)
         return UNSUITED("it keeps no lasting copy of the files");
@@ -57,8 +59,8 @@ refuse_setting(const struct conf_backend *backup, const char *problem, const cha
 {
     char *setting = memory_print("backup.%s.%s", backup->name, key);
 
-    REFUSE("'%s' %s. First run: knarr config unset %s", backup->name, problem,
-        shell_word(setting).text);
+    REFUSE("'%s' %s. " ADVICE "First run: " CMD "knarr config unset %s" CMD_END, backup->name,
+        problem, shell_word(setting).text);
     free(setting);
     return REFUSED;
 }
@@ -67,8 +69,9 @@ static enum outcome
 check_planned(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
     if (strcmp(conf->primary.kind, "memory") == 0)
-        return REFUSE("the primary is in memory. Let '%s' catch up with 'knarr wait', stop the "
-                      "server, and repeat this command",
+        return REFUSE("the primary is in memory. " ADVICE
+                      "Let '%s' catch up with 'knarr wait', stop the server" HOW_TO_STOP
+                      ", and repeat this command",
             backup->name);
     if (backup->excludes)
         return refuse_setting(backup, "excludes some files", "excludes", report);
@@ -85,12 +88,14 @@ check_quorum(const struct conf *conf, uint64_t leaving, struct report *report)
     const uint64_t left = (uint64_t) __builtin_popcountll(conf_receivers(conf) & ~leaving);
 
     if (conf->write_ack_count != UINT64_MAX && conf->write_ack_count > left)
-        return REFUSE("write_ack_count is more than the %" PRIu64 " backups that would remain. "
-                      "First run: knarr config unset " AGFS ".backups.write_ack_count",
+        return REFUSE("write_ack_count is more than the %" PRIu64
+                      " backups that would remain. " ADVICE "First run: " CMD
+                      "knarr config unset " AGFS ".backups.write_ack_count" CMD_END,
             left);
     if (conf->sync_type == SYNC_SYNC && !(conf_durable_receivers(conf) & ~leaving))
-        return REFUSE("no backup would remain, so sync mode would acknowledge writes without a "
-                      "copy. First run: knarr config set " AGFS ".backups.sync_type async");
+        return REFUSE(
+            "no backup would remain, so sync mode would acknowledge writes without a copy. " ADVICE
+            "First run: " CMD "knarr config set " AGFS ".backups.sync_type async" CMD_END);
     return DONE;
 }
 
@@ -101,13 +106,13 @@ conf_check_promotion(const struct conf *conf, const char *name, bool is_planned,
     const struct conf_backend *backup = conf_find_backup(conf, name);
 
     if (conf->cluster.name)
-        return REFUSE(
-            "each node of a cluster has its own primary. To change the leader: knarr "
-            "cluster switch. If all nodes are lost, remove the section cluster from %.200s",
+        return REFUSE("each node of a cluster has its own primary. " ADVICE
+                      "To change the leader: " CMD "knarr cluster switch" CMD_END
+                      ". If all nodes are lost, remove the section cluster from %.200s",
             conf->file);
     if (!backup)
-        return REFUSE(
-            "there is no backup '%.128s', and the primary is at %.200s. See knarr backup list",
+        return REFUSE("there is no backup '%.128s', and the primary is at %.200s. " ADVICE
+                      "See " CMD "knarr backup list" CMD_END,
             name, conf->primary.place);
     if (check_backup(conf, backup, is_planned, report) != DONE)
         return REFUSED;

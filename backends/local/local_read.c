@@ -6,6 +6,7 @@
 #include "backends/local/local_internal.h"
 
 #include "backends/request.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/mtime.h"
 #include "base/sums/sums.h"
@@ -128,8 +129,8 @@ report_mismatch(struct backend *self, int fd, const struct reading *reading, str
         LOG(WARN, "file_damaged", "place=%s path=%s", self->name, log_quote(reading->path));
     self->damaged_version = reading->entry.version;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged. Run knarr verify --repair. If no good copy exists, take the damaged "
-        "file from the %s's directory",
+        "%s: %s is damaged. " ADVICE "Run " CMD "knarr verify --repair" CMD_END
+        ". If no good copy exists, take the damaged file from the %s's directory",
         self->name, path_excerpt(reading->path).text, self->is_primary ? "primary" : "backup");
 }
 

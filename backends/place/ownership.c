@@ -1,5 +1,6 @@
 #include "backends/place/ownership.h"
 
+#include "base/health/remedy.h"
 #include "base/names/shell.h"
 
 #include <inttypes.h>
@@ -91,13 +92,14 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     const char *name = self->backup->name;
 
     if (self->backup->id[0] || self->backup->may_be_marked)
-        return UNUSABLE("backup '%s' is not found at %.200s. Is the disk mounted? For a new disk: "
-                        "knarr backup accept %s",
+        return UNUSABLE("backup '%s' is not found at %.200s. " ADVICE
+                        "Is the disk mounted? For a new disk: " CMD
+                        "knarr backup accept %s" CMD_END,
             name, self->where, name);
     if (has_others)
-        return UNUSABLE(
-            "there are files at %.200s that knarr did not write. Choose an empty directory, or run "
-            "knarr backup accept %s. They then stay, and backup '%s' is stored beside them",
+        return UNUSABLE("there are files at %.200s that knarr did not write. " ADVICE
+                        "Choose an empty directory, or run " CMD "knarr backup accept %s" CMD_END
+                        ". They then stay, and backup '%s' is stored beside them",
             self->where, name, name);
     return PLACE_NEW;
 }
@@ -128,26 +130,29 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
     case SAME_HISTORY:
         if (!self->backup->may_have_missing || !is_from_before_recovery(self))
             return if_same;
-        UNUSABLE("'%s' may have the files that the last recovery reported as missing. To get them, "
-                 "stop the server, run knarr recover, and start the server. To give them up: knarr "
-                 "backup accept %s",
+        UNUSABLE("'%s' may have the files that the last recovery reported as missing. " ADVICE
+                 "To get them, stop the server" HOW_TO_STOP ", run " CMD "knarr recover" CMD_END
+                 ", and start the server" HOW_TO_START ". To give them up: " CMD
+                 "knarr backup accept %s" CMD_END,
             name, name);
         return PLACE_AHEAD;
     case BACKUP_IS_AHEAD:
         if (since < found->seq) /* without the journal, the number is unknown */
             snprintf(ours, sizeof ours, "has them only up to %" PRIu64, since);
         UNUSABLE("'%s' has changes up to %" PRIu64
-                 " (%s), but this primary %s, so it was set back. To get them, stop the server, "
-                 "run knarr recover --from %s, and start the server. To give them up: knarr backup "
-                 "accept %s",
+                 " (%s), but this primary %s, so it was set back. " ADVICE
+                 "To get them, stop the server" HOW_TO_STOP ", run " CMD
+                 "knarr recover --from %s" CMD_END ", and start the server" HOW_TO_START
+                 ". To give them up: " CMD "knarr backup accept %s" CMD_END,
             name, found->seq, print_time(found->used_s, time), ours, name, name);
         return PLACE_AHEAD;
     case FORKED: break;
     }
-    return UNUSABLE(
-        "another server wrote to '%s' since %s. Stop it, then run knarr backup accept %s. If this "
-        "primary was set back instead, stop the server, run knarr recover --from %s, and start the "
-        "server",
+    return UNUSABLE("another server wrote to '%s' since %s. " ADVICE "Stop it, then run " CMD
+                    "knarr backup accept %s" CMD_END
+                    ". If this primary was set back instead, stop the server" HOW_TO_STOP
+                    ", run " CMD "knarr recover --from %s" CMD_END
+                    ", and start the server" HOW_TO_START,
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -155,10 +160,10 @@ enum outcome
 ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "this server takes no changes: a new server has taken over '%.64s'. Use that server. If "
-        "'%.64s' is still a backup there, you can return to this machine: stop both servers, and "
-        "run: knarr recover --from %.100s. To give up the new server's changes: knarr backup "
-        "accept %.100s",
+        "this server takes no changes: a new server has taken over '%.64s'. Use that "
+        "server. " ADVICE "If '%.64s' is still a backup there, you can return to this machine: "
+                          "stop both servers, and run: " CMD "knarr recover --from %.100s" CMD_END
+        ". To give up the new server's changes: " CMD "knarr backup accept %.100s" CMD_END,
         backup, backup, backup, backup);
 }
 
@@ -176,8 +181,8 @@ classify_marked(const struct candidate *self, struct report *report)
     if (strcmp(found->id, self->known->primary.id) == 0)
         return UNUSABLE("%.200s belongs to the primary", self->where);
     if (!found->name[0])
-        return UNUSABLE("%.200s is a primary, last used by the server at %.200s. If no server uses "
-                        "it any more: knarr backup accept %s",
+        return UNUSABLE("%.200s is a primary, last used by the server at %.200s. " ADVICE
+                        "If no server uses it any more: " CMD "knarr backup accept %s" CMD_END,
             self->where, found->used_by, backup->name);
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
@@ -189,9 +194,8 @@ classify_marked(const struct candidate *self, struct report *report)
         return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);
     /* Disks may take turns. Only the markers show that for sure, because a catalog may be new. */
     if (backup->id[0] && owner != backup)
-        return UNUSABLE(
-            "%.200s is a backup disk of this server, but not the expected disk. To use it "
-            "as '%s': knarr backup accept %s",
+        return UNUSABLE("%.200s is a backup disk of this server, but not the expected disk. " ADVICE
+                        "To use it as '%s': " CMD "knarr backup accept %s" CMD_END,
             self->where, backup->name, backup->name);
     return classify_history(self, PLACE_NEW, report);
 }
@@ -221,8 +225,8 @@ ownership_of_backup(const struct known_places *known, unsigned backup, const cha
     if (!place->marker.id[0])
         return classify_unmarked(&candidate, has_others, report);
     if (is_of_another_workspace(&candidate))
-        return UNUSABLE("%.200s belongs to the workspace at %s (last used %s). To take it over: "
-                        "knarr backup accept %s",
+        return UNUSABLE("%.200s belongs to the workspace at %s (last used %s). " ADVICE
+                        "To take it over: " CMD "knarr backup accept %s" CMD_END,
             where, place->marker.used_by[0] ? place->marker.used_by : "another server",
             print_time(place->marker.used_s, time), name);
     return classify_marked(&candidate, report);
@@ -278,26 +282,29 @@ ownership_decide_start(const struct known_primary *known, const char *where,
     enum start_action by_age;
 
     if (found->name[0])
-        return REFUSE_START("%.200s: these are the files of backup '%s', so ov.conf may be out of "
-                            "date. After a loss, give the primary an empty directory, and run: "
-                            "knarr recover",
+        return REFUSE_START(
+            "%.200s: these are the files of backup '%s', so ov.conf may be out of date. " ADVICE
+            "After a loss, give the primary an empty directory, and run: " CMD
+            "knarr recover" CMD_END,
             where, found->name);
     if (!known->is_known)
         return decide_for_new_workspace(known, place);
     if (!found->id[0] && place->is_empty)
-        return REFUSE_START("there is nothing at %.200s, where the primary's files were. Is the "
-                            "disk mounted? If they are lost: knarr recover",
+        return REFUSE_START("there is nothing at %.200s, where the primary's files were. " ADVICE
+                            "Is the disk mounted? If they are lost: " CMD "knarr recover" CMD_END,
             where);
     if (is_other_place)
-        return REFUSE_START("%.200s holds different files than before. Correct the path, or accept "
-                            "these files: knarr backup accept primary",
+        return REFUSE_START("%.200s holds different files than before. " ADVICE
+                            "Correct the path, or accept these files: " CMD
+                            "knarr backup accept primary" CMD_END,
             where);
     by_age = decide_by_age(known, place);
     if (by_age != START_REFUSE)
         return by_age;
     return REFUSE_START(
-        "the files at %.200s are older than the journal: was a snapshot restored? To get the newer "
-        "files from the backups: knarr recover. Without a backup: knarr backup accept primary",
+        "the files at %.200s are older than the journal: was a snapshot restored? " ADVICE
+        "To get the newer files from the backups: " CMD "knarr recover" CMD_END
+        ". Without a backup: " CMD "knarr backup accept primary" CMD_END,
         where);
 }
 
@@ -309,13 +316,15 @@ ownership_refuse_unrecorded(const struct known_primary *known, const char *where
 
     if (is_node)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "this node's catalog is %s. To get the files from the leader again, run: mv %s "
-            "%s.old && knarr backup accept primary. If no other node has its catalog, rebuild it "
-            "from the backups: knarr recover",
+            "this node's catalog is %s. " ADVICE "To get the files from the leader again, run: " CMD
+            "mv %s %s.old" CMD_END " && " CMD "knarr backup accept primary" CMD_END
+            ". If no other node has its catalog, rebuild it from the backups: " CMD
+            "knarr recover" CMD_END,
             state, shell_word(where).text, shell_word(where).text);
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. Rebuild "
-        "it from the backups, which also keeps the writes that they lack: knarr recover",
+        "the catalog of %.200s is %s, so knarr cannot tell good files from damaged ones. " ADVICE
+        "Rebuild it from the backups, which also keeps the writes that they lack: " CMD
+        "knarr recover" CMD_END,
         where, state);
 }
 
@@ -326,8 +335,8 @@ ownership_refuse_empty_start(const char *where, const char *backup, const struct
     char time[TIME_BYTES];
 
     return report_set(report, REFUSED, CAUSE_CONFIG,
-        "%.150s is new and empty, but backup '%s' has files of a workspace (last used %s). Is a "
-        "disk not mounted? To get the files back: knarr recover. To begin anew: knarr backup "
-        "accept primary",
+        "%.150s is new and empty, but backup '%s' has files of a workspace (last used %s). " ADVICE
+        "Is a disk not mounted? To get the files back: " CMD "knarr recover" CMD_END
+        ". To begin anew: " CMD "knarr backup accept primary" CMD_END,
         where, backup, print_time(marker->used_s, time));
 }

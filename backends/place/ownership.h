@@ -14,6 +14,7 @@
  */
 
 #include "backends/place/place.h"
+#include "base/health/remedy.h"
 #include "base/limits.h"
 
 /* The facts about all places. Each backup has its own copy. */
@@ -76,6 +77,6 @@ enum outcome ownership_refuse_empty_start(const char *where, const char *backup,
     const struct marker *, struct report *);
 
 /* Ends a message about a lost primary or catalog, if a backup could take over. */
-#define PROMOTION_ADVICE "To let a backup take over instead: knarr promote NAME"
+#define PROMOTION_ADVICE "To let a backup take over instead: " CMD "knarr promote NAME" CMD_END
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -41,7 +42,8 @@ static enum outcome
 refuse(const struct verification *self, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s is damaged: the bytes do not have the recorded hash. Run knarr verify --repair",
+        "%s is damaged: the bytes do not have the recorded hash. " ADVICE "Run " CMD
+        "knarr verify --repair" CMD_END,
         path_excerpt(self->owner ? self->owner : self->path).text);
 }
 

@@ -1,6 +1,7 @@
 #include "base/bucket/bucket.h"
 
 #include "base/bucket/credentials.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 
@@ -132,7 +133,8 @@ bucket_way_back(const struct bucket *bucket, const char *place)
     /* No option takes a session token, so temporary keys come from the variables of the AWS tools. */
     const char *key = bucket && !bucket->session_token ? bucket->access_key : NULL;
 
-    return memory_print("knarr recover --location %s%s%s%s%s --key -", shell_word(place).text,
-        bucket ? " --region " : "", bucket ? shell_word(bucket->region).text : "",
-        key ? " --access-key " : "", key ? shell_word(key).text : "");
+    return memory_print(CMD "knarr recover --location %s%s%s%s%s --key -" CMD_END,
+        shell_word(place).text, bucket ? " --region " : "",
+        bucket ? shell_word(bucket->region).text : "", key ? " --access-key " : "",
+        key ? shell_word(key).text : "");
 }

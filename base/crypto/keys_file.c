@@ -3,6 +3,7 @@
 #include "base/crypto/keys.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/system/rights.h"
@@ -361,7 +362,8 @@ keys_rotate(const char *file, struct report *report)
     /* ROOTS_MAX includes the new key */
     if (outcome == DONE && old_count >= ROOTS_MAX - 1)
         outcome = report_set(report, REFUSED, CAUSE_TOO_LARGE,
-            "%.200s has %d keys already: run `knarr key audit`, and remove it if none is needed",
+            "%.200s has %d keys already: run `" CMD "knarr key audit" CMD_END
+            "`, and remove it if none is needed",
             retired, old_count);
     if (outcome == DONE)
         outcome = write_file(retired, roots, 1 + old_count, true, report);

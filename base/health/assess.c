@@ -470,7 +470,7 @@ remedy_for_versions(const struct folder_facts *folder)
     if (folder->is_at_worker)
         return memory_print("set keep_days in the configuration of the worker for '%s'",
             folder->backup);
-    return memory_print("knarr config set backup.%s.keep_days 30", folder->backup);
+    return memory_print(CMD "knarr config set backup.%s.keep_days 30" CMD_END, folder->backup);
 }
 
 /* Under systemd, `folder add` gives a new machine the unit. NULL: the remedy of the code. */
@@ -479,8 +479,9 @@ remedy_for_silence(const struct folder_facts *folder)
 {
     if (!folder->is_external || !folder->is_packaged)
         return NULL;
-    return *folder->unit ? memory_print("systemctl restart %s", shell_word(folder->unit).text)
-                         : memory_print("knarr folder add %s", shell_word(folder->directory).text);
+    return *folder->unit
+        ? memory_print(CMD "systemctl restart %s" CMD_END, shell_word(folder->unit).text)
+        : memory_print(CMD "knarr folder add %s" CMD_END, shell_word(folder->directory).text);
 }
 
 /* Return what follows `start` and a slash in the text; or NULL. */

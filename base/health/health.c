@@ -155,7 +155,7 @@ health_redact(const struct health *self)
         else
             health_add(&copy,
                 &(struct health_item){ item->is_problem, item->code, "", item->code, "",
-                    "see knarr status" });
+                    "see " CMD "knarr status" CMD_END });
     }
     return copy;
 }

@@ -11,13 +11,14 @@
  * itself. codes.def has every code, with its meaning and its remedy.
  */
 
+#include "base/health/remedy.h"
 #include "base/view.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
 /* Ends the reason why a place with plain files is refused. The command looks for this text. */
-#define PLAIN_FILES_REMEDY "run knarr key encrypt"
+#define PLAIN_FILES_REMEDY "run " CMD "knarr key encrypt" CMD_END
 
 /* What `key rotate` and `key audit` say about the recovery kits of earlier root keys. */
 #define OLD_KIT_WARNING                                                                           \

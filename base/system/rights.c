@@ -1,5 +1,6 @@
 #include "base/system/rights.h"
 
+#include "base/health/remedy.h"
 #include "base/names/shell.h"
 #include "base/system/mount.h"
 #include "base/view.h"
@@ -244,7 +245,8 @@ by_group(struct advice *advice, const struct denial *denial, const char *user)
     if (will_be_member(user, gid))
         return print_line(advice, RIGHTS_ADVICE "%s, who joins the group %s at the next login: %s",
             user, group_name(gid).text, again);
-    return print_line(advice, RIGHTS_ADVICE "%s; run: sudo usermod -aG %s %s, and %s", user,
+    return print_line(advice,
+        RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo usermod -aG %s %s" CMD_END ", and %s", user,
         group_name(gid).text, user, again);
 }
 
@@ -257,8 +259,8 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
     if (geteuid() < FIRST_PERSON || owner >= FIRST_PERSON ||
         (owner == 0 && !S_ISREG(denial->stat.st_mode)))
         return false;
-    return print_line(advice, RIGHTS_ADVICE "%s; run this as the user %s: sudo -u %s ...", user,
-        user_name(owner).text, user_name(owner).text);
+    return print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run this as the user %s: sudo -u %s ...",
+        user, user_name(owner).text, user_name(owner).text);
 }
 
 static void
@@ -269,17 +271,20 @@ by_owner(struct advice *advice, const struct denial *denial, const char *user, s
     if (!quote(at, missing.length > 0 ? missing : view_of(denial->path)))
         return;
     if (denial->stat.st_uid == geteuid())
-        print_line(advice, RIGHTS_ADVICE "%s; run: chmod u+rwX %s", user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "chmod u+rwX %s" CMD_END, user,
+            at);
     else if (denial->is_above && !denial->is_inside)
-        print_line(advice, RIGHTS_ADVICE "%s; run: sudo chmod %s+x %s", user,
-            is_member(denial->stat.st_gid) ? "g" : "o", at);
+        print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chmod %s+x %s" CMD_END,
+            user, is_member(denial->stat.st_gid) ? "g" : "o", at);
     else if (!has_owners(denial))
         print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user, user);
     else if (missing.length > 0)
-        print_line(advice, RIGHTS_ADVICE "%s; run: sudo install -d -o %s %s", user, user, at);
+        print_line(advice,
+            RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo install -d -o %s %s" CMD_END, user, user,
+            at);
     else
-        print_line(advice, RIGHTS_ADVICE "%s; run: sudo chown %s%s: %s", user,
-            denial->is_inside ? "-R " : "", user, at);
+        print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
+            user, denial->is_inside ? "-R " : "", user, at);
 }
 
 struct advice
@@ -326,12 +331,13 @@ rights_advice_for_secret(const char *path, const struct stat *file)
     if (is_unchangeable(path))
         print_line(&advice, RIGHTS_AT_SOURCE);
     else if (is_shared_by_root)
-        print_line(&advice, "run: sudo chmod 640 %s", shell_word(path).text);
+        print_line(&advice, "run: " CMD "sudo chmod 640 %s" CMD_END, shell_word(path).text);
     else if (geteuid() == 0 || file->st_uid == geteuid())
-        print_line(&advice, "run: chmod 600 %s", shell_word(path).text);
+        print_line(&advice, "run: " CMD "chmod 600 %s" CMD_END, shell_word(path).text);
     else
-        print_line(&advice, "run: sudo chown %s %s && sudo chmod 600 %s", user_name(geteuid()).text,
-            shell_word(path).text, shell_word(path).text);
+        print_line(&advice,
+            "run: " CMD "sudo chown %s %s" CMD_END " && " CMD "sudo chmod 600 %s" CMD_END,
+            user_name(geteuid()).text, shell_word(path).text, shell_word(path).text);
     if (!*advice.text)
         print_line(&advice, "give it to the server's user, with the mode 600");
     return advice;

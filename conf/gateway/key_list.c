@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
@@ -25,8 +26,8 @@ key_list_parse(struct view text, struct report *report)
         return list;
     json_decref(list);
     report_set(report, REFUSED, CAUSE_DAMAGED,
-        "the list of keys is damaged; to begin a new list: knarr --account " GATEWAY_ACCOUNT
-        " rm keys");
+        "the list of keys is damaged; to begin a new list: " CMD "knarr --account " GATEWAY_ACCOUNT
+        " rm keys" CMD_END);
     return NULL;
 }
 

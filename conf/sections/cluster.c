@@ -1,4 +1,5 @@
 /* cluster - reads storage.agfs.knarr.cluster; see conf/cluster.h. */
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
@@ -129,8 +130,8 @@ check_places(struct conf_reader *self, const struct json_path *where)
     for (const struct conf_backend *b = conf->backups; b < conf->backups + conf->backup_count; b++)
         if (b->kind && strcmp(b->kind, "local") == 0)
             complain(self, where,
-                "only one node can reach the directory of the backup '%s'; use a bucket or a "
-                "worker, and run: knarr backup remove %s",
+                "only one node can reach the directory of the backup '%s'; " ADVICE
+                "use a bucket or a worker, and run: " CMD "knarr backup remove %s" CMD_END,
                 b->name, b->name);
 }
 

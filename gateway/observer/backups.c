@@ -141,7 +141,7 @@ folders_json(const struct folders *folders)
 static json_t *
 command_json(enum role role)
 {
-    char *command = remedy_adapt("knarr status", REMEDY_ONE_LINE);
+    char *command = remedy_adapt(CMD "knarr status" CMD_END, REMEDY_ONE_LINE);
     json_t *json =
         text_json(role == ROLE_ROOT || !strstr(command, " --config") ? command : "knarr status");
 

@@ -47,8 +47,9 @@ report_top(struct watcher *self, int error)
 
     errno = error;
     if (renamed)
-        copy_fail(&self->plan, "%s was renamed. To follow it: knarr folder add %s %s", self->top,
-            shell_word(renamed).text, shell_word(self->plan.uri).text);
+        copy_fail(&self->plan,
+            "%s was renamed. " ADVICE "To follow it: " CMD "knarr folder add %s %s" CMD_END,
+            self->top, shell_word(renamed).text, shell_word(self->plan.uri).text);
     else if (error == ELOOP || (real && strcmp(real, self->top) != 0))
         copy_fail(&self->plan,
             "%s leads through a symbolic link, and a watcher follows none "
@@ -531,7 +532,8 @@ ask_for_folder(struct watcher *self)
     knarr_result_clear(&result);
     folder = self->started.at;
     if (self->started.count != 1)
-        copy_fail(plan, "%s is not a watched folder; see knarr folder list", uri);
+        copy_fail(plan,
+            "%s is not a watched folder; " ADVICE "see " CMD "knarr folder list" CMD_END, uri);
     else if (directory && strcmp(folder->directory, directory) != 0)
         copy_fail(plan, "the server names %s instead of %s, so the watcher stops",
             folder->directory, directory);
