@@ -3,6 +3,7 @@
 #include "base/bucket/credentials.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/names/moment.h"
 #include "base/names/object.h"
@@ -156,9 +157,10 @@ set_up_http(struct conf **conf)
 static enum exit_code
 explain_s3(const struct conf *conf, const char *account)
 {
-    return call_failed("%s. Generate a secret with 'openssl rand -hex 20', and pass it%s to: knarr "
-                       "config set 's3_api.keys[]' '{\"access_key\": \"root-%s\", \"account\": "
-                       "\"%s\", \"buckets\": [\"*\"]}' 's3_api.keys[%zu].secret_key' -",
+    return call_failed(
+        "%s. Generate a secret with 'openssl rand -hex 20', and pass it%s to: " CMD
+        "knarr config set 's3_api.keys[]' '{\"access_key\": \"root-%s\", \"account\": \"%s\", "
+        "\"buckets\": [\"*\"]}' 's3_api.keys[%zu].secret_key' -" CMD_END,
         conf->s3.is_on ? "s3_api.keys has no key with these rights"
                        : "this command needs the S3 API, which is off",
         conf->cluster.name ? " on each node" : "", account, account, conf->s3.key_count);
@@ -230,12 +232,13 @@ add_for_http(struct access_command *self, const struct listed_key *key)
     char *text;
 
     if (!http->is_on)
-        return call_failed(
-            "HTTP is off; run: knarr config set knarr.http true. For an S3 key, give --bucket");
+        return call_failed("HTTP is off; run: " CMD "knarr config set knarr.http true" CMD_END
+                           ". For an S3 key, give --bucket");
     if (http->auth != AUTH_KEY)
-        return call_failed("HTTP does not ask for the keys of users. Generate a secret with "
-                           "'openssl rand -hex 20', and pass it%s to: knarr config set "
-                           "server.auth_mode api_key server.root_api_key -",
+        return call_failed(
+            "HTTP does not ask for the keys of users. Generate a secret with 'openssl rand -hex "
+            "20', and pass it%s to: " CMD
+            "knarr config set server.auth_mode api_key server.root_api_key -" CMD_END,
             self->conf->cluster.name ? " on each node" : "");
     if (secret_is_unset(http->root_key))
         return call_failed("server.root_api_key names a variable that is not set for this command");
@@ -372,12 +375,13 @@ static enum exit_code
 remove_key(struct access_command *self, json_t *list)
 {
     if (conf_s3_key_find(&self->conf->s3, view_of(self->name)))
-        return call_failed(
-            "'%s' is a key of s3_api.keys. Remove the key from %s; then run: knarr config reload",
+        return call_failed("'%s' is a key of s3_api.keys. Remove the key from %s; then run: " CMD
+                           "knarr config reload" CMD_END,
             self->name, self->conf->file);
     if (!json_is_object(json_object_get(list, self->name)))
-        return call_failed("'knarr access list' has no key '%s'. For a key that OpenViking has "
-                           "issued, run: knarr access revoke --user %s",
+        return call_failed(
+            "'knarr access list' has no key '%s'. For a key that OpenViking has issued, run: " CMD
+            "knarr access revoke --user %s" CMD_END,
             self->name, self->name);
     json_object_del(list, self->name);
     return EXIT_DONE;

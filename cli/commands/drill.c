@@ -4,6 +4,7 @@
  * A running server reads the backups for us, because it has them open. Otherwise we read them ourselves.
  */
 
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
 #include "cli/commands/recover/run.h"
@@ -54,7 +55,8 @@ end_drill(struct call *call, const struct recovered *recovered, struct knarr_res
     const enum exit_code code = call_end(result);
 
     if (needs_scan) {
-        call_notice("a scan follows, and repairs damaged manifests. Then see knarr status");
+        call_notice(
+            "a scan follows, and repairs damaged manifests. Then see " CMD "knarr status" CMD_END);
         verify_silently(call);
     }
     if (code != EXIT_DONE)

@@ -1,5 +1,6 @@
 /* init - writes a first configuration, runs doctor, and prints the next three commands. */
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/system/listener.h"
 #include "cli/commands/commands.h"
@@ -58,8 +59,9 @@ check_service(struct setup *self)
         ? DONE
         : refuse(self,
               "the service has the configuration " SERVICE_CONF
-              ". To use the service, join its group (sudo usermod -aG knarr $USER), and see knarr "
-              "backup --help. For a server of your own: knarr init --config " USER_CONF);
+              ". To use the service, join its group (sudo usermod -aG knarr $USER), and see " CMD
+              "knarr backup --help" CMD_END ". For a server of your own: " CMD
+              "knarr init --config " USER_CONF CMD_END);
 }
 
 /* Choose the file that all other commands will find. */
@@ -178,7 +180,7 @@ finish(const struct setup *self)
     printf("Wrote %s.\n", self->file);
     if (!doctor_run(self->file, false)) {
         printf("\nCorrect these problems or %s, and check again:\n\n", self->file);
-        text_advice(stdout, "    knarr doctor");
+        text_advice(stdout, "    " CMD "knarr doctor" CMD_END);
         return EXIT_FAILED;
     }
     if (!self->draft.disk && !self->draft.bucket)
@@ -188,9 +190,9 @@ finish(const struct setup *self)
            "gets all settings back from a backup.\n",
         self->draft.key_file);
     puts("\nNext, start the server, write a file, and look at the backups:\n");
-    text_advice(stdout, "    knarrd &");
-    text_advice(stdout, "    knarr write hello.txt --content hello --wait");
-    text_advice(stdout, "    knarr status");
+    text_advice(stdout, "    " CMD "knarrd" CMD_END " &");
+    text_advice(stdout, "    " CMD "knarr write hello.txt --content hello --wait" CMD_END);
+    text_advice(stdout, "    " CMD "knarr status" CMD_END);
     return EXIT_DONE;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/bucket/sigv4.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/names/host.h"
 #include "base/names/object.h"
 #include "base/names/shell.h"
@@ -193,11 +194,12 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
         return call_failed("%s is not an object that S3 clients can read", uri);
     if (!*self->bucket)
         return call_failed("%s is in no bucket. Make its directory a bucket, which every key for "
-                           "all buckets can use: knarr config set s3_api.buckets.shared-%zu %s",
+                           "all buckets can use: " CMD
+                           "knarr config set s3_api.buckets.shared-%zu %s" CMD_END,
             uri, self->conf->s3.bucket_count + 1, shell_word(directory).text);
     if (!self->key)
-        return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: "
-                           "knarr access add %s --bucket %s --read-only",
+        return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: " CMD
+                           "knarr access add %s --bucket %s --read-only" CMD_END,
             access_key ? " " : "", access_key ? access_key : "", self->account, uri,
             access_key ? shell_word(access_key).text : "links", self->bucket);
     url = conf_s3_url(&self->conf->s3);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/commands.h"
@@ -114,7 +115,7 @@ is_in_tree(const struct verify *self, const struct knarr_finding *finding)
 static void
 offer_removal(struct verify *self, const char *uri)
 {
-    char *command = memory_print("knarr rm %s", shell_word(uri).text);
+    char *command = memory_print(CMD "knarr rm %s" CMD_END, shell_word(uri).text);
 
     bytes_add(&self->removals, (struct view){ command, strlen(command) + 1 });
     free(command);
@@ -339,7 +340,8 @@ check_exists(const struct verify *self, const char *uri)
         return EXIT_DONE;
     if (knarr_stat(self->call->knarr, uri, call_copy_entry, &entry, &result) == KNARR_REFUSED &&
         repairs)
-        call_notice("to bring back a file that was deleted, see knarr restore --help");
+        call_notice(
+            "to bring back a file that was deleted, see " CMD "knarr restore --help" CMD_END);
     return call_end(&result);
 }
 

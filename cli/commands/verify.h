@@ -8,6 +8,7 @@
  * print.
  */
 #include "base/bytes.h"
+#include "base/health/remedy.h"
 #include "cli/line/call.h"
 #include "transport/verify.h"
 
@@ -24,8 +25,9 @@ void verify_silently(struct call *);
 bool verify_and_repair(struct call *, const char *backup);
 
 /* Takes `old_history` of a VERIFIED, and the ending of "file". */
-#define OLD_HISTORY_ADVICE                                                                   \
-    "its history from the time as a backup has %" PRIu64 " file%s without the current key, " \
-    "and knarr does not convert them. To give that history up: knarr backup prune primary --yes"
+#define OLD_HISTORY_ADVICE                                                                    \
+    "its history from the time as a backup has %" PRIu64                                      \
+    " file%s without the current key, and knarr does not convert them. To give that history " \
+    "up: " CMD "knarr backup prune primary --yes" CMD_END
 
 #endif

@@ -1,5 +1,6 @@
 #include "cli/line/several.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "cli/line/options.h"
@@ -86,7 +87,7 @@ several_lacks_bucket(struct call *call, const char *uri)
 enum exit_code
 several_refuse_bucket(const char *uri)
 {
-    return call_failed("there is no bucket %.*s. To create it: knarr mkdir %.*s",
+    return call_failed("there is no bucket %.*s. To create it: " CMD "knarr mkdir %.*s" CMD_END,
         VIEW(bucket_of(uri)), VIEW(bucket_of(uri)));
 }
 

@@ -1,6 +1,7 @@
 #include "cli/line/watched_path.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/line/arguments.h"
 #include "cli/line/options.h"
@@ -222,7 +223,7 @@ watched_path_uri(struct call *call, const char *word)
     if (!is_only_local(word))
         return uri;
     call_failed("%s is not in a watched folder. Name a file by its URI, such as "
-                "viking://resources/a.txt, or see knarr folder list",
+                "viking://resources/a.txt, or see " CMD "knarr folder list" CMD_END,
         word);
     free(uri);
     return NULL;

@@ -1,5 +1,6 @@
 #include "cli/output/status.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/output/folders.h"
 #include "cli/output/health.h"
@@ -48,9 +49,9 @@ print_versions(const struct knarr_backup_status *status)
     if (status->set_keep_days < status->keep_days)
         text_advice(stdout,
             "    keep_days was lowered, but versions are still kept for the longer time. To "
-            "shorten it%s%s%s --versions-before %" PRIu64 "d --yes",
-            is_worker ? ", run at the worker: sudo knarr-worker --config /etc/knarr/"
-                      : ": knarr backup prune ",
+            "shorten it%s: " CMD "%s%s%s --versions-before %" PRIu64 "d --yes" CMD_END,
+            is_worker ? ", run at the worker" : "",
+            is_worker ? "sudo knarr-worker --config /etc/knarr/" : "knarr backup prune ",
             status->backup, is_worker ? ".conf" : "", status->set_keep_days);
 }
 

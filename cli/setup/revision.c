@@ -1,6 +1,7 @@
 #include "cli/setup/revision.h"
 
 #include "base/bytes.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
@@ -152,8 +153,9 @@ on_reload_item(void *context, const struct knarr_reload_item *item)
 
     self->has_changed_setting |= strcmp(item->what, "changed") == 0;
     if (strcmp(item->what, "restart") == 0)
-        self->code =
-            call_failed("%s needs a restart: stop the server, and repeat the command", item->path);
+        self->code = call_failed("%s needs a restart: stop the server" HOW_TO_STOP
+                                 ", and repeat the command",
+            item->path);
     else if (strcmp(item->what, "problem") == 0)
         self->code = call_failed("%s", item->text);
     else if (*item->text)
@@ -209,8 +211,8 @@ advise_other_nodes(const struct conf_cluster *cluster)
         bytes_add_text(&names, node > 0 ? ", " : "");
         bytes_add_text(&names, cluster->nodes[node].name);
     }
-    call_notice("each node has its own ov.conf: run this command once on each of the nodes %s. "
-                "To find a node with other backups, rules or keys: knarr status",
+    call_notice("each node has its own ov.conf: run this command once on each of the nodes %s. To "
+                "find a node with other backups, rules or keys: " CMD "knarr status" CMD_END,
         bytes_text(&names));
     bytes_free(&names);
 }
@@ -229,7 +231,8 @@ revision_apply(struct revision *self)
     if (self->conf->cluster.name)
         advise_other_nodes(&self->conf->cluster);
     if (conf_exposes_secrets(self->conf))
-        call_notice("warning: every user can read the secrets in %s; run: chmod o-r %s",
+        call_notice("warning: every user can read the secrets in %s; run: " CMD
+                    "chmod o-r %s" CMD_END,
             self->conf->file, shell_word(self->conf->file).text);
     return true;
 }

@@ -1,5 +1,6 @@
 /* add - adds a backup to ov.conf: in a directory, in a bucket, or at a worker. */
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/backup/workers.h"
@@ -216,7 +217,7 @@ suggest_without_kind(const struct call *call)
     const char *kind = call->arguments[0], *location = call->arguments[2];
     const bool lacks_scheme = strcmp(kind, "s3") == 0 && !view_begins(view_of(location), URI_S3);
 
-    return call_usage(call, "leave out '%s': knarr backup add %s %s%s", kind,
+    return call_usage(call, "leave out '%s': " CMD "knarr backup add %s %s%s" CMD_END, kind,
         shell_word(call->arguments[1]).text, lacks_scheme ? URI_S3 : "",
         location ? shell_word(location).text : "--worker");
 }

@@ -4,6 +4,7 @@
  */
 #include "cli/commands/backup/workers.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/line/options.h"
 #include "conf/roster.h"
@@ -73,8 +74,8 @@ workers_conf(void)
             conf->worker_curve_dir);
         conf_free(&conf);
     } else if (conf && workers_check_own_keys(conf, &report) != DONE) {
-        call_failed(
-            "nothing was changed: %s. Run this command on the leader; see knarr cluster status",
+        call_failed("nothing was changed: %s. Run this command on the leader; see " CMD
+                    "knarr cluster status" CMD_END,
             report.text);
         conf_free(&conf);
     }

@@ -6,6 +6,7 @@
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"
 #include "actors/server/promotion.h"
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -65,7 +66,7 @@ accept_in_workspace(struct conf *conf, const struct call *call, struct report *r
     workers_close(&workers);
     workspace_close(&workspace);
     if (outcome == DONE)
-        text_advice(stdout, "Accepted '%s'. Now start the server", name);
+        text_advice(stdout, "Accepted '%s'. Now start the server" HOW_TO_START, name);
     return outcome;
 }
 
@@ -90,7 +91,9 @@ run_backup_accept(struct call *call)
         return call->status;
     if (accept_at_server(call->knarr, name, &result) == KNARR_DONE)
         text_advice(stdout,
-            "Accepted '%s'. The backup now gets the files that it lacks; see knarr status", name);
+            "Accepted '%s'. The backup now gets the files that it lacks; see " CMD
+            "knarr status" CMD_END,
+            name);
     return call_end(&result);
 }
 

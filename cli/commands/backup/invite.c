@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/host.h"
 #include "cli/commands/commands.h"
@@ -73,10 +74,12 @@ is_prepared(const struct conf *conf, const char *name)
     if (kind && listens)
         return true;
     if (!kind)
-        call_failed("there is no backup '%s'; run: knarr backup add %s --worker", name, name);
+        call_failed("there is no backup '%s'; run: " CMD "knarr backup add %s --worker" CMD_END,
+            name, name);
     else
-        call_failed("workers need a port and keys; run: knarr config set knarr.worker_endpoint "
-                    "'tcp://*:1935' knarr.worker_curve_dir %s",
+        call_failed("workers need a port and keys; run: " CMD
+                    "knarr config set knarr.worker_endpoint 'tcp://*:1935' knarr.worker_curve_dir "
+                    "%s" CMD_END,
             strncmp(conf->file, "/etc/", 5) == 0 ? "/etc/knarr/workers" : "~/.openviking/workers");
     return false;
 }

@@ -1,5 +1,6 @@
 /* list - prints the backups of ov.conf. It needs no server. */
 
+#include "base/health/remedy.h"
 #include "cli/commands/backup/workers.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
@@ -51,7 +52,8 @@ run_backup_list(struct call *call)
     if (options.json)
         json_open(&json, NULL, '[');
     else if (conf->backup_count == 0)
-        text_advice(stdout, "There is no backup. To add a backup: knarr backup add NAME DIRECTORY");
+        text_advice(stdout,
+            "There is no backup. To add a backup: " CMD "knarr backup add NAME DIRECTORY" CMD_END);
     else
         puts("BACKUP       BACKEND  KEEP DAYS  ENCRYPTED  LOCATION");
     for (size_t b = 0; b < conf->backup_count; b++)

@@ -5,6 +5,7 @@
  */
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/line/call.h"
 #include "cli/line/options.h"
@@ -90,37 +91,41 @@ print_sum(const struct extras *self, const char *name)
     if (self->set_aside > 0)
         text_advice(stdout,
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
-            "removed by a client, or left out. To remove them: knarr backup prune %s --yes",
+                       "removed by a client, or left out. To remove them: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             self->set_aside, name);
     if (self->unknown > 0)
         text_advice(stdout,
-            "%" PRIu64
-            " unknown: the primary never had them. To remove them: knarr backup prune %s --yes",
+            "%" PRIu64 " unknown: the primary never had them. To remove them: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             self->unknown, name);
     if (self->special > 0)
         text_advice(stdout,
-            "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. "
-            "Move away any that you need, and remove the rest: knarr backup prune %s --yes",
+            "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. Move "
+                       "away any that you need, and remove the rest: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             self->special, name);
     if (self->lost > 0)
         text_advice(stdout,
-            "%" PRIu64 " missing on the primary, although no client removed them. See knarr status",
+            "%" PRIu64 " missing on the primary, although no client removed them. See " CMD
+            "knarr status" CMD_END,
             self->lost);
     if (self->versions > 0)
         text_advice(stdout,
-            "%" PRIu64
-            " damaged among the kept versions. To give them up: knarr backup prune %s --yes",
+            "%" PRIu64 " damaged among the kept versions. To give them up: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             self->versions, name);
     if (self->history_bytes > 0)
         text_advice(stdout,
             "%s of history: the manifest and versions from the primary's time as a backup. Nothing "
-            "reads them. To remove them: knarr backup prune %s --yes",
+            "reads them. To remove them: " CMD "knarr backup prune %s --yes" CMD_END,
             size_text(self->history_bytes, size), name);
     if (self->versions + self->unknown + self->lost + self->set_aside + self->special +
             self->history_bytes ==
         0)
         printf("There is nothing to prune on '%s'.\n", name);
-    text_advice(stdout, "This list is from the last scan. For a new scan: knarr verify");
+    text_advice(stdout,
+        "This list is from the last scan. For a new scan: " CMD "knarr verify" CMD_END);
 }
 
 /* Measure or remove the former history of the primary. False: the failure is printed. */

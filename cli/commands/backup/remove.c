@@ -1,5 +1,6 @@
 /* remove - takes a backup out of ov.conf, and leaves its files where they are. */
 
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -40,10 +41,10 @@ remove_item(struct revision *revision, const struct conf_backend *backup)
     for (size_t rule = 0; rule < revision->conf->redirect_count && revision->code == EXIT_DONE;
          rule++)
         if (revision->conf->redirect_targets[rule].set >> b & 1)
-            revision->code =
-                call_failed("a rule redirects files to '%s'. First give the rule another target, "
-                            "or remove the rule: knarr config unset 'storage.agfs.redirects[%zu]'",
-                    backup->name, rule);
+            revision->code = call_failed("a rule redirects files to '%s'. First give the rule "
+                                         "another target, or remove the rule: " CMD
+                                         "knarr config unset 'storage.agfs.redirects[%zu]'" CMD_END,
+                backup->name, rule);
     snprintf(key, sizeof key, KEY_BACKUPS "[%zu]", b);
     revision_edit(revision, key, NULL);
 }

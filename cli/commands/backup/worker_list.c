@@ -6,6 +6,7 @@
 #include "cli/commands/backup/workers.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/line/options.h"
 #include "cli/output/json.h"
@@ -181,7 +182,7 @@ workers_list(const char *backup)
             json_close(&self.json, ']');
             json_end(&self.json);
         } else if (self.count == 0) {
-            call_notice("no workers; to add a worker: knarr backup invite NAME");
+            call_notice("no workers; to add a worker: " CMD "knarr backup invite NAME" CMD_END);
         }
     }
     zsock_destroy(&self.hub);

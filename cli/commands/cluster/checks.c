@@ -3,6 +3,7 @@
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/system/listener.h"
@@ -116,5 +117,5 @@ nodes_advise_start(const struct conf *conf)
     if (install_is_service(conf->file) && !service_is_packaged(conf->file))
         text_line(stderr, "Start the server: runuser -u knarr -- knarrd --config " SERVICE_CONF);
     else
-        text_advice(stderr, "Start the server");
+        text_advice(stderr, "Start the server" HOW_TO_START);
 }

@@ -1,5 +1,6 @@
 /* cluster - the arguments and options of the commands for a cluster. */
 
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "cli/commands/cluster/leader.h"
 #include "cli/commands/cluster/nodes.h"
@@ -38,8 +39,8 @@ run_cluster_init(struct call *call)
 
     if (!given.etcd || call->count == 0)
         return call_usage(call,
-            "name the nodes and etcd, as in: knarr cluster init a b c --etcd "
-            "http://a:2379,http://b:2379,http://c:2379");
+            "name the nodes and etcd, as in: " CMD
+            "knarr cluster init a b c --etcd http://a:2379,http://b:2379,http://c:2379" CMD_END);
     if (!given.etcd_cert != !given.etcd_key)
         return call_usage(call, "--etcd-cert and --etcd-key need each other");
     if ((given.etcd_ca || given.etcd_cert) && strstr(given.etcd, "http://"))

@@ -13,6 +13,7 @@
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -81,9 +82,8 @@ take_old_text(struct first_node *self)
     if (outcome != DONE)
         return REFUSE("correct %.200s first", self->file);
     if (self->old->cluster.name)
-        return REFUSE(
-            "this machine is a node of the cluster '%s' already. For another machine, run "
-            "on the leader: knarr cluster invite NODE",
+        return REFUSE("this machine is a node of the cluster '%s' already. For another machine, "
+                      "run on the leader: " CMD "knarr cluster invite NODE" CMD_END,
             self->old->cluster.name);
     if (self->options->directory || self->options->port >= 0)
         return REFUSE("%.200s keeps its directory and its port. Leave out --dir and --port",
@@ -218,9 +218,8 @@ check_etcd(struct first_node *self)
     for (unsigned node = 0; node < self->cluster.count; node++)
         is_taken |= self->cluster.nodes[node].is_running;
     return is_taken
-        ? REFUSE("etcd has a cluster '%s' already. For a new cluster, choose another "
-                 "--name. To join that cluster, run on its leader: knarr cluster invite "
-                 "NODE",
+        ? REFUSE("etcd has a cluster '%s' already. For a new cluster, choose another --name. To "
+                 "join that cluster, run on its leader: " CMD "knarr cluster invite NODE" CMD_END,
               given.name)
         : DONE;
 }
@@ -350,7 +349,7 @@ request_restart(struct first_node *self)
         operate_reload(knarr, RELOAD_RESTARTS, on_reload_item, self, &result);
     }
     if (result.outcome != KNARR_DONE)
-        REFUSE("%s. Or stop the server, and repeat the command", result.reason);
+        REFUSE("%s. Or stop the server" HOW_TO_STOP ", and repeat the command", result.reason);
     knarr_result_clear(&result);
     knarr_close(&knarr);
     zcert_destroy(&key);
@@ -378,11 +377,11 @@ await_lead(struct first_node *self)
     }
     etcd_free(&etcd);
     if (has_ended)
-        return REFUSE("the server does not start as a node; see the server's log");
+        return REFUSE("the server does not start as a node; see the server's log" HOW_TO_SEE_LOG);
     if (cluster_is_set_back(&self->cluster))
         report_set(self->report, RETRY, CAUSE_NOT_LEADER,
             "this server was a node of another cluster, and serves nothing now. To go on with its "
-            "files: knarr cluster switch %s --accept-loss",
+            "files: " CMD "knarr cluster switch %s --accept-loss" CMD_END,
             self->conf->cluster.nodes[self->own].name);
     return leads ? DONE : RETRY;
 }
@@ -410,15 +409,16 @@ restart(struct first_node *self)
     if (!service_is_packaged(self->file))
         outcome = request_restart(self);
     else if (!install_control_service(self->file, "restart"))
-        outcome = REFUSE("the service does not start as a node; see journalctl -u knarr");
+        outcome =
+            REFUSE("the service does not start as a node; see " CMD "journalctl -u knarr" CMD_END);
     if (outcome == DONE)
         outcome = await_lead(self);
     if (outcome == REFUSED && self->old)
         undo(self);
     if (outcome == RETRY)
         text_advice(stderr,
-            "The server runs, but does not lead yet. When it leads, run for each other node: knarr "
-            "cluster invite NODE");
+            "The server runs, but does not lead yet. When it leads, run for each other node: " CMD
+            "knarr cluster invite NODE" CMD_END);
     if (outcome == DONE)
         text_line(stderr, "This machine is the node '%s', and leads.",
             self->conf->cluster.nodes[self->own].name);

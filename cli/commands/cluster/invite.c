@@ -7,6 +7,7 @@
 #include "actors/cluster/cluster.h"
 #include "actors/runtime/curve.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/output/text.h"
@@ -93,7 +94,8 @@ invite_command(const struct conf *conf, const char *name, struct report *report)
     unsigned own;
 
     if (!conf->cluster.name)
-        return REFUSE("%.200s is for a single server; see knarr cluster init --help", conf->file);
+        return REFUSE("%.200s is for a single server; see " CMD "knarr cluster init --help" CMD_END,
+            conf->file);
     if (places_has_other_owner(conf->workspace))
         return REFUSE("%.200s belongs to the server's user. Run the command with sudo",
             conf->workspace);
@@ -105,8 +107,8 @@ invite_command(const struct conf *conf, const char *name, struct report *report)
         nodes_check_etcd(&conf->cluster, false, &cluster, report) != DONE)
         return REFUSED;
     if (cluster.leader == NO_NODE)
-        return REFUSE(
-            "only a leader can invite, and the cluster has no leader. See knarr cluster status");
+        return REFUSE("only a leader can invite, and the cluster has no leader. See " CMD
+                      "knarr cluster status" CMD_END);
     if (cluster.leader != own)
         return REFUSE("run this command on the leader, '%s'",
             conf->cluster.nodes[cluster.leader].name);

@@ -3,6 +3,7 @@
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "cli/output/text.h"
 #include "cli/setup/safeguards.h"
 
@@ -182,7 +183,7 @@ name_successor(struct run *self, struct report *report)
     const char *fault = self->cluster.nodes[self->node].fault;
 
     if (!cluster_is_complete(&self->cluster, self->node) || *fault)
-        return REFUSE("'%s' cannot lead now: %s. See knarr cluster status",
+        return REFUSE("'%s' cannot lead now: %s. See " CMD "knarr cluster status" CMD_END,
             self->conf->nodes[self->node].name,
             *fault ? fault : "the node is missing or incomplete");
     self->cluster.record.successor = self->node;
@@ -244,8 +245,9 @@ check_promotion(const struct run *self, struct report *report)
     if (action == PROMOTION_NOT_RUNNING)
         return REFUSE("'%s' is not running; start it first", name);
     if (action == PROMOTION_EMPTY)
-        return REFUSE("'%s' is empty. Choose a node with files, or stop the node and run there: "
-                      "knarr recover",
+        return REFUSE(
+            "'%s' is empty. Choose a node with files, or stop the node and run there: " CMD
+            "knarr recover" CMD_END,
             name);
     if (action == PROMOTION_ALLOWED)
         return DONE;
@@ -292,15 +294,15 @@ impose_leader(struct run *self, struct report *report)
             (self->node == NO_NODE || cluster->nodes[node].served_alone))
             self->node = node;
     if (self->node == NO_NODE)
-        return REFUSE("no node is known to have every change. Start all nodes, or name a node: "
-                      "knarr cluster switch NODE");
+        return REFUSE("no node is known to have every change. Start all nodes, or name a node: " CMD
+                      "knarr cluster switch NODE" CMD_END);
     if (check_promotion(self, report) != DONE)
         return REFUSED;
     if (!loses_nothing(cluster, self->node))
         text_advice(stderr,
             "Changes since this node was last up to date may be lost. Other nodes and backups set "
-            "such files aside. A worker that was revoked since then has access again: see knarr "
-            "backup list --workers");
+            "such files aside. A worker that was revoked since then has access again: see " CMD
+            "knarr backup list --workers" CMD_END);
     cluster->record.version = newest_version(cluster);
     cluster_keep_only(cluster, self->node);
     cluster->record.successor = self->node;
@@ -321,10 +323,12 @@ change_leader(struct run *self, struct report *report)
     if (cluster->leader_lease == 0 || is_ahead(cluster, self->node))
         return impose_leader(self, report);
     if (!self->is_named && ahead == NO_NODE)
-        return REFUSE("the cluster has a leader. For another leader: knarr cluster switch NODE");
+        return REFUSE("the cluster has a leader. For another leader: " CMD
+                      "knarr cluster switch NODE" CMD_END);
     if (!self->is_named)
-        return REFUSE("name the leader or the node that is ahead. To keep the changes of that "
-                      "node: knarr cluster switch %s --accept-loss",
+        return REFUSE(
+            "name the leader or the node that is ahead. To keep the changes of that node: " CMD
+            "knarr cluster switch %s --accept-loss" CMD_END,
             self->conf->nodes[ahead].name);
     if (is_leading(self) && !cluster_is_complete(cluster, self->node))
         return REFUSE(
@@ -354,7 +358,8 @@ await_leader(struct run *self, struct report *report)
         if (self->accepts_loss && find_ahead(now) != NO_NODE)
             continue;
         if (now->record.term > before.term + 1 && now->leader != NO_NODE && !is_leading(self))
-            return REFUSE("'%s' could not lead, and '%s' leads now. See knarr status",
+            return REFUSE("'%s' could not lead, and '%s' leads now. See " CMD
+                          "knarr status" CMD_END,
                 self->conf->nodes[self->node].name, self->conf->nodes[now->leader].name);
         for (unsigned node = 0; node < now->count && is_leading(self); node++)
             if (!self->hands_over || now->record.term == before.term ||

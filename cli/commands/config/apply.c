@@ -1,5 +1,6 @@
 /* apply - moves existing files to where the redirects and excludes now put them. */
 
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/json.h"
@@ -18,7 +19,8 @@ print_applied(const struct knarr_result *result)
     if (!options.json) {
         if (result->is_busy) /* the first answer comes before the server has checked any file */
             text_advice(stdout,
-                "files and copies are moved in the background; to wait: knarr config apply --wait");
+                "files and copies are moved in the background; to wait: " CMD
+                "knarr config apply --wait" CMD_END);
         else
             printf("%" PRIu64 " files and copies were moved to follow the rules\n", result->count);
         return;

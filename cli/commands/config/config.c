@@ -2,6 +2,7 @@
 
 #include "cli/commands/config/config.h"
 #include "base/health/assess.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
@@ -23,7 +24,8 @@ config_is_rule(const char *key)
 void
 config_advise_apply(void)
 {
-    call_notice("existing files stay where they are until you run: knarr config apply --wait");
+    call_notice("existing files stay where they are until you run: " CMD
+                "knarr config apply --wait" CMD_END);
 }
 
 /* Print the verdict's note `same_disk` as a warning.  Needs no running server. */

@@ -3,6 +3,7 @@
 #include "actors/server/keyring.h"
 #include "actors/server/places/child.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/system/mount.h"
@@ -71,7 +72,7 @@ check_secrets(const struct conf *conf, const char *label, struct checks *checks)
 {
     char *remedy = mount_is_read_only(conf->file)
         ? memory_print(RIGHTS_AT_SOURCE)
-        : memory_print("chmod o-r %s", shell_word(conf->file).text);
+        : memory_print(CMD "chmod o-r %s" CMD_END, shell_word(conf->file).text);
 
     if (conf_exposes_secrets(conf))
         checks_warn(checks, label, remedy, "every user can read %s, with the secrets in %s",
@@ -106,11 +107,10 @@ check_read_rule(const struct conf *conf, const struct conf_backend *backup, stru
         return;
     label = memory_print("Backup %s reads", backup->name);
     setting = memory_print("backup.%s.operations", backup->name);
-    remedy =
-        memory_print("for faster reads, put the rule on a disk or a memory cache at the server. "
-                     "To remove this one%s: knarr config unset %s",
-            backup->receives ? "" : ", and let the backup receive writes instead",
-            shell_word(setting).text);
+    remedy = memory_print("for faster reads, put the rule on a disk or a memory cache at the "
+                          "server. To remove this one%s: " CMD "knarr config unset %s" CMD_END,
+        backup->receives ? "" : ", and let the backup receive writes instead",
+        shell_word(setting).text);
     checks_warn(checks, label, remedy,
         "the read rule sends each read over the link to the worker, even for a client in its "
         "region, because only the server answers clients");
@@ -197,7 +197,7 @@ check_key(struct conf *conf, struct checks *checks)
 static void
 check_as_client(const struct conf *conf, struct checks *checks)
 {
-    checks_warn(checks, "Workspace", "for all checks, run: knarr doctor",
+    checks_warn(checks, "Workspace", "for all checks, run: " CMD "knarr doctor" CMD_END,
         "%s belongs to another user, so only the server's own status follows", conf->workspace);
     doctor_check_health(conf, checks);
 }
@@ -214,8 +214,8 @@ check_as_owner(struct conf *conf, struct checks *checks)
     if (places_has_other_owner(conf->workspace))
         check_as_client(conf, checks);
     else if (owner_become(conf, false, &report) != DONE)
-        checks_fail(checks, "Workspace", "as the server's user, run knarr doctor", "%s",
-            report.text);
+        checks_fail(checks, "Workspace", "as the server's user, run " CMD "knarr doctor" CMD_END,
+            "%s", report.text);
     else if (check_key(conf, checks))
         check_all(conf, checks);
 }

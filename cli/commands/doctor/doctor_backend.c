@@ -11,6 +11,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/names/size.h"
@@ -117,8 +118,9 @@ static void
 report_unread(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
     char *remedy = memory_print(
-        "the backups still have the files that this metadata named: list them with `knarr verify`. "
-        "Then remove the metadata: find %s -name '" METAFILE_ASIDE "*' -delete",
+        "the backups still have the files that this metadata named: list them with `" CMD
+        "knarr verify" CMD_END "`. Then remove the metadata: " CMD "find %s -name '" METAFILE_ASIDE
+        "*' -delete" CMD_END,
         shell_word(place).text);
 
     checks_warn(doctor->checks, label, remedy, "unreadable metadata files of OpenViking: %" PRIu64,
@@ -130,8 +132,9 @@ static void
 report_lost(struct doctor *doctor, const char *place, const char *label, uint64_t count)
 {
     char *remedy = memory_print("the server's log names the files (redirect_lost). Configure and "
-                                "mount their targets, and restart the server. To give the files "
-                                "up, remove these lists: find %s -name " LOST_MAP_NAME " -delete",
+                                "mount their targets, and restart the server" HOW_TO_RESTART
+                                ". To give the files up, remove these lists: " CMD
+                                "find %s -name " LOST_MAP_NAME " -delete" CMD_END,
         shell_word(place).text);
 
     checks_fail(doctor->checks, label, remedy,
@@ -168,9 +171,9 @@ check_leftovers(struct doctor *doctor, const struct conf_backend *backend, const
         return;
     }
     remedy = memory_print(
-        "to remove unfinished writes and deleted directories, start the server. You can remove "
-        "temporary files while no server is running: find %s -name '" BACKEND_TEMPORARY
-        "*' -prune -exec rm -rf {} +",
+        "to remove unfinished writes and deleted directories, start the server" HOW_TO_START
+        ". You can remove temporary files while no server is running: " CMD
+        "find %s -name '" BACKEND_TEMPORARY "*' -prune -exec rm -rf {} +" CMD_END,
         shell_word(backend->place).text);
     checks_warn(doctor->checks, label, remedy,
         "left by a crash%s: temporary files: %" PRIu64 ", unfinished writes: %" PRIu64, part,
@@ -258,17 +261,18 @@ check_access(struct tested *self)
     disk->close(directory);
     label_of(self, "access", label);
     if (found.st_mode & S_IWOTH) {
-        remedy = memory_print("chmod o-w %s", shell_word(self->conf->place).text);
+        remedy = memory_print(CMD "chmod o-w %s" CMD_END, shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy, "%s has mode %04o: everybody can change it",
             self->conf->place, (unsigned) found.st_mode & 07777);
     } else if (found.st_uid != geteuid()) {
-        remedy = memory_print(
-            "if the server runs as that user: sudo -u '#%u' knarr doctor; else: chown %u %s",
-            (unsigned) found.st_uid, (unsigned) geteuid(), shell_word(self->conf->place).text);
+        remedy =
+            memory_print("if the server runs as that user: " CMD
+                         "sudo -u '#%u' knarr doctor" CMD_END "; else: " CMD "chown %u %s" CMD_END,
+                (unsigned) found.st_uid, (unsigned) geteuid(), shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy, "%s belongs to user %u, and this is user %u",
             self->conf->place, (unsigned) found.st_uid, (unsigned) geteuid());
     } else if (is_open_to_all(self->conf->place)) {
-        remedy = memory_print("chmod o-rx %s", shell_word(self->conf->place).text);
+        remedy = memory_print(CMD "chmod o-rx %s" CMD_END, shell_word(self->conf->place).text);
         checks_warn(checks, label, remedy,
             "%s has mode %04o: every user of this machine can read the files", self->conf->place,
             (unsigned) found.st_mode & 07777);

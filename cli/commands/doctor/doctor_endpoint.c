@@ -8,6 +8,7 @@
 #include "actors/server/places/child.h"
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/host.h"
 #include "base/system/listener.h"
@@ -42,8 +43,9 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
 
 /* ---- HTTP -------------------------------------------------------------------------------- */
 
-static const char http_remedy[] = "stop the program that uses the port ('ss -ltnp' names it), or "
-                                  "set server.port; then run: knarr config reload";
+static const char http_remedy[] =
+    "stop the program that uses the port ('ss -ltnp' names it), or set server.port; then run: " CMD
+    "knarr config reload" CMD_END;
 
 static size_t
 on_header(char *bytes, size_t size, size_t count, void *is_knarr)
@@ -100,7 +102,7 @@ try_http(struct doctor *doctor)
         checks_pass(doctor->checks, "HTTP", "%s://%s answers", scheme, address);
     else if (doctor->is_running && fd >= 0 && http->port > 0)
         checks_warn(doctor->checks, "HTTP",
-            "look for http_off and http_ended: see the server's log",
+            "look for http_off and http_ended: see the server's log" HOW_TO_SEE_LOG,
             "nothing is listening at %s://%s", scheme, address);
     else if (fd >= 0)
         checks_pass(doctor->checks, "HTTP", "%s://%s is free", scheme, address);
@@ -170,7 +172,7 @@ try_secrets(struct doctor *doctor)
 static void
 report_expiry(struct doctor *doctor, const char *label, const char *file, int64_t expires_s)
 {
-    const char *remedy = "renew the certificate, and run knarr config reload";
+    const char *remedy = "renew the certificate, and run " CMD "knarr config reload" CMD_END;
     const int64_t left_s = expires_s - (int64_t) (clock_wall_ns() / 1000000000);
 
     if (left_s <= 0)
@@ -225,7 +227,8 @@ try_s3_port(struct doctor *doctor)
     if (doctor->is_running && accepts_connections(s3))
         checks_pass(doctor->checks, "S3 API", "%s accepts connections", s3->listen);
     else if (doctor->is_running && fd >= 0 && s3->port > 0)
-        checks_warn(doctor->checks, "S3 API", "run knarr config reload, and see the server's log",
+        checks_warn(doctor->checks, "S3 API",
+            "run " CMD "knarr config reload" CMD_END ", and see the server's log" HOW_TO_SEE_LOG,
             "nothing is listening at %s", s3->listen);
     else if (fd >= 0)
         checks_pass(doctor->checks, "S3 API", "%s is free", s3->listen);

@@ -9,6 +9,7 @@
 
 #include "actors/server/places/child.h"
 #include "actors/server/preflight.h"
+#include "base/health/remedy.h"
 #include "cli/setup/ask.h"
 
 #include <stdio.h>
@@ -66,7 +67,7 @@ report_backups(const struct conf *conf, struct checks *checks, const struct heal
         label_place(conf, 1 + b, label);
         if (json_unpack(ask_backup(status, name), "{s:s, s:I}", "state", &state, "pending",
                 &pending) != 0)
-            checks_warn(checks, label, "knarr config reload",
+            checks_warn(checks, label, CMD "knarr config reload" CMD_END,
                 "the running server does not have this backup");
         else if (health_is_ok_for(health, name))
             checks_pass(checks, label, "the server says: %s, pending: %" JSON_INTEGER_FORMAT, state,
@@ -115,7 +116,7 @@ doctor_check_start(struct doctor *self)
     children_receive(&child, 1, checks_on_line, self->checks);
     if (child.end == CHILD_TIMED_OUT)
         checks_warn(self->checks, "Server",
-            "start the server. The first start reads all existing files",
+            "start the server" HOW_TO_START ". The first start reads all existing files",
             "the startup checks have not finished after %d s", START_MS / 1000);
     else if (child.end == CHILD_CRASHED)
         checks_fail(self->checks, "Server", "please report this", "the check crashed");

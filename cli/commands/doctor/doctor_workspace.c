@@ -6,6 +6,7 @@
 #include "actors/server/server.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/names/size.h"
@@ -196,7 +197,7 @@ check_state_directory(struct doctor *self, const struct stat *found)
             self->conf->workspace);
     if ((found->st_mode & OTHERS) == 0)
         return;
-    remedy = memory_print("chmod 710 %s", shell_word(self->directory).text);
+    remedy = memory_print(CMD "chmod 710 %s" CMD_END, shell_word(self->directory).text);
     checks_warn(self->checks, "Workspace", remedy, "%s has mode %04o: others may look into it",
         self->directory, (unsigned) found->st_mode & 07777);
     free(remedy);
@@ -299,10 +300,12 @@ doctor_check_catalog(struct doctor *self)
             "see 'Messages of a start' in docs/users/troubleshooting.md", "%s", report.text);
     } else {
         self->has_catalog = false;
-        remedy = memory_print("set it aside: find %s -maxdepth 1 -name 'catalog.db*' ! -name "
-                              "'*.damaged' -exec mv {} {}.damaged ';'. Then %s",
+        remedy = memory_print("set it aside: " CMD
+                              "find %s -maxdepth 1 -name 'catalog.db*' ! -name '*.damaged' -exec "
+                              "mv {} {}.damaged ';'" CMD_END ". Then %s",
             shell_word(self->directory).text,
-            conf_keeps_manifests(self->conf) ? "run: knarr recover" : "start the server");
+            conf_keeps_manifests(self->conf) ? "run: " CMD "knarr recover" CMD_END
+                                             : "start the server" HOW_TO_START);
         checks_fail(self->checks, "Catalog",
             report.cause == CAUSE_DAMAGED ? remedy : remedy_of(report.cause), "%s", report.text);
         free(remedy);

@@ -1,6 +1,7 @@
 #include "cli/commands/folder/folder.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
@@ -54,7 +55,8 @@ run_folder_list(struct call *call)
         folders_print_json(&folders, &json, NULL);
         json_end(&json);
     } else if (folders.count == 0) {
-        text_advice(stdout, "No folder is watched. To add a folder: knarr folder add DIRECTORY");
+        text_advice(stdout,
+            "No folder is watched. To add a folder: " CMD "knarr folder add DIRECTORY" CMD_END);
     } else {
         folders_print(&folders);
     }
@@ -158,7 +160,8 @@ watch_external(struct call *call, const char *word, struct local_settings *local
     /* The process has the secrets of ov.conf and a client's access, which its user may lack. */
     prctl(PR_SET_DUMPABLE, 0);
     if (!*word || arguments_has_scheme(word))
-        return call_usage(call, "name the folder's directory; see knarr folder list");
+        return call_usage(call,
+            "name the folder's directory; see " CMD "knarr folder list" CMD_END);
     if (!call_connect(call))
         return call->status;
     folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
@@ -166,7 +169,8 @@ watch_external(struct call *call, const char *word, struct local_settings *local
     read_local_settings(local, word, &folders);
     folder = local->directory ? find_directory(&folders, local->directory) : NULL;
     if (code == EXIT_DONE && !folder)
-        code = call_failed("%s is not a watched folder. To add it: knarr folder add --external %s",
+        code = call_failed("%s is not a watched folder. To add it: " CMD
+                           "knarr folder add --external %s" CMD_END,
             word, shell_word(word).text);
     else if (code == EXIT_DONE)
         code = watch(call, folder->uri, local);
@@ -352,9 +356,9 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
     if (!is_confirmed) {
         print(folder);
         fflush(stdout);
-        return call_failed(
-            "nothing was accepted. To save the server's files first: knarr get -r %s "
-            "NEW_DIRECTORY. To give these files up: knarr folder accept %s --yes",
+        return call_failed("nothing was accepted. To save the server's files first: " CMD
+                           "knarr get -r %s NEW_DIRECTORY" CMD_END ". To give these files up: " CMD
+                           "knarr folder accept %s --yes" CMD_END,
             folder->uri, folder->uri);
     }
     if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
@@ -389,9 +393,10 @@ run_folder_accept(struct call *call)
             folder = &folders.at[i];
     code = call_end(&result);
     if (code == EXIT_DONE)
-        code = folder ? accept_losses(call->knarr, folder, options.yes)
-                      : call_failed("'%s' is not a watched folder; see knarr folder list",
-                            call->arguments[0]);
+        code = folder
+            ? accept_losses(call->knarr, folder, options.yes)
+            : call_failed("'%s' is not a watched folder; see " CMD "knarr folder list" CMD_END,
+                  call->arguments[0]);
     folders_fini(&folders);
     return code;
 }

@@ -9,6 +9,7 @@
 
 #include "cli/commands/folder/folder.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
@@ -98,7 +99,8 @@ report_dropped(const struct conf *conf, const struct conf_folder *before,
             text_line(stdout, "No longer excluded: %s", *pattern);
     if (folder->is_external && patterns_find_missing(before->excludes, folder->excludes) &&
         !(unit_is_available(conf) && unit_exists(folder->path)))
-        text_advice(stdout, "So the folder's watcher stops. Start it again: knarr folder watch %s",
+        text_advice(stdout,
+            "So the folder's watcher stops. Start it again: " CMD "knarr folder watch %s" CMD_END,
             shell_word(folder->path).text);
 }
 
@@ -131,7 +133,8 @@ watch_apply(struct revision *revision, const struct conf *old, const char *named
         if (needs_confirmation && has_server && confirm(leader.knarr, folder) != EXIT_DONE)
             revision->code = EXIT_FAILED;
         if (needs_confirmation && !has_server && before)
-            call_notice("excluded files stay in the copy until you run: knarr folder accept %s",
+            call_notice("excluded files stay in the copy until you run: " CMD
+                        "knarr folder accept %s" CMD_END,
                 folder->uri);
         if (before)
             report_dropped(revision->conf, before, folder);

@@ -8,6 +8,7 @@
  *     the server's user                  otherwise; that user must be able to read all files
  */
 
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
 
@@ -339,12 +340,13 @@ print_added(const struct conf *conf, const struct new_folder *folder)
 
     text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
     text_advice(stdout,
-        "The primary holds a second copy: %s file%s, %s. To wait for the backups: knarr wait",
+        "The primary holds a second copy: %s file%s, %s. To wait for the backups: " CMD
+        "knarr wait" CMD_END,
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
     puts("Note that knarr does not keep owners, extended attributes or hard links.");
     if (is_external)
-        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+        text_advice(stdout, "Now start its watcher: " CMD "knarr folder watch %s" CMD_END,
             shell_word(folder->directory).text);
     fflush(stdout);
     if (!may_keep_versions(conf))
@@ -369,9 +371,10 @@ change_excludes(struct revision *revision, const struct conf *old, const struct 
     char key[sizeof KEY_FOLDERS + 32];
 
     if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
-        revision->code = call_failed("%s is watched already, as %s. Only its excludes can change; "
-                                     "for anything else, first run knarr folder remove",
-            before->path, before->uri);
+        revision->code =
+            call_failed("%s is watched already, as %s. Only its excludes can change; for anything "
+                        "else, first run " CMD "knarr folder remove" CMD_END,
+                before->path, before->uri);
     is_external |= before->is_external && !unit_is_available(old);
     if (revision->code == EXIT_DONE &&
         patterns_find_missing(before->excludes, exclude_options_patterns()))
@@ -379,7 +382,8 @@ change_excludes(struct revision *revision, const struct conf *old, const struct 
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
     revision_set(revision, key, excludes_as_json());
     if (watch_apply(revision, old, before->path))
-        text_advice(stdout, "Set the excludes of %s. To wait for the copy: knarr wait",
+        text_advice(stdout,
+            "Set the excludes of %s. To wait for the copy: " CMD "knarr wait" CMD_END,
             before->path);
 }
 
@@ -441,9 +445,9 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
     struct stat top;
 
     if (is_external && !before->is_external)
-        revision->code =
-            call_failed("%s has no external watcher. To change that, first run knarr folder remove",
-                before->uri);
+        revision->code = call_failed("%s has no external watcher. To change that, first run " CMD
+                                     "knarr folder remove" CMD_END,
+            before->uri);
     else if (!stat_top(directory, &top))
         revision->code = EXIT_FAILED;
     if (revision->code != EXIT_DONE)
@@ -458,7 +462,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
             unit_enable(directory, top.st_uid) != EXIT_DONE))
         revision->code = EXIT_FAILED;
     if (before->is_external && !has_unit)
-        text_advice(stdout, "Now start its watcher: knarr folder watch %s",
+        text_advice(stdout, "Now start its watcher: " CMD "knarr folder watch %s" CMD_END,
             shell_word(directory).text);
 }
 
@@ -527,10 +531,12 @@ check_loss(struct knarr *knarr, const struct conf_folder *folder)
     has_loss = found.count == 1 && found.at->state.lost > 0;
     knarr_result_clear(&result);
     folders_fini(&found);
-    return has_loss ? call_failed("%s has lost many files, whose versions would expire. To list "
-                                  "them first: knarr folder accept %s",
-                          folder->path, shell_word(folder->uri).text)
-                    : EXIT_DONE;
+    return has_loss
+        ? call_failed(
+              "%s has lost many files, whose versions would expire. To list them first: " CMD
+              "knarr folder accept %s" CMD_END,
+              folder->path, shell_word(folder->uri).text)
+        : EXIT_DONE;
 }
 
 enum exit_code
@@ -546,7 +552,8 @@ run_folder_remove(struct call *call)
         if (watch_is_named(word, old->folders[i].path, old->folders[i].uri))
             folder = &old->folders[i];
     if (old && !folder)
-        revision.code = call_failed("%s is not a watched folder; see knarr folder list", word);
+        revision.code =
+            call_failed("%s is not a watched folder; see " CMD "knarr folder list" CMD_END, word);
     if (folder && revision.server.knarr)
         revision.code = check_loss(revision.server.knarr, folder);
     if (folder && revision.code == EXIT_DONE) {

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/commands/verify.h"
 #include "cli/output/progress.h"
@@ -103,8 +104,8 @@ find_obstacle(const struct conversion *self, const struct conf_backend *backup,
     if (m->old_history > 0)
         return memory_print(OLD_HISTORY_ADVICE, m->old_history, m->old_history == 1 ? "" : "s");
     if (backup && !backup->receives && self->conf->allows_plain)
-        return memory_print("receives no writes, and so stays plain. To keep it so: knarr config "
-                            "set backup.%s.encryption.enabled false",
+        return memory_print("receives no writes, and so stays plain. To keep it so: " CMD
+                            "knarr config set backup.%s.encryption.enabled false" CMD_END,
             backup->name);
     return NULL;
 }
@@ -124,11 +125,12 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
     audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
     if (strstr(unseen, "is paused") && !self->is_rotation)
         audit_add_line(text, name,
-            "its files may be plain. To encrypt them: knarr backup resume %s && knarr key encrypt",
+            "its files may be plain. To encrypt them: " CMD "knarr backup resume %s" CMD_END
+            " && " CMD "knarr key encrypt" CMD_END,
             name);
     else if (*unseen && !self->is_rotation)
         audit_add_line(text, name,
-            "its files may be plain. When it is back, run: knarr key encrypt");
+            "its files may be plain. When it is back, run: " CMD "knarr key encrypt" CMD_END);
     if (m->advice.length > 0)
         audit_add_line(text, backup ? name : "elsewhere", "%.*s", VIEW(m->advice));
     if (m->skipped.length > 0 && (self->is_rotation || !place->bucket))
@@ -151,8 +153,9 @@ audit_place(const struct conversion *self, const char *name, const struct messag
         audit_add_line(text, name, "stays plain, as ov.conf says, and receives no writes");
     else if (backup && !backup->is_encrypted)
         audit_add_line(text, name,
-            "stays plain, as ov.conf says. To encrypt it, too: knarr config set "
-            "backup.%s.encryption.enabled true && knarr key encrypt",
+            "stays plain, as ov.conf says. To encrypt it, too: " CMD
+            "knarr config set backup.%s.encryption.enabled true" CMD_END " && " CMD
+            "knarr key encrypt" CMD_END,
             name);
     else
         audit_encrypted(self, name, m, audit, text);

@@ -2,6 +2,7 @@
 
 #include "actors/server/keyring.h"
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -112,7 +113,8 @@ print_key(const struct conf *conf, const char *which)
         printf("The %s is in Vault. Without Vault's storage, the files are lost.\n", which);
     text_advice(stdout,
         conf->key_provider == KEY_LOCAL
-            ? "Keep a copy on another machine, and verify the copy: knarr drill --key COPY"
+            ? "Keep a copy on another machine, and verify the copy: " CMD
+              "knarr drill --key COPY" CMD_END
             : "Keep a copy of that storage on another machine.");
     fflush(stdout);
 }
@@ -127,7 +129,7 @@ print_places(const struct conversion *self, const struct audit *audit)
     for (const char *line; (line = strsep(&rest, "\n")) && *line;)
         text_advice(stdout, "%s", line);
     if (has_commands && self->is_stopped)
-        text_advice(stdout, "Before you run these commands, start the server");
+        text_advice(stdout, "Before you run these commands, start the server" HOW_TO_START);
 }
 
 static enum exit_code
@@ -135,7 +137,8 @@ print_end(const struct conversion *self, const struct audit *audit, bool is_comp
 {
     if (audit->has_old_history) {
         call_notice("not finished, because the primary's former history lacks the current key. To "
-                    "give it up: knarr backup prune primary --yes. Then run: knarr key encrypt");
+                    "give it up: " CMD "knarr backup prune primary --yes" CMD_END ". Then run: " CMD
+                    "knarr key encrypt" CMD_END);
         return self->is_rotation ? EXIT_DONE : EXIT_FAILED;
     }
     if (is_complete && !self->conf->allows_plain) {
@@ -143,17 +146,18 @@ print_end(const struct conversion *self, const struct audit *audit, bool is_comp
         return EXIT_DONE;
     }
     if (self->conf->allows_plain)
-        return call_failed("not finished: new files are encrypted, but the server still accepts "
-                           "plain files. Resume or attach each backup, or follow its advice above, "
-                           "and run again: knarr key encrypt%s",
+        return call_failed(
+            "not finished: new files are encrypted, but the server still accepts plain files. "
+            "Resume or attach each backup, or follow its advice above, and run again: " CMD
+            "knarr key encrypt%s" CMD_END,
             is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
-        call_notice("some backups still use the old key, so keep it. When they are back, run knarr "
-                    "key encrypt");
+        call_notice("some backups still use the old key, so keep it. When they are back, run " CMD
+                    "knarr key encrypt" CMD_END);
         return EXIT_DONE;
     }
     call_notice("the server accepts only encrypted files, but some backups are not fully encrypted "
-                "yet. When they are back, run again: knarr key encrypt");
+                "yet. When they are back, run again: " CMD "knarr key encrypt" CMD_END);
     return is_forced ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -166,11 +170,13 @@ convert_and_finish(struct conversion *self)
     bool is_complete, may_finish;
 
     text_advice(stdout,
-        "Converting the existing files. To go on after an interruption: knarr key encrypt");
+        "Converting the existing files. To go on after an interruption: " CMD
+        "knarr key encrypt" CMD_END);
     fflush(stdout);
     converted = conversion_convert(self);
     if (converted == CONVERT_FAILED)
-        return call_failed("not finished; remove the cause, and run again: knarr key encrypt");
+        return call_failed(
+            "not finished; remove the cause, and run again: " CMD "knarr key encrypt" CMD_END);
     if (conversion_audit(self, &audit))
         print_places(self, &audit);
     free(audit.text);
@@ -178,7 +184,8 @@ convert_and_finish(struct conversion *self)
     /* The server would close a backup with plain files, and then no prune could remove them. */
     may_finish = is_complete || (is_forced && !audit.has_open_plain);
     if (self->conf->allows_plain && may_finish && !change_settings(self, false))
-        return call_failed("not finished; remove the cause, and run again: knarr key encrypt");
+        return call_failed(
+            "not finished; remove the cause, and run again: " CMD "knarr key encrypt" CMD_END);
     return print_end(self, &audit, is_complete);
 }
 
@@ -245,7 +252,8 @@ rotate(struct conversion *self)
     print_key(self->conf, "new root key");
     puts(OLD_KIT_WARNING);
     if (conversion_restart(self, false) != RESTART_DONE)
-        return call_failed("the files still have the old key; to go on, run knarr key encrypt");
+        return call_failed(
+            "the files still have the old key; to go on, run " CMD "knarr key encrypt" CMD_END);
     return convert_and_finish(self);
 }
 

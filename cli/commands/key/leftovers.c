@@ -7,6 +7,7 @@
 #include "cli/commands/key/encrypt.h"
 
 #include "base/bucket/bucket.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/shell.h"
@@ -69,7 +70,7 @@ name_uploads(const struct conf *conf, struct bytes *text)
         if (!view_equal(account, last))
             audit_add_line(text, "primary",
                 "unfinished S3 uploads keep plain parts until they end. To abort all uploads of "
-                "the account: knarr rm -r s3://" UPLOADS_BUCKET " --account %.*s",
+                "the account: " CMD "knarr rm -r s3://" UPLOADS_BUCKET " --account %.*s" CMD_END,
                 VIEW(account));
         last = account;
     }
@@ -85,8 +86,9 @@ leftovers_of_place(const struct conf *conf, const struct conf_backend *place,
 
     if (m->plain_extras > 0)
         audit_add_line(text, name,
-            "%" PRIu64 " plain file%s set aside or unknown to the primary. To remove all such "
-            "files: knarr backup prune %s --yes",
+            "%" PRIu64
+            " plain file%s set aside or unknown to the primary. To remove all such files: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             m->plain_extras, m->plain_extras == 1 ? " is" : "s are", name);
     if (place->bucket)
         name_noncurrent_objects(place->bucket, name, text);

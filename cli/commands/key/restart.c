@@ -1,6 +1,7 @@
 #include "cli/commands/key/encrypt.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/system/program.h"
 #include "client/backups/operate.h"
 #include "conf/conf.h"
@@ -113,8 +114,9 @@ request_restart(struct conversion *self, bool is_trial)
         if (outcome == KNARR_DONE)
             asked_ms = clock_ms();
         if (clock_ms() > asked_ms + EXEC_MS && !call_workspace_is_locked(self->conf)) {
-            call_failed("the server has stopped; see the server's log. Start the server, and run "
-                        "knarr key encrypt");
+            call_failed(
+                "the server has stopped; see the server's log" HOW_TO_SEE_LOG
+                ". Start the server" HOW_TO_START ", and run " CMD "knarr key encrypt" CMD_END);
             return RESTART_FAILED;
         }
     }

@@ -9,6 +9,7 @@
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
@@ -41,8 +42,8 @@ refuse_unfinished(struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "knarr was not stopped cleanly, or had work left. Start knarr while all backups are "
-        "reachable, run `knarr wait`, let a `knarr config apply` end, stop knarr, and run `knarr "
-        "openviking export` again");
+        "reachable, run `" CMD "knarr wait" CMD_END "`, let a `" CMD "knarr config apply" CMD_END
+        "` end, stop knarr, and run `" CMD "knarr openviking export" CMD_END "` again");
 }
 
 /*
@@ -77,13 +78,14 @@ check_stop(struct exporting *self, struct report *report)
     if (!has_run && !journal_import_is_complete(self->catalog))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the last start has not found the content of every redirected file; the log names the "
-            "files. Start knarr while all backups are reachable, stop knarr, and run `knarr "
-            "openviking export` again. To give the files up, remove " LOST_MAP_NAME
+            "files. Start knarr while all backups are reachable, stop knarr, and run `" CMD
+            "knarr openviking export" CMD_END "` again. To give the files up, remove " LOST_MAP_NAME
             " from their directories before the start");
     if (journal_is_unverified(self->catalog))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "the primary has not been verified since its promotion. Start knarr, run `knarr verify "
-            "--repair`, stop knarr, and run `knarr openviking export` again");
+            "the primary has not been verified since its promotion. Start knarr, run `" CMD
+            "knarr verify --repair" CMD_END "`, stop knarr, and run `" CMD
+            "knarr openviking export" CMD_END "` again");
     return has_run || !journal_has_stopped_cleanly(self->catalog) ? refuse_unfinished(report)
                                                                   : DONE;
 }
@@ -109,11 +111,11 @@ check_redirects(struct exporting *self, struct report *report)
     if (self->redirected == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "%" PRIu64 " redirected files are only on backups, and OpenViking 0.5.1 or later can "
-        "delete them. Remove storage.agfs.redirects from the configuration, start knarr, run "
-        "`knarr config apply --wait` and `knarr wait`, stop knarr, and run `knarr openviking "
-        "export` "
-        "again",
+        "%" PRIu64
+        " redirected files are only on backups, and OpenViking 0.5.1 or later can delete them. "
+        "Remove storage.agfs.redirects from the configuration, start knarr, run `" CMD
+        "knarr config apply --wait" CMD_END "` and `" CMD "knarr wait" CMD_END
+        "`, stop knarr, and run `" CMD "knarr openviking export" CMD_END "` again",
         self->redirected);
 }
 
@@ -143,8 +145,9 @@ check_findings(struct catalog *catalog, uint32_t place, const char *name, struct
     if (count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "%" PRIu64 " files are missing or damaged on '%s'. Start knarr, run `knarr verify "
-        "--repair`, stop knarr, and run `knarr openviking export` again",
+        "%" PRIu64 " files are missing or damaged on '%s'. Start knarr, run `" CMD
+        "knarr verify --repair" CMD_END "`, stop knarr, and run `" CMD
+        "knarr openviking export" CMD_END "` again",
         count, name);
 }
 
@@ -162,10 +165,10 @@ check_idle(struct catalog *catalog, const struct conf_backend *backup, struct re
     if (pending == 0)
         return check_findings(catalog, row.id, backup->name, report);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "'%s' has %" PRIu64 " pending paths, and OpenViking would not know of them. Start knarr, "
-        "run `knarr wait`, stop knarr, and run `knarr openviking export` again. Or remove the "
-        "backup "
-        "from the configuration",
+        "'%s' has %" PRIu64
+        " pending paths, and OpenViking would not know of them. Start knarr, run `" CMD
+        "knarr wait" CMD_END "`, stop knarr, and run `" CMD "knarr openviking export" CMD_END
+        "` again. Or remove the backup from the configuration",
         backup->name, pending);
 }
 
@@ -309,7 +312,7 @@ run(struct exporting *self, struct report *report)
         outcome = workspace_open(&self->workspace, conf, report);
     if (outcome != DONE && report->cause == CAUSE_CONFLICT)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
-            "a server runs on %.200s: stop the server first", conf->workspace);
+            "a server runs on %.200s: stop the server first" HOW_TO_STOP, conf->workspace);
     if (outcome == DONE)
         outcome = workspace_check_recovered(self->workspace.directory, report);
     if (outcome == DONE)

@@ -11,6 +11,7 @@
 #include "actors/verifier/proxy.h"
 #include "backends/shorthand.h"
 #include "base/crypto/cipher.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
@@ -22,7 +23,9 @@
 #include <string.h>
 
 #define SYSTEM "/_system"
-#define APPLY "start knarr, and run `knarr config apply --wait` and `knarr wait`"
+#define APPLY                                                                      \
+    "start knarr, and run `" CMD "knarr config apply --wait" CMD_END "` and `" CMD \
+    "knarr wait" CMD_END "`"
 
 enum { SYSTEM_FILE_BYTES_MAX = 64 << 20 };
 
@@ -38,7 +41,8 @@ static const struct {
         "set \"legacy_plaintext\": \"allow\" in storage.agfs.knarr, " APPLY },
     [NO_KEY] = { "is damaged, or its key is missing",
         "put the key back, or replace or remove the file" },
-    [NOT_UTF8] = { "has a name that is not UTF-8", "start knarr, and rename it with `knarr mv`" },
+    [NOT_UTF8] = { "has a name that is not UTF-8",
+        "start knarr, and rename it with `" CMD "knarr mv" CMD_END "`" },
 };
 
 struct search {
@@ -189,7 +193,8 @@ export_check_files(const struct conf *conf, const struct metafile_home *primary,
         if (self.counts[flaw] > 0)
             text_advice(stderr, "For a file that %s: %s.", flaws[flaw].text, flaws[flaw].remedy);
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "OpenViking cannot read %" PRIu64 " files. Follow the steps above, stop knarr, and run "
-        "`knarr openviking export` again",
+        "OpenViking cannot read %" PRIu64
+        " files. Follow the steps above, stop knarr, and run `" CMD
+        "knarr openviking export" CMD_END "` again",
         self.total);
 }

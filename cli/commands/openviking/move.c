@@ -1,6 +1,7 @@
 #include "cli/commands/openviking/move.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/names/shell.h"
 #include "base/system/mount.h"
@@ -68,8 +69,8 @@ is_movable(struct move *self)
             conf->primary.place);
     if (access(move_text(self, "%s/.knarr/catalog.db", conf->workspace), F_OK) == 0)
         return MOVE_FAIL(self,
-            "knarr has served %s instead of OpenViking. Run `knarr openviking export`, and then "
-            "rename the directory .knarr",
+            "knarr has served %s instead of OpenViking. Run `" CMD "knarr openviking export" CMD_END
+            "`, and then rename the directory .knarr",
             conf->workspace);
     if (conf->encrypts && !conf->keys)
         return MOVE_FAIL(self, "the root key is missing; see `encryption` in %s", self->file);
@@ -132,7 +133,8 @@ wait_for_backups(struct move *self)
         knarr_status(self->knarr, NULL, NULL, count_failing, NULL, &failing, &result);
         stalls = result_is_done(&result, &ignored) && failing == 0 ? 0 : stalls + 1;
     }
-    return MOVE_FAIL(self, "a backup does not accept the files; see knarr status --config %s",
+    return MOVE_FAIL(self,
+        "a backup does not accept the files; see " CMD "knarr status --config %s" CMD_END,
         shell_word(self->knarr_file).text);
 }
 
@@ -218,8 +220,9 @@ recover(struct move *self, bool allows_new_index)
     reason = move_text(self, "%.300s", self->report.text);
     if (!allows_new_index)
         return MOVE_FAIL(self,
-            "%s. Stop knarr, connect all backups, and run `knarr recover --consistent`. If no "
-            "backup has a recovery point, add --new-index to this command",
+            "%s. Stop knarr, connect all backups, and run `" CMD
+            "knarr recover --consistent" CMD_END
+            "`. If no backup has a recovery point, add --new-index to this command",
             reason);
     printf("warning: %s. The tags are lost, and search needs `ov reindex`.\n", reason);
     return state_give_up(self->knarr, workspace, &self->report);

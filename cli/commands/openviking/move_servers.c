@@ -8,6 +8,7 @@
 
 #include "cli/commands/openviking/move.h"
 
+#include "base/health/remedy.h"
 #include "base/system/listener.h"
 #include "base/system/program.h"
 
@@ -25,7 +26,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define RECOVERY_HINT "After a lost disk, first run: knarr recover --config %s"
+#define RECOVERY_HINT "After a lost disk, first run: " CMD "knarr recover --config %s" CMD_END
 
 enum { POLL_US = 100000, POLLS_MAX = 3000, POLLS_AFTER_END = 100 };
 

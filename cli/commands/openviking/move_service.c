@@ -9,6 +9,7 @@
 
 #include "cli/commands/openviking/move.h"
 
+#include "base/health/remedy.h"
 #include "base/system/program.h"
 #include "conf/service.h"
 
@@ -295,8 +296,8 @@ service_has_free_port(struct move *self)
     return port != self->openviking->http.port ||
         MOVE_FAIL(self,
             "the package's service knarr competes with OpenViking for port %u, and OpenViking does "
-            "not need that service. Run `sudo systemctl disable --now knarr`, and repeat this "
-            "command",
+            "not need that service. Run `" CMD "sudo systemctl disable --now knarr" CMD_END
+            "`, and repeat this command",
             (unsigned) port);
 }
 

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/content_hash.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/names/object.h"
@@ -545,7 +546,7 @@ keep_saving(const struct conf *conf)
         memory_exhausted();
     for (uint64_t busy_ns = 0;;) {
         struct report report = { CAUSE_CONFIG,
-            "the workspace is new, or has left knarr; see knarr openviking attach" };
+            "the workspace is new, or has left knarr; see " CMD "knarr openviking attach" CMD_END };
         const uint64_t began_ns = clock_thread_ns();
         struct knarr_result result;
         struct knarr *knarr;

@@ -7,6 +7,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/commands/recover/run.h"
@@ -70,7 +71,7 @@ check_lost(struct promote *self)
     if (!loss_is_intact(conf))
         return check_new_workspace(conf, self->conf);
     return call_failed("the primary and its catalog are intact, and may have changes that '%s' "
-                       "lacks. Start the server, and repeat the command",
+                       "lacks. Start the server" HOW_TO_START ", and repeat the command",
         self->name);
 }
 
@@ -144,7 +145,7 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
     else if (self->new_machine)
         recovery_advise_start(self->new_machine, next);
     else
-        text_advice(stdout, "Start the server");
+        text_advice(stdout, "Start the server" HOW_TO_START);
     if (self->new_machine)
         recovery_advise_folders(self->new_machine, next);
     preview_note_reported(next);
@@ -191,9 +192,10 @@ loss_run(struct promote *self)
         code = promote_drafted(self);
     if (options.yes && self->conf && promotion_is_recorded(self->conf, &record) &&
         !promotion_must_finish(self->conf))
-        call_failed("the promotion of '%s' is not finished. Remove the cause, and repeat the "
-                    "command. If that backup cannot be the primary, promote another one, or copy "
-                    "the files back: knarr recover",
+        call_failed(
+            "the promotion of '%s' is not finished. Remove the cause, and repeat the command. If "
+            "that backup cannot be the primary, promote another one, or copy the files back: " CMD
+            "knarr recover" CMD_END,
             record.backup);
     promote_drop_draft(self);
     return code;

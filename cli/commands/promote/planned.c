@@ -5,6 +5,7 @@
 #include "actors/server/keyring.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/shell.h"
@@ -45,7 +46,8 @@ await_filled(struct promote *self, struct knarr_result *result)
         if (clock_ms() < says_ms)
             continue;
         says_ms = UINT64_MAX;
-        text_advice(stdout, "Waiting until '%s' has all files. To watch: knarr status", self->name);
+        text_advice(stdout,
+            "Waiting until '%s' has all files. To watch: " CMD "knarr status" CMD_END, self->name);
         fflush(stdout);
     }
     return false;
@@ -105,8 +107,8 @@ await_record(const struct promote *self, uint64_t started_ns)
         if (call_workspace_is_locked(self->conf))
             seen_ms = clock_ms();
     }
-    call_failed("the server has stopped, and nothing was changed. Start the server, and repeat "
-                "the command");
+    call_failed("the server has stopped, and nothing was changed. Start the server" HOW_TO_START
+                ", and repeat the command");
     return false;
 }
 
@@ -169,7 +171,7 @@ start_server(const struct conf *conf)
     if (install_control_service(conf->file, "start"))
         puts("The service is running.");
     else
-        text_advice(stdout, "Start the server");
+        text_advice(stdout, "Start the server" HOW_TO_START);
 }
 
 /* Follow the server through its last steps, or take them in its place. ov.conf is saved. */

@@ -2,6 +2,7 @@
 
 #include "cli/commands/promote/promote.h"
 
+#include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
 #include "cli/line/options.h"
@@ -33,7 +34,7 @@ print_old_primary(void)
     if (old)
         text_advice(stdout,
             "The old primary at %s is given up. If its files are still there, it may have writes "
-            "that no backup has. To keep them, run instead: knarr recover",
+            "that no backup has. To keep them, run instead: " CMD "knarr recover" CMD_END,
             old->primary.place);
     conf_free(&old);
 }
@@ -168,10 +169,11 @@ preview_print_result(const struct promote *self, const struct conf *next)
     text_line(stdout, "The primary is now at %s.", next->primary.place);
     if (suited_has_versions(next))
         text_advice(stdout,
-            "It still has versions from its time as a backup. To see their size: knarr backup "
-            "prune primary");
+            "It still has versions from its time as a backup. To see their size: " CMD
+            "knarr backup prune primary" CMD_END);
     if (self->old_name)
-        text_advice(stdout, "If you want to retire the old primary: knarr backup remove %s",
+        text_advice(stdout,
+            "If you want to retire the old primary: " CMD "knarr backup remove %s" CMD_END,
             shell_word(self->old_name).text);
     if (old && path_is_under(view_of(old->place), view_of(next->workspace)))
         text_line(stdout,
@@ -180,11 +182,13 @@ preview_print_result(const struct promote *self, const struct conf *next)
     for (size_t b = 0; b < next->backup_count && !self->old_name; b++)
         if (promote_goes_without(self, next->backups[b].name)) {
             remaining &= ~(UINT64_C(1) << b);
-            text_advice(stdout, "If '%s' is lost for good: knarr backup remove %s --force",
+            text_advice(stdout,
+                "If '%s' is lost for good: " CMD "knarr backup remove %s --force" CMD_END,
                 next->backups[b].name, shell_word(next->backups[b].name).text);
         }
     if (remaining == 0)
-        text_advice(stdout, "Your files now have no backup. Add one: knarr backup add NAME DIR");
+        text_advice(stdout,
+            "Your files now have no backup. Add one: " CMD "knarr backup add NAME DIR" CMD_END);
 }
 
 void

@@ -3,6 +3,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "base/system/program.h"
@@ -38,7 +39,8 @@ move_workspace(struct promote *self)
             char *key = memory_print("backup.%s.local.local_dir", old->backups[b].name);
 
             revision->code = call_failed(
-                "the backup '%s' lies in the old workspace. First run: knarr config set %s %s",
+                "the backup '%s' lies in the old workspace. First run: " CMD
+                "knarr config set %s %s" CMD_END,
                 old->backups[b].name, shell_word(key).text, shell_word(old->backups[b].place).text);
             free(key);
         }
@@ -98,7 +100,7 @@ promote_refuse(const struct promote *self, const char *problem)
     const char *way = self->old_name ? "Add another backup, and promote that one"
         : self->new_machine
         ? "Promote another backup, or copy the files back with 'knarr recover --location'"
-        : "Promote another backup, or copy the files back: knarr recover";
+        : "Promote another backup, or copy the files back: " CMD "knarr recover" CMD_END;
     struct report report;
 
     return admin_end(report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
@@ -119,9 +121,9 @@ promote_find_server(struct promote *self, const struct conf *conf, bool *is_serv
 
     for (*is_served = false; call_workspace_is_locked(conf); usleep(POLL_MS * 1000)) {
         if (clock_ms() >= until_ms) {
-            call_failed(
-                "the server is running, but does not answer. If it is still starting, repeat "
-                "the command later. If it waits for a primary that is lost, stop the server");
+            call_failed("the server is running, but does not answer. If it is still starting, "
+                        "repeat the command later. If it waits for a primary that is lost, stop "
+                        "the server" HOW_TO_STOP);
             return false;
         }
         if (!call_open(self->call, &result))
@@ -303,8 +305,9 @@ run_with_settings(struct promote *self)
         code = is_interrupted(self, conf, &record) ? promote_resume(self, conf, &record)
                                                    : begin(self, conf);
     if (conf ? code != EXIT_DONE && conf->backup_count == 0 : code == EXIT_USAGE)
-        call_notice("this machine's settings name no backup. If the old ov.conf is lost, give the "
-                    "backup's directory or URL with --location; see knarr promote --help");
+        call_notice(
+            "this machine's settings name no backup. If the old ov.conf is lost, give the backup's "
+            "directory or URL with --location; see " CMD "knarr promote --help" CMD_END);
     conf_free(&conf);
     return code;
 }

@@ -8,6 +8,7 @@
 #include "actors/server/places/identity.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/doctor/doctor_checks.h"
@@ -206,8 +207,8 @@ check_old_disk(const struct conf *conf, struct report *report)
         return DONE;
     return report_set(report, REFUSED, why.cause,
         "the old primary must take one last write, but: %.200s. If it is full, remove a file. If "
-        "it "
-        "has failed, run 'knarr wait', stop the server, unmount the disk, and repeat this command",
+        "it has failed, run 'knarr wait', stop the server" HOW_TO_STOP
+        ", unmount the disk, and repeat this command",
         why.text);
 }
 

@@ -9,6 +9,7 @@
 
 #include "actors/cluster/cluster.h"
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/names/host.h"
 #include "base/names/path.h"
 #include "base/system/dial.h"
@@ -82,8 +83,8 @@ fetch_kit(struct recovery *self, const struct invitation *invitation, struct byt
     if (outcome != DONE && self->report.cause == CAUSE_PERMISSION_DENIED)
         return recovery_refuse(self,
             "%s does not accept the line: the line was used, has expired, or was replaced. The "
-            "leader's log has invitation_used for each use. For a new line, run on the leader: "
-            "knarr cluster invite %s",
+            "leader's log has invitation_used for each use. For a new line, run on the leader: " CMD
+            "knarr cluster invite %s" CMD_END,
             invitation->addresses, invitation->backup);
     if (outcome != DONE && self->report.cause == CAUSE_NETWORK)
         return recovery_refuse(self,
@@ -272,10 +273,11 @@ accept_workspace(struct recovery *self)
     if (program_spawn(&child, program, words, (struct inheritance){ -1, -1, -1, environ }) == 0)
         waitpid(child, &status, 0);
     free(program);
-    return status == 0 ? DONE
-                       : recovery_refuse(self,
-                             "the settings are written. Fix the cause, run knarr backup accept "
-                             "primary, and start the server");
+    return status == 0
+        ? DONE
+        : recovery_refuse(self,
+              "the settings are written. Fix the cause, run " CMD
+              "knarr backup accept primary" CMD_END ", and start the server" HOW_TO_START);
 }
 
 static enum outcome
@@ -288,10 +290,12 @@ start(struct recovery *self, const char *name)
     if (!service_is_packaged(self->file))
         nodes_advise_start(self->conf);
     else if (install_control_service(self->file, "restart"))
-        text_advice(stdout, "The service runs, and fetches the files. See knarr cluster status");
+        text_advice(stdout,
+            "The service runs, and fetches the files. See " CMD "knarr cluster status" CMD_END);
     else
         return recovery_refuse(self,
-            "the join is complete, but the service does not start; see journalctl -u knarr");
+            "the join is complete, but the service does not start; see " CMD
+            "journalctl -u knarr" CMD_END);
     return DONE;
 }
 

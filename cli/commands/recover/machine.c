@@ -9,6 +9,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
+#include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/system/socket_file.h"
 #include "cli/setup/owner.h"
@@ -51,9 +52,8 @@ check_unused(struct recovery *self)
         nftw(SERVICE_PRIMARY, stop_at_file, 16, FTW_PHYS) == 0)
         return DONE;
     return recovery_refuse(self,
-        "the service has files in " SERVICE_WORKSPACE
-        ". Stop the server, move that directory away, "
-        "and repeat the command%s",
+        "the service has files in " SERVICE_WORKSPACE ". Stop the server" HOW_TO_STOP
+        ", move that directory away, and repeat the command%s",
         recovery_hint(self));
 }
 
@@ -63,7 +63,7 @@ remove_server(struct recovery *self)
     install_control_service(self->file, "stop");
     if (install_is_locked(SERVICE_STATE, "/lock"))
         return recovery_refuse(self,
-            "the empty server still runs. Stop the server, and repeat the command");
+            "the empty server still runs. Stop the server" HOW_TO_STOP ", and repeat the command");
     if (check_unused(self) != DONE)
         return REFUSED;
     if (!files_remove_tree(SERVICE_STATE) || !files_remove_tree(SERVICE_PRIMARY))
@@ -143,7 +143,7 @@ hint_at_server(const struct recovery *self)
 {
     if (self->promotes)
         return ". To move the primary of a running server, leave out --location";
-    return self->probe ? ". To undo a mistake, see knarr restore --help" : "";
+    return self->probe ? ". To undo a mistake, see " CMD "knarr restore --help" CMD_END : "";
 }
 
 static enum outcome

@@ -4,6 +4,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workspace.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
@@ -93,10 +94,11 @@ recovery_advise_start(const struct recovery *self, const struct conf *conf)
 
     if (openviking_config)
         recovery_say(self,
-            "Bring back the search index, then start OpenViking: knarr openviking attach %s",
+            "Bring back the search index, then start OpenViking: " CMD
+            "knarr openviking attach %s" CMD_END,
             shell_word(openviking_config).text);
     else
-        recovery_say(self, "Start the server");
+        recovery_say(self, "Start the server" HOW_TO_START);
 }
 
 static void
@@ -114,7 +116,7 @@ advise_backups(const struct recovery *self)
                 "The other backups are paused. When the old server is gone for good, resume or "
                 "remove them:");
         is_first = false;
-        recovery_say(self, "    knarr backup resume %s", conf->backups[b].name);
+        recovery_say(self, "    " CMD "knarr backup resume %s" CMD_END, conf->backups[b].name);
     }
 }
 
@@ -126,10 +128,10 @@ recovery_advise_folders(const struct recovery *self, const struct conf *conf)
     for (size_t i = 0; i < conf->folder_count; i++) {
         const struct conf_folder *folder = &conf->folders[i];
 
-        recovery_say(self, "    knarr get -r %s %s --ignore-existing", shell_word(folder->uri).text,
-            shell_word(folder->path).text);
+        recovery_say(self, "    " CMD "knarr get -r %s %s --ignore-existing" CMD_END,
+            shell_word(folder->uri).text, shell_word(folder->path).text);
         if (folder->is_external)
-            recovery_say(self, "    knarr folder %s %s",
+            recovery_say(self, "    " CMD "knarr folder %s %s" CMD_END,
                 service_is_packaged(self->file) ? "add" : "watch", shell_word(folder->path).text);
     }
 }
@@ -262,9 +264,10 @@ check_not_served(struct recovery *self)
     if (!call_workspace_is_locked(self->conf))
         return DONE;
     return recovery_refuse(self,
-        "a server or another command is using %.100s. To undo a mistake, see knarr restore --help. "
-        "To replace missing or damaged files, run knarr verify --repair. To rebuild the primary "
-        "from the backups, stop the server first",
+        "a server or another command is using %.100s. To undo a mistake, see " CMD
+        "knarr restore --help" CMD_END ". To replace missing or damaged files, run " CMD
+        "knarr verify --repair" CMD_END
+        ". To rebuild the primary from the backups, stop the server first" HOW_TO_STOP,
         self->conf->workspace);
 }
 
@@ -273,9 +276,9 @@ announce_fence(struct recovery *self, const struct conf_backend *backup)
 {
     if (self->conf->cluster.name)
         return recovery_refuse(self,
-            "%.200s belongs to a cluster, whose nodes would be fenced. To change the leader, run "
-            "knarr cluster switch. If all nodes are lost, remove the section cluster from that "
-            "file",
+            "%.200s belongs to a cluster, whose nodes would be fenced. To change the leader, "
+            "run " CMD "knarr cluster switch" CMD_END
+            ". If all nodes are lost, remove the section cluster from that file",
             self->conf->file);
     if (backup_has_worker(backup))
         return recovery_refuse(self,
@@ -327,8 +330,9 @@ refuse_name(struct recovery *self)
         return call_failed("--from takes the name of a backup in ov.conf. For a directory or a "
                            "URL, use --location %s",
             shell_word(self->from).text);
-    return self->conf ? call_failed("there is no backup '%s'. See knarr backup list", self->from)
-                      : EXIT_FAILED;
+    return self->conf
+        ? call_failed("there is no backup '%s'. See " CMD "knarr backup list" CMD_END, self->from)
+        : EXIT_FAILED;
 }
 
 static enum exit_code
@@ -349,8 +353,9 @@ recover_with_settings(struct call *call, struct recovery *self)
     else
         code = call->status;
     if (code != EXIT_DONE && is_new_machine)
-        call_notice("this machine's settings name no backup. If the old ov.conf is lost, give a "
-                    "backup's directory or URL with --location; see knarr recover --help");
+        call_notice(
+            "this machine's settings name no backup. If the old ov.conf is lost, give a backup's "
+            "directory or URL with --location; see " CMD "knarr recover --help" CMD_END);
     return code;
 }
 
@@ -428,7 +433,8 @@ form_mistake(const struct recovery *self)
 {
     if (self->only && !self->to)
         return "recover takes a PATH only with --to DIR. To name a backup, use --from NAME or "
-               "--location DIR. To get a file back while the server runs, see knarr restore --help";
+               "--location DIR. To get a file back while the server runs, see " CMD
+               "knarr restore --help" CMD_END;
     if (self->only && !*self->only)
         return "PATH is empty";
     if (self->location && self->from)

@@ -14,6 +14,7 @@
 #include "actors/backup/backup.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
+#include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
 #include "base/system/embed.h"
@@ -163,7 +164,8 @@ keep_file(struct recovery *self, const struct conf *present)
     if (!self->replaces_worker && kit_has_more(self, present))
         return recovery_refuse(self,
             "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
-            "that file away, and repeat the command. To keep the file, run: knarr %s %s%s",
+            "that file away, and repeat the command. To keep the file, run: " CMD
+            "knarr %s %s%s" CMD_END,
             self->file, self->promotes ? "promote" : "recover --from", backup->name,
             self->promotes ? "" : " --fence");
     self->keeps_file = true;

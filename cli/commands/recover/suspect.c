@@ -7,6 +7,7 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
+#include "base/health/remedy.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
@@ -151,8 +152,9 @@ suspect_advise(const struct recovery *self)
     recovery_say(self,
         "An intruder knows every secret of the old server, also the keys of its workers. Replace:");
     if (self->keys)
-        recovery_say(self, "    the root key: knarr key rotate");
-    recovery_say(self, "    the access keys. To list them once the server runs: knarr access list");
+        recovery_say(self, "    the root key: " CMD "knarr key rotate" CMD_END);
+    recovery_say(self,
+        "    the access keys. To list them once the server runs: " CMD "knarr access list" CMD_END);
     if (self->draft.bucket)
         recovery_say(self, "    the keys of the bucket");
     list_secrets(self, json, memory_new(1), &count);

@@ -1,6 +1,7 @@
 #include "cli/knarrd/notify/notifier.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/program.h"
@@ -262,7 +263,7 @@ notifier_test(const struct conf *conf, struct report *report)
 {
     if (!conf->notify_url)
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "there is no notify_url; run: knarr config set knarr.notify_url URL");
+            "there is no notify_url; run: " CMD "knarr config set knarr.notify_url URL" CMD_END);
     if (post_notification(conf, NOTIFICATION_TEST, "This is a test message from knarr.", report) !=
         DONE)
         return REFUSED;
