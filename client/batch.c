@@ -173,7 +173,8 @@ run(struct batch *self)
     /* After one wait has failed, each further one would only use up its timeout, too. */
     for (size_t i = 0; i < self->count && outcome == DONE; i++)
         if (self->files[i].result.is_busy &&
-            pages_resume_wait(self->session, &self->files[i].result) != KNARR_DONE)
+            pages_resume_wait(self->session, self->options.wait, &self->files[i].result) !=
+                KNARR_DONE)
             break;
 }
 

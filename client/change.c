@@ -66,7 +66,7 @@ knarr_truncate(struct knarr *self, const char *uri, uint64_t size,
         },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -86,7 +86,7 @@ knarr_remove(struct knarr *self, const char *uri, bool recursive,
         },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -100,7 +100,7 @@ knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write
             options.timeout_ms },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -119,7 +119,7 @@ knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_option
         },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -138,7 +138,7 @@ knarr_move(struct knarr *self, const char *uri, const char *to,
         },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -158,7 +158,7 @@ knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
         },
     };
 
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -172,7 +172,7 @@ knarr_set_attributes(struct knarr *self, const char *uri, const char *attributes
     options.mode = 0;
     message = write_message(0, uri, 0, &options);
     message.write.how = HOW_ATTRIBUTES;
-    return pages_ask(self, &message, result);
+    return pages_change(self, &message, options.wait, result);
 }
 
 enum knarr_outcome
@@ -226,6 +226,7 @@ knarr_sync_wait(struct knarr *self, uint64_t seq, const char *uri, const char *b
             .uri = view_of(uri ? uri : ""),
             .backup = view_of(backup ? backup : ""),
             .timeout_ms = timeout_ms,
+            .excuses_away = true,
         },
     };
 

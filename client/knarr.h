@@ -152,7 +152,7 @@ struct knarr_write_options {
     uint64_t offset;     /* for KNARR_AT_OFFSET */
     uint32_t mode;       /* permission bits; 0: unchanged, or 0644 and 0755 for new paths */
     uint64_t acks;       /* backups to wait for, or KNARR_ACKS_NONE; 0: as configured */
-    bool wait;           /* wait for every backup that gets the file */
+    bool wait;           /* wait for every backup that gets the file; see knarr_sync_wait */
     uint64_t timeout_ms; /* of the wait for backups; 0: as configured, or no limit with `wait` */
 
     /*
@@ -225,6 +225,9 @@ enum knarr_outcome knarr_set_attributes(struct knarr *, const char *uri, const c
 /*
  * Wait until backups have a change. `seq` 0: the latest change at or below `uri`, or for NULL all
  * changes so far. `backup` NULL: all backups. `timeout_ms` 0: no limit.
+ *
+ * A wait for all backups does without a disk that is within its away_days, if other durable backups
+ * get the files. That disk has the state "away" in the result, and is not among the `acked`.
  */
 enum knarr_outcome knarr_sync_wait(struct knarr *, uint64_t seq, const char *uri,
     const char *backup, uint64_t timeout_ms, struct knarr_result *);

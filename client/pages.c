@@ -114,23 +114,31 @@ pages_read(struct pages *pages, struct knarr_result *result)
 enum knarr_outcome
 pages_ask(struct knarr *session, const struct message *request, struct knarr_result *result)
 {
-    pages_read(&(struct pages){ .session = session, .request = *request }, result);
-    return pages_resume_wait(session, result);
+    return pages_read(&(struct pages){ .session = session, .request = *request }, result);
 }
 
 enum knarr_outcome
-pages_resume_wait(struct knarr *session, struct knarr_result *result)
+pages_change(struct knarr *session, const struct message *request, bool waits,
+    struct knarr_result *result)
+{
+    pages_ask(session, request, result);
+    return pages_resume_wait(session, waits, result);
+}
+
+enum knarr_outcome
+pages_resume_wait(struct knarr *session, bool waits, struct knarr_result *result)
 {
     const struct message request = { .tag = WAIT_SYNC,
-        .wait_sync = { .seq = result->seq, .timeout_ms = result->count } };
+        .wait_sync = { .seq = result->seq, .timeout_ms = result->count, .excuses_away = waits } };
     struct knarr_result waited;
 
     if (!result->is_busy || result->seq == 0)
         return result->outcome;
-    if (pages_read(&(struct pages){ .session = session, .request = request }, &waited) ==
-        KNARR_DONE) {
+    if (pages_ask(session, &request, &waited) == KNARR_DONE) {
         result_report(result, DONE, NULL);
         result->reason[0] = '\0';
+        if (waited.acked < result->required) /* a disk has left in the meantime */
+            result->required = waited.acked;
         result->acked = result->required;
     }
     knarr_result_clear(&waited);

@@ -33,11 +33,15 @@ enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 /* Send a request that gets an ANSWER, and no page. */
 enum knarr_outcome pages_ask(struct knarr *, const struct message *, struct knarr_result *);
 
+/* Like pages_ask(), for a change that may wait for backups. `waits`: as in its write options. */
+enum knarr_outcome pages_change(struct knarr *, const struct message *, bool waits,
+    struct knarr_result *);
+
 /*
  * Call after the answer to a change, while no request is open. If a restart has cut the wait for
  * backups short, wait at the next server. Returns the final outcome of the result.
  */
-enum knarr_outcome pages_resume_wait(struct knarr *, struct knarr_result *);
+enum knarr_outcome pages_resume_wait(struct knarr *, bool waits, struct knarr_result *);
 
 static inline enum page_step
 read_on_if(bool is_wanted)

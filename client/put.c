@@ -254,7 +254,7 @@ run(struct put *self, enum outcome outcome)
             "it again",
             self->uri);
     result_end(&self->ending, outcome);
-    return pages_resume_wait(self->session, self->ending.result);
+    return pages_resume_wait(self->session, self->options.wait, self->ending.result);
 }
 
 bool

@@ -8,7 +8,7 @@
 #include <poll.h>
 #include <string.h>
 
-enum { POLL_MS = 1000, TIMEOUT_SECONDS_MAX = 1000000000 };
+enum { POLL_MS = 1000, PAUSE_MS = 50, TIMEOUT_SECONDS_MAX = 1000000000 };
 
 bool
 wait_options_read(struct request *request, struct wait_options *self)
@@ -26,7 +26,7 @@ wait_options_read(struct request *request, struct wait_options *self)
 
 /*
  * Return true if the client has closed the connection. libmicrohttpd does not watch the connection
- * during a request.
+ * during a request. This also pauses, because the server answers at once if a backup is paused.
  */
 static bool
 has_hung_up(const struct request *request)
@@ -38,7 +38,7 @@ has_hung_up(const struct request *request)
     if (!info)
         return false;
     connection.fd = info->connect_fd;
-    return poll(&connection, 1, 0) > 0;
+    return poll(&connection, 1, PAUSE_MS) > 0;
 }
 
 static bool

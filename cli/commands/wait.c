@@ -6,24 +6,15 @@
 #include "cli/line/arguments.h"
 #include "cli/line/options.h"
 #include "cli/output/receipt.h"
-#include "client/pages.h"
 
 #include <string.h>
 #include <sys/param.h>
 
-/* Like knarr_sync_wait(), but a disk that is away need not hold us up. */
 static void
 wait_and_name_away(struct knarr *knarr, const struct delay *what, uint64_t timeout_ms,
     struct knarr_result *result)
 {
-    const struct message message = { .tag = WAIT_SYNC,
-        .wait_sync = { .seq = what->seq,
-            .uri = view_of(what->uri ? what->uri : ""),
-            .backup = view_of(what->backup ? what->backup : ""),
-            .timeout_ms = timeout_ms,
-            .excuses_away = true } };
-
-    pages_ask(knarr, &message, result);
+    knarr_sync_wait(knarr, what->seq, what->uri, what->backup, timeout_ms, result);
     delay_end();
     for (size_t i = 0; i < result->copy_count && result->outcome == KNARR_DONE; i++)
         if (strcmp(result->copies[i].state, "away") == 0)

@@ -1,6 +1,7 @@
 #include "cli/output/delay.h"
 
 #include "base/system/program.h"
+#include "cli/line/options.h"
 #include "cli/output/text.h"
 
 #include <signal.h>
@@ -92,7 +93,8 @@ print_delays(struct printed_causes *printed, const struct knarr_result *result)
 {
     for (size_t i = 0; i < result->copy_count && i < BACKUPS_MAX; i++) {
         const struct knarr_copy *copy = &result->copies[i];
-        const bool is_late = strcmp(copy->state, "acked") != 0 && *copy->reason;
+        const bool is_excused = strcmp(copy->state, "away") == 0 && !options.acks;
+        const bool is_late = strcmp(copy->state, "acked") != 0 && *copy->reason && !is_excused;
         const char *cause = !is_late ? "" : *copy->cause ? copy->cause : "none";
 
         if (is_late && strcmp(printed->causes[i], cause) != 0) {

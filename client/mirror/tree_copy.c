@@ -8,6 +8,7 @@
 #include "client/mirror/local_source.h"
 #include "client/mirror/local_target.h"
 #include "client/mirror/symlink.h"
+#include "client/pages.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -250,18 +251,20 @@ skip_explained_backup(void *context, const struct knarr_explained_backup *explai
 
 /*
  * Wait until enough backups have the tree.  The server can only wait for all backups, so poll the
- * count.
+ * count. A disk that travels is not excused here, because that would lower the number.
  */
 static void
 await_quorum(struct copy_plan *plan, const struct knarr_write_options *write_options,
     struct knarr_result *result)
 {
+    const struct message poll = { .tag = WAIT_SYNC,
+        .wait_sync = { .uri = view_of(plan->uri), .timeout_ms = POLL_MS } };
     const uint64_t began_ms = clock_ms();
 
     for (;;) {
         const uint64_t asked_ms = clock_ms();
 
-        knarr_sync_wait(plan->knarr, 0, plan->uri, NULL, POLL_MS, result);
+        pages_ask(plan->knarr, &poll, result);
         if (strcmp(result->cause, cause_name(CAUSE_QUORUM)) != 0)
             return;
         if (result->acked >= write_options->acks) {

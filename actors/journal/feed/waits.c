@@ -27,9 +27,10 @@ struct awaited_path {
     char path[];
 };
 
-/* The disks that travel, for an AWAIT. */
+/* The disks that travel, for an AWAIT, or for a change that waits for all backups. */
 struct absences {
     bool are_excusable;
+    char *path;            /* other backups must get all files at or below this path */
     uint64_t absent, away; /* sets of backups; `away` has those that are excusable and in time */
     uint64_t looking_until_ms;
 };
@@ -92,6 +93,7 @@ wait_free(struct journal *self, struct wait *wait)
         free(entry);
     }
     free(wait->file);
+    free(wait->absences.path);
     free(wait);
 }
 
@@ -290,9 +292,9 @@ acknowledging(const struct wait *wait)
 }
 
 /*
- * Follow the disks that leave or return during an AWAIT. An absent disk does not count, even if it
- * has the files. Only a plain `wait` does without a disk within its away_days, if other backups
- * get all its files.
+ * Follow the disks that leave or return during a wait. An absent disk does not count, even if it
+ * has the files. Only a wait for all backups does without a disk within its away_days, if other
+ * durable backups get all its files. Sync mode and --acks ask for a number, which stays as it is.
  */
 static void
 follow_absences(struct journal *self, struct wait *wait)
@@ -300,6 +302,8 @@ follow_absences(struct journal *self, struct wait *wait)
     uint64_t absent = 0, away = 0;
     char uri[URI_BYTES_MAX + 1];
 
+    if (wait->kind == OF_CHANGE && !wait->absences.are_excusable)
+        return;
     for (unsigned b = 0; b < self->backup_count; b++) {
         absent |= (uint64_t) ((wait->targets >> b & 1) && away_is_absent(self, b)) << b;
         away |= (uint64_t) (wait->absences.are_excusable && (absent >> b & 1) &&
@@ -311,18 +315,25 @@ follow_absences(struct journal *self, struct wait *wait)
         return;
     wait->absences.away = away;
     wait->awaited = wait->targets;
-    if ((conf_durable_receivers(self->conf) & ~away) &&
-        !away_find_sole_copy(self, away, wait->trees->path, uri))
+    if ((wait->targets & conf_durable_receivers(self->conf) & ~away) &&
+        !away_find_sole_copy(self, away, wait->absences.path, uri))
         wait->awaited &= ~away;
     wait->required = count_of(wait->awaited);
 }
 
-/* You may have plugged a disk in just before the command, so let its backup look first. */
+/*
+ * You may have plugged a disk in just before the command, so let its backup look first. That takes a
+ * moment, which a wait for a single change spends only on a disk that it cannot do without.
+ */
 static void
 look_for_absent(struct journal *self, struct wait *wait)
 {
+    uint64_t sought;
+
+    follow_absences(self, wait);
+    sought = wait->absences.absent & (wait->kind == OF_TREE ? wait->targets : wait->awaited);
     for (unsigned b = 0; b < self->backup_count; b++)
-        if ((wait->targets >> b & 1) && away_is_absent(self, b)) {
+        if (sought >> b & 1) {
             feed_post(self, b, (struct message){ .tag = RETRY_NOW }, NULL);
             wait->absences.looking_until_ms = MIN(clock_ms() + LOOKING_MS, wait->deadline_ms);
         }
@@ -334,7 +345,7 @@ describe_away(struct journal *self, const struct wait *wait, unsigned b, struct 
     char uri[URI_BYTES_MAX + 1];
     struct report dates;
     const bool is_needed = (wait->awaited >> b & 1) &&
-        away_find_sole_copy(self, wait->absences.away, wait->trees->path, uri);
+        away_find_sole_copy(self, wait->absences.away, wait->absences.path, uri);
 
     report_set(report, RETRY, CAUSE_NONE, "%s%s%.300s", away_describe(self, b, &dates),
         is_needed ? ", and no other backup gets " : "", is_needed ? uri : "");
@@ -464,7 +475,7 @@ confirm(struct journal *self, struct wait *wait)
     return true;
 }
 
-/* A pause or a trip may last for days, so no client waits for a paused backup, nor `wait` for a trip. */
+/* A pause or a trip may last for days, so no client waits for a paused backup, nor --wait for a trip. */
 static bool
 is_undecided(const struct wait *wait, uint64_t paused)
 {
@@ -493,8 +504,7 @@ waits_answer(struct journal *self)
             due = MIN(due, earliest_ms);
             continue;
         }
-        if (wait->kind != OF_CHANGE)
-            follow_absences(self, wait);
+        follow_absences(self, wait);
         if (is_undecided(wait, paused) && now < wait->deadline_ms) {
             due = wait->deadline_ms < due ? wait->deadline_ms : due;
             continue;
@@ -566,6 +576,11 @@ waits_begin(struct journal *self, const struct op *op, uint64_t position, uint64
     if (!op->waits)
         wait->awaited &= conf_durable_receivers(self->conf);
     wait->required = required_of(op->acks, wait->awaited);
+    if (op->waits) {
+        wait->absences.are_excusable = true;
+        wait->absences.path = view_dup(view_of(op->to ? op->to : op->path));
+        look_for_absent(self, wait);
+    }
     wait->after = position;
     wait->held_until_ms = held_until_ms;
     wait->is_release = op->kind == RELEASE;
@@ -703,7 +718,6 @@ on_await(void *arg, struct envelope *envelope)
     uint64_t set = named(self, m->backup);
     struct report report;
     struct wait *wait;
-    char *path;
 
     if (view_is(m->backup, "primary")) {
         await_members(self, m->request);
@@ -722,13 +736,12 @@ on_await(void *arg, struct envelope *envelope)
         journal_answer(self, m->request, REFUSED, &report);
         return;
     }
-    path = view_dup(m->seq == 0 && m->path.length > 0 ? m->path : view_of("/"));
     wait = wait_new(self, m->request, m->seq, set, m->timeout_ms);
     wait->absences.are_excusable = m->excuses_away && m->backup.length == 0;
+    wait->absences.path = view_dup(m->path.length > 0 ? m->path : view_of("/"));
+    await_path(self, wait, m->seq == 0 ? wait->absences.path : "/");
     if (m->excuses_away || m->backup.length > 0)
         look_for_absent(self, wait);
-    await_path(self, wait, path);
-    free(path);
 }
 
 /* Make the wait expire now. */

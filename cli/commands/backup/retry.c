@@ -14,10 +14,16 @@ enum { POLL_MS = 500 };
 static bool
 is_worth_waiting(const struct knarr_result *result)
 {
-    for (size_t i = 0; i < result->copy_count; i++)
-        if (strcmp(result->copies[i].state, "paused") == 0)
+    bool is_at_work = false;
+
+    for (size_t i = 0; i < result->copy_count; i++) {
+        const char *state = result->copies[i].state;
+
+        if (strcmp(state, "paused") == 0)
             return false;
-    return strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0;
+        is_at_work |= strcmp(state, "pending") == 0 || strcmp(state, "failed") == 0;
+    }
+    return is_at_work && strcmp(result->cause, cause_name(CAUSE_QUORUM)) == 0;
 }
 
 /* Wait for the backups, and show their progress. */

@@ -125,19 +125,22 @@ class Client:
     def _page(self, *request):
         return self._read(lambda connection: connection.call("PAGE", *request))
 
-    def _change(self, *request):
-        return self._receipt(self._run(lambda connection: connection.call("ANSWER", *request))[0])
+    def _change(self, *request, **options):
+        fields = ack_fields(**options)
+        return self._receipt(self._run(lambda connection: connection.call("ANSWER", *request, *fields))[0], fields)
 
-    def _receipt(self, answer):
+    def _receipt(self, answer, fields):
         """Return the Receipt of a change.  If a restart has cut its wait for backups short, first wait at the next server."""
         receipt = Receipt(answer.seq, answer.size, answer.hash, answer.required, answer.acked)
         if answer.outcome == 0:
             return receipt
+        _, waits, _ = fields  # only a wait for all backups excuses a disk that travels
         try:
-            self._read(lambda connection: connection.call("ANSWER", "WAIT_SYNC", receipt.seq, "", "", answer.count))
+            waited = self._read(lambda connection: connection.call("ANSWER", "WAIT_SYNC", receipt.seq, "", "", answer.count, waits))[0]
         except OSError as error:
             raise refusal(answer.cause, answer.reason, True, receipt.seq) from error
-        return receipt._replace(acked=receipt.required)
+        acked = min(receipt.required, waited.acked)
+        return receipt._replace(required=acked, acked=acked)
 
     def open(self, name, mode="rb", *, encoding="utf-8", newline=None, min_seq=0, **options):
         """Open a file.  Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
@@ -186,18 +189,18 @@ class Client:
         """Remove a file or a directory.  A missing file is no error."""
         if not os.fsdecode(name):
             raise ValueError("the name is empty")
-        return self._change("DELETE", uri_of(name), int(bool(recursive)), *ack_fields(**options))
+        return self._change("DELETE", uri_of(name), int(bool(recursive)), **options)
 
     def rmdir(self, name, **options):
         """Remove a directory only if it is empty.  A missing directory is no error."""
-        return self._change("DELETE_EMPTY", uri_of(name), *ack_fields(**options))
+        return self._change("DELETE_EMPTY", uri_of(name), **options)
 
     def mkdir(self, name, **options):
         """Create a directory and its parents.  A write needs no mkdir."""
-        return self._change("MAKE", uri_of(name), 0, *ack_fields(**options))
+        return self._change("MAKE", uri_of(name), 0, **options)
 
     def mv(self, name, new_name, **options):
-        return self._change("MOVE", uri_of(name), uri_of(new_name), *ack_fields(**options))
+        return self._change("MOVE", uri_of(name), uri_of(new_name), **options)
 
 
 @contextlib.contextmanager

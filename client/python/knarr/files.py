@@ -129,7 +129,7 @@ class Writer(io.BufferedIOBase):
         if self.closed:
             return
         try:
-            self.receipt = self.client._receipt(self._finish())
+            self.receipt = self.client._receipt(self._finish(), self.options)
         finally:
             self.discard()
 

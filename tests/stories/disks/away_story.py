@@ -5,9 +5,14 @@ import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
-from support import LeftOut, backup, has, needs_no_worker, needs_private_mounts, tree, until
+import pytest
+
+import knarr
+from support import TIMEOUT_SECONDS, LeftOut, backup, flaky, has, needs_no_worker, needs_private_mounts, tree, until
 from support.folders import MANY, folder
+from support.gateway import ask, serve
 from support.health import ends_ok, expect
 from support.image import Image, reason_against_images
 from support.new_machine import burn, configure, copy_key, recover
@@ -24,9 +29,12 @@ def home(site, **more):
     return backup("home", site.path("home"), **more)
 
 
-def begin(site, *items, **more):
-    site.configure(list(items), **more)
-    site.start()
+def begin(site, *items, has_http=False, **more):
+    if has_http:
+        serve(site, items=list(items), **more)
+    else:
+        site.configure(list(items), **more)
+        site.start()
     site.write("old", "old")
     site.in_sync()
 
@@ -198,7 +206,6 @@ def test_wait_and_drill_name_the_disk_and_succeed_if_other_backups_have_every_fi
     assert [(copy["name"], copy["state"]) for copy in receipt["backups"]] == [("home", "acked"), ("usb", "away")]
     has(site.knarr("drill"), "away (1)", "    usb\n")
     site.refused("drill", "usb")
-    site.refused("write", "waits", "--content", "x", "--wait")
     site.refused("write", "acks", "--content", "x", "--acks", "2")
     site.knarr("backup", "pause", "home")
     site.write("newer", "x")
@@ -231,6 +238,71 @@ def test_wait_and_drill_fail_if_the_disk_is_the_only_backup(site):
     site.write("new", "x")
     has(wait(site, code=1), "usb: away", "no other backup gets viking://resources/old")
     has(site.refused("drill"), "'usb' is away")
+
+
+def states(receipt):
+    return receipt["required"], receipt["acked"], {copy["name"]: copy["state"] for copy in receipt["backups"]}
+
+
+def write_over_http(site, name, timeout=TIMEOUT_SECONDS):
+    return ask(site, "POST", "/api/v1/content/write",
+               {"uri": "viking://resources/" + name, "content": "x", "mode": "create", "wait": True, "timeout": timeout}).status
+
+
+def test_every_wait_for_all_backups_does_without_the_disk_but_a_number_stays(site):
+    make(site, {"a": b"a", "d/b": b"b"})
+    begin(site, home(site), usb(site), has_http=True)
+    pull(site)
+    assert states(json.loads(site.knarr("write", "new", "--content", "x", "--wait", "--json"))) == (1, 1, {"home": "acked", "usb": "away"})
+    for _ in "sends", "finds the files there":
+        site.knarr("put", "-r", "source", URI, "--wait")
+        site.refused("put", "-r", "source", URI, "--acks", "2")
+    for change in ("mv", "new", "moved"), ("cp", "moved", "copy"), ("mkdir", "dir"), ("rm", "moved"), ("backup", "retry"):
+        site.knarr(*change, "--wait")
+    with knarr.Client(site.endpoint()) as store:
+        assert store.put(site.path("source/a"), "python", wait=True).acked == 1
+    assert write_over_http(site, "http.txt") == 200
+    has(list(tree(site.path("home/default/resources"))), b"copy", b"python", b"http.txt")
+    site.knarr("config", "set", "storage.agfs.backups.sync_type", "sync")
+    has(site.refused("write", "sync", "--content", "x"), "of 2 required")
+
+
+@pytest.mark.parametrize("reason", ["only a cache", "exclude", "redirect"])
+def test_a_write_that_waits_fails_if_no_other_durable_backup_gets_the_file(site, reason):
+    others = {"only a cache": [], "exclude": [home(site, excludes=ZIP)], "redirect": [home(site)]}[reason]
+    begin(site, usb(site), {"name": "cache", "backend": "memory"}, *others, has_http=True,
+          agfs={"redirects": [{**ZIP[0], "target": ["usb"]}]} if reason == "redirect" else {})
+    pull(site)
+    has(site.refused("write", "d/film.zip", "--content", "x", "--wait"), "no other backup gets viking://resources/d/film.zip")
+    site.refused("backup", "retry", "--wait")
+    site.refused("mv", "d", "e", "--wait")
+    assert write_over_http(site, "http.zip", timeout=0.2) == 504
+    if others:
+        site.knarr("write", "note", "--content", "x", "--wait")
+        assert write_over_http(site, "note.txt") == 200
+        site.refused("mv", "note", "note.zip", "--wait")
+    site.refused("rm", "e/film.zip", "--wait")
+    plug_in(site)
+    until(lambda: site.status("usb")["state"] != "away", "the disk is back")
+    site.knarr("write", "back.zip", "--content", "x", "--wait")
+
+
+@pytest.mark.slow
+def test_a_write_goes_on_waiting_for_the_others_when_the_disk_leaves_and_the_server_restarts(site):
+    begin(site, flaky("home", site.path("home"), site.steer("control", "")), usb(site))
+    site.steer("control", "all down")
+    with ThreadPoolExecutor() as pool, knarr.Client(site.endpoint()) as store:
+        make(site, {"a": b"x"})
+        waits = [pool.submit(lambda: json.loads(site.knarr("put", "source/a", "command", "--wait", "--json"))["acked"]),
+                 pool.submit(lambda: store.put(site.path("source/a"), "python", wait=True).acked)]
+        until(lambda: all(os.path.exists(site.path("data/viking/default/resources", name)) for name in ("command", "python")), "the primary has both")
+        pull(site)
+        encrypting = site.start_client("key", "encrypt")
+        until(lambda: site.logged().count("journal_read") > 1, "the server has restarted")
+        assert not any(wait.done() for wait in waits)
+        site.steer("control", "")
+        assert [wait.result() for wait in waits] == [1, 1]
+        encrypting.communicate()
 
 
 def sole_copy(site, items, **more):
