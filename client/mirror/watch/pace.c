@@ -12,7 +12,10 @@
  *     the same after any other attempt  likewise, but the first wait is 1 s for each 10 MB
  *
  * The last row limits the reading of a file that makes no version: one that changes during every
- * attempt, or that a program keeps opening and closing without a change.
+ * attempt, or that a program keeps opening and closing without a change. After a change has spoiled
+ * an attempt, we also watch the file's time, because mmap() and other machines cause no events. If
+ * such a file is closed after it was open for a quarter of its wait, as when a virtual machine shuts
+ * down, it goes at once.
  *
  * NAME and NAME-* are one group, like a database and its journal: an old database beside a newer
  * -wal is corrupt. The files of a group wait and go together, removals too. If a file changes while
@@ -22,6 +25,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/local.h"
 #include "client/mirror/watch/watcher.h"
 
 #include <stdlib.h>
@@ -37,9 +41,13 @@ struct file_group {
     UT_hash_handle hh;
     struct watch_job *waiting;
     uint64_t open_due_ms, changed_ms; /* of the waiting files; the first is 0 for closed files */
+    uint64_t opened_ms;               /* the first write since the last close; or 0 */
     uint64_t sent_ms, wait_ms, least_wait_ms;
+    uint64_t stamp;      /* of the waiting files, after a spoiled attempt; else 0 */
     bool has_companions; /* a file NAME-* */
     bool is_torn, is_repeated;
+    bool
+        is_finished; /* the last event has closed a file that could not be copied while it was open */
     char name[];
 };
 
@@ -112,8 +120,13 @@ pace_note_event(struct watcher *self, const char *path, enum file_event event)
     job_add(&group->waiting, path);
     group->changed_ms = clock_ms();
     group->is_torn |= group->has_companions && !group->is_repeated && is_being_sent(self, group);
+    group->is_finished = event == FILE_SETTLED && job_find(self->failed, path) &&
+        (group->is_finished ||
+            (group->opened_ms > 0 && clock_ms() >= group->opened_ms + group->wait_ms / REST_PART));
     if (event == FILE_SETTLED)
-        group->open_due_ms = 0;
+        group->open_due_ms = group->opened_ms = 0;
+    if (event == FILE_WRITTEN && group->opened_ms == 0)
+        group->opened_ms = clock_ms();
     if (event != FILE_WRITTEN || group->open_due_ms > 0 || !find_file(self, path, &found))
         return;
     group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / READ_BYTES_PER_MS;
@@ -131,13 +144,50 @@ pace_note_replaced(struct watcher *self, const char *path, uint64_t size)
     group->sent_ms = clock_ms();
 }
 
+/* Notice a change without an event. */
+static void
+look_at_files(const struct watcher *self, struct file_group *group)
+{
+    uint64_t stamp = 0;
+    struct stat found;
+
+    for (const struct watch_job *job = group->waiting; job; job = job->hh.next)
+        stamp += find_file(self, job->path, &found) ? local_stamp(&found) : 0;
+    if (stamp != group->stamp)
+        group->changed_ms = clock_ms();
+    group->stamp = stamp;
+}
+
+void
+pace_note_spoiled(struct watcher *self, const char *path)
+{
+    struct file_group *group = group_of(self, path);
+
+    if (!job_find(group->waiting, path))
+        pace_note_event(self, path, FILE_WRITTEN);
+    group->sent_ms = clock_ms();
+    look_at_files(self, group);
+}
+
+/* Return true if a lane still works on a waiting file. The next attempt would follow without a pause. */
+static bool
+is_in_lane(const struct watcher *self, const struct file_group *group)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && job_find(group->waiting, lane->path))
+            return true;
+    return false;
+}
+
 static uint64_t
-due_ms_of(const struct file_group *group)
+due_ms_of(const struct watcher *self, const struct file_group *group)
 {
     const uint64_t rest_ms = MAX(group->least_wait_ms, group->wait_ms / REST_PART);
     const uint64_t paced_ms = MIN(group->sent_ms + group->wait_ms, group->changed_ms + rest_ms);
 
-    return MAX(group->open_due_ms, group->is_torn ? 0 : paced_ms);
+    if (!group->is_torn && is_in_lane(self, group))
+        return clock_ms() + SENDING_MS;
+    return MAX(group->open_due_ms, group->is_torn || group->is_finished ? 0 : paced_ms);
 }
 
 /* Return true if the group has had no change since its last copy, for twice its wait. */
@@ -161,8 +211,8 @@ release(struct watcher *self, struct file_group *group)
     if (!group->is_torn)
         group->wait_ms = MIN(MAX(2 * group->wait_ms, bytes / READ_BYTES_PER_MS), WAIT_MAX_MS);
     group->is_repeated = group->is_torn;
-    group->is_torn = false;
-    group->open_due_ms = 0;
+    group->is_torn = group->is_finished = false;
+    group->open_due_ms = group->stamp = 0;
     group->sent_ms = clock_ms();
 }
 
@@ -181,12 +231,14 @@ pace_release(struct watcher *self, bool releases_all)
 
     for (struct file_group *group = self->groups, *next; group; group = next) {
         next = group->hh.next;
+        if (group->stamp != 0)
+            look_at_files(self, group);
         if (has_rested(self, group))
             drop(self, group);
-        else if (group->waiting && (releases_all || due_ms_of(group) <= clock_ms()))
+        else if (group->waiting && (releases_all || due_ms_of(self, group) <= clock_ms()))
             release(self, group);
         else if (group->waiting)
-            next_ms = MIN(next_ms, due_ms_of(group));
+            next_ms = MIN(next_ms, due_ms_of(self, group));
     }
     return next_ms;
 }

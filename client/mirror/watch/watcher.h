@@ -58,7 +58,8 @@ struct lane {
     const struct watch_args *args;
     char *path; /* NULL: the lane is free */
     struct copy_plan plan;
-    uint64_t size; /* on the primary */
+    uint64_t size;  /* on the primary */
+    uint64_t stamp; /* of the file, before the attempt */
     atomic_bool is_cancelled, is_done;
     bool is_stale; /* the path needs a new comparison afterwards */
     bool has_compared;
@@ -170,7 +171,8 @@ void events_read(struct watcher *);
 enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
 void pace_note_event(struct watcher *, const char *path, enum file_event);
 void pace_note_replaced(struct watcher *, const char *path, uint64_t size);
-bool pace_holds(struct watcher *, const char *path); /* the file waits for its turn */
+void pace_note_spoiled(struct watcher *, const char *path); /* it changed during a failed attempt */
+bool pace_holds(struct watcher *, const char *path);        /* the file waits for its turn */
 /* Queue the waiting files that are due, or all. Returns the next due time. */
 uint64_t pace_release(struct watcher *, bool releases_all);
 void pace_close(struct watcher *);

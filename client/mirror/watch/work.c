@@ -7,6 +7,7 @@
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
+#include "client/mirror/local.h"
 #include "client/mirror/tree_copy.h"
 #include "client/mirror/watch/watcher.h"
 
@@ -194,11 +195,23 @@ can_wait(struct watcher *self, const char *path)
     return self->flushed == self->flushes && pace_holds(self, path);
 }
 
+/* Return true if a large file is being sent, or is next. A retry would only repeat that attempt. */
+static bool
+is_under_way(const struct watcher *self, const char *path)
+{
+    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
+        if (lane->path && strcmp(lane->path, path) == 0)
+            return true;
+    return job_find(self->large[URGENT], path) || job_find(self->large[BACKGROUND], path);
+}
+
 void
 work_retry(struct watcher *self, bool retries_all)
 {
     for (struct watch_job *job = self->failed; job; job = job->hh.next)
-        if (retries_all || (job->due_ms <= clock_ms() && !can_wait(self, job->path)))
+        if (retries_all ||
+            (job->due_ms <= clock_ms() && !can_wait(self, job->path) &&
+                !is_under_way(self, job->path)))
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
 
@@ -288,6 +301,7 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
         .path = path,
         .size = copy_space_for(&self->plan,
             &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size }),
+        .stamp = local_stamp(&found),
         .plan = { .frontend = self->plan.frontend,
             .keeps_errors = true,
             .directory = self->top,
@@ -303,6 +317,15 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
     lane->thread = thread_start(lane_run, lane);
     if (!lane->thread)
         lane_run(lane);
+}
+
+static bool
+is_spoiled(const struct watcher *self, const struct lane *lane)
+{
+    struct stat found;
+
+    return !lane->is_cancelled && lane->plan.has_failed &&
+        nofollow_stat(self->plan.top_fd, lane->path, &found) && local_stamp(&found) != lane->stamp;
 }
 
 static void
@@ -321,6 +344,10 @@ lane_end(struct watcher *self, struct lane *lane)
     if (is_sent)
         note_sent(self, &lane->plan, false);
     lane->is_stale |= !lane->plan.has_failed && !lane->has_compared; /* the file has gone */
+    if (is_spoiled(self, lane)) {
+        pace_note_spoiled(self, lane->path);
+        lane->is_stale &= !can_wait(self, lane->path);
+    }
     if (lane->is_stale || lane->is_cancelled)
         job_add(&self->paths[URGENT], lane->path)->is_deep = true;
     bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));

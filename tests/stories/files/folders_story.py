@@ -858,6 +858,46 @@ def test_a_file_that_never_comes_to_rest_costs_little_reading(site):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("has_events", [True, False])
+def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site, has_events):
+    """The watcher's clock runs fast, so an attempt takes it many seconds. A write through an outside link causes no event."""
+    def bytes_read():
+        return int(re.search(rb"rchar: (\d+)", content_of("/proc/%d/io" % watcher.pid))[1])
+
+    def churn(seconds):
+        before, end = bytes_read(), time.monotonic() + seconds
+        while time.monotonic() < end and not is_done():
+            os.pwrite(image.fileno(), os.urandom(8), 0)
+            time.sleep(0.001)
+        return (bytes_read() - before) / (2 * size)  # an attempt reads the file twice
+
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    size, is_done = 64 * MIB, lambda: False
+    make(site, {"image": b""})
+    os.link(site.path("source/image"), site.path("outside"))
+    serve(site, keeping(site), knarr=folder(site, external=True))
+    watcher = site.start_client("folder", "watch", "source", LD_PRELOAD=clocks.LIBRARIES[0], FAKETIME="+0 x50", NO_FAKE_STAT="1")
+    site.in_sync()
+    with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
+        os.truncate(site.path("source/image"), size)
+        early, late = churn(12), churn(18)
+        assert early >= 1 and late < 2.5, (early, late)
+        has(check(site), "image changed while it was read")
+        waiting = site.start_client("wait")
+        is_done = lambda: waiting.poll() is not None
+        churn(TIMEOUT_SECONDS)
+        assert waiting.poll() == 1
+        has(waiting.stderr.read().decode(), "image changed while it was read")
+    open(site.path("source/image"), "r+b").close()
+    closed = time.monotonic()
+    until(lambda: os.path.getsize(on(site, "primary", "image")) == size, "the closed file is copied")
+    assert time.monotonic() < closed + 10, "a quarter of the wait would be 18 s"
+    mirrored(site)
+    await_ok(site)
+
+
+@pytest.mark.slow
 def test_a_closed_database_comes_back_whole(site):
     """Each copy of the closed database has all rows, with a journal and with a write-ahead file."""
     def rows_in(directory):
