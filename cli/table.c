@@ -222,23 +222,24 @@ static const struct command rescue_commands[] = {
         "knarr versions -r notes --since yesterday",
         READS_FILES, 1, 1, .run = run_versions, .options = versions_options,
         .details =
-            "To find a deleted file, use 'knarr ls --deleted'. To get a version, give its time\n"
-            "to 'knarr get --at' or 'knarr restore --at'." },
-    { "restore", "PATH|--all --at TIME [--overwrite]",
-        "Get files back as of --at TIME; changed ones need --overwrite",
+            "To find a deleted file, use 'knarr ls --deleted'. To get a version back, give its\n"
+            "time to 'knarr restore --at'. To look at it first, use 'knarr cat --at'." },
+    { "restore", "PATH|--all [--at TIME [--overwrite]]",
+        "Bring deleted files back, or all files as of --at TIME",
+        "knarr restore ~/Pictures/2023\n"
         "knarr restore notes/todo.txt --at yesterday --overwrite\n"
         "knarr restore photos --at 2h --dry-run\n"
         "knarr restore --all --at '2026-05-12 10:00' --overwrite",
         READS_FILES, 0, 1, .run = run_restore, .options = restore_options,
         .details =
             "\n"
-            "You always need --at, with a time at which the file was still right.\n"
-            "'knarr versions PATH' and 'knarr ls --deleted -rl' show the times to choose from.\n"
-            "If the file still exists, you also need --overwrite. Nothing is deleted, so newer\n"
-            "files stay. The server must be running.\n"
+            "A deleted file or directory needs no time. For a directory that still exists, you\n"
+            "get a list of when files were deleted there. For an earlier version of a file, give\n"
+            "--overwrite, and a time at which it was still right; 'knarr versions PATH' lists\n"
+            "the times. Nothing is deleted, and what is replaced is named and kept.\n"
             "\n"
-            "For a file of a watched folder, or to look at a version first, download it instead:\n"
-            "'knarr get PATH FILE --at TIME'. If a disk or the whole machine is lost, use\n"
+            "In a watched folder, the files go back into that folder, so run the command on its\n"
+            "machine. The server must be running. If a disk or the whole machine is lost, use\n"
             "'knarr recover'." },
     { "recover", "[--location DIR|URL] [[PATH] --to DIR]",
         "Rebuild a lost disk or machine from the backups",

@@ -1,13 +1,16 @@
 #include "client/folder.h"
 
+#include "base/content_hash.h"
 #include "base/memory.h"
-#include "base/names/shell.h"
-#include "base/names/uri.h"
+#include "base/names/path.h"
 #include "client/pages.h"
 #include "client/session.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static void
 free_list(char **list)
@@ -105,6 +108,27 @@ folder_state_name(const struct folder *folder)
     return folder->state.held > 0 ? "waiting" : "failing";
 }
 
+/* A container may lack the id, and several machines may have the installer's default name. */
+uint64_t
+folder_this_machine(void)
+{
+    char id[64] = "", name[HOST_NAME_MAX + 1] = "", *both;
+    FILE *file = fopen("/etc/machine-id", "re");
+    uint8_t hash[CONTENT_HASH_BYTES];
+    uint64_t digest;
+
+    if (file) {
+        (void) !fgets(id, sizeof id, file);
+        fclose(file);
+    }
+    gethostname(name, sizeof name - 1);
+    both = memory_print("knarr %s %s", id, name);
+    content_hash_of(view_of(both), hash);
+    free(both);
+    memcpy(&digest, hash, sizeof digest);
+    return digest >> 1 | 1;
+}
+
 void
 folder_become_watcher(struct knarr *knarr)
 {
@@ -121,17 +145,9 @@ folder_send_report(struct knarr *knarr, struct message_folder_report report,
 }
 
 char *
-folder_command_to_get(const struct folder *self, const char *top, const char *path,
-    const char *time)
+folder_local_path(const struct folder *self, const char *top, const char *path)
 {
-    char uri[URI_BYTES_MAX + 1], *command;
-    const bool is_inside =
-        path_is_under(view_of(path), view_of(top)) && path_to_uri(view_of(path), uri);
-    char *local = memory_print("%s%s", self->directory, is_inside ? path + strlen(top) : "");
+    const bool is_inside = path_is_under(view_of(path), view_of(top));
 
-    command =
-        memory_print("knarr get -r %s %s --at %s", shell_word(is_inside ? uri : self->uri).text,
-            shell_word(local).text, shell_word(time).text);
-    free(local);
-    return command;
+    return memory_print("%s%s", self->directory, is_inside ? path + strlen(top) : "");
 }

@@ -34,11 +34,13 @@ enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_orde
 const char *folder_state_name(const struct folder *);
 
 /*
- * Return the command that puts the files of an earlier time back into the folder: those below `path`
- * if that lies under `top`, the path of the folder's copy, and otherwise all. The caller frees it.
+ * Return where a path of the server is in the folder. `top` is the path of the folder's copy, and any
+ * path that is not below it gives the folder itself. The caller frees the result.
  */
-char *folder_command_to_get(const struct folder *, const char *top, const char *path,
-    const char *time);
+char *folder_local_path(const struct folder *, const char *top, const char *path);
+
+/* Return the digest of this machine's id and name for FOLDER_REPORT. Never 0. */
+uint64_t folder_this_machine(void);
 
 /* From now on, the connection may change the copies of watched folders. */
 void folder_become_watcher(struct knarr *);

@@ -312,6 +312,7 @@ struct knarr_entry {
     uint64_t version;       /* new after each write, unless the client repeats size and time */
     const char *attributes; /* see KNARR_ATTRIBUTES_BYTES */
     char hash[65];          /* as in knarr_result */
+    uint64_t since_ns;      /* only from knarr_describe: unchanged since then; 0: not known */
 };
 
 /* Receives an entry, and may make other calls on the connection. */

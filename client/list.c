@@ -48,6 +48,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .name = add_detail(texts, message->entry.name),
         .version = message->entry.version,
         .attributes = add_detail(texts, message->entry.attributes),
+        .since_ns = message->entry.since_ns,
     };
     if (message->entry.hash.length == sizeof entry.hash / 2)
         hex_write(entry.hash, (const uint8_t *) message->entry.hash.at, message->entry.hash.length);

@@ -265,7 +265,7 @@ struct catalog {
         struct mutex turnstile; /* held while waiting for `lock`, so that threads take turns */
         struct condition *changed;
         const char *path, *to; /* of the change in progress; or NULL */
-        uint64_t lost_position;
+        uint64_t lost_position, recovered_ns;
         bool is_unverified;
     } sharing;
     unsigned locks; /* nested locks of the owner */

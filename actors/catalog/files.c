@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 enum {
@@ -90,6 +91,14 @@ files_set_unverified(struct catalog *self, bool is_unverified)
 {
     catalog_lock(self);
     self->sharing.is_unverified = is_unverified;
+    catalog_unlock(self);
+}
+
+void
+files_set_recovered(struct catalog *self, uint64_t recovered_ns)
+{
+    catalog_lock(self);
+    self->sharing.recovered_ns = recovered_ns;
     catalog_unlock(self);
 }
 
@@ -178,6 +187,8 @@ read_file(const struct catalog *self, sqlite3_stmt *row, struct file *file,
     file->content_id = catalog_column_number(row, CONTENT_ID);
     file->is_uncertain &=
         file->content_id == 0; /* no failure of the primary touches that content */
+    if (!file->is_uncertain)
+        file->since_ns = MAX(catalog_column_number(row, CHANGED), self->sharing.recovered_ns);
     catalog_decrypt(self, catalog_column_bytes(row, HASH), &hash);
     version = (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
     content_hash_from(version.hash, file->is_uncertain ? view_of("") : attributes_view(&hash));

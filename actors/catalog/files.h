@@ -23,6 +23,7 @@ struct file {
     struct fingerprint recorded;  /* unknown if the row is incomplete */
     struct checked_object object; /* if the primary is a bucket */
     uint64_t position;            /* changes with every change of the path */
+    uint64_t since_ns;   /* of the last change, scan or recovery; 0: the row is uncertain */
     uint64_t content_id; /* not 0: the primary has released the content, and backups keep it */
     bool is_redirected;  /* the content is released, or will be */
     bool is_uncertain;
@@ -31,6 +32,9 @@ struct file {
 
 /* For the catalog's owner: set `is_unverified` of every file that has a hash. */
 void files_set_unverified(struct catalog *, bool);
+
+/* For the catalog's owner: a recovery has put rows back at this time, with their earlier dates. */
+void files_set_recovered(struct catalog *, uint64_t recovered_ns);
 
 /*
  * Describe a path. `attributes` may be NULL. NOT_FOUND: the path has no file, and the entry is

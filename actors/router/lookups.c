@@ -72,6 +72,7 @@ answer_stat(struct request *r)
     if (r->is_detailed) {
         entry_add_details(&message, r->path, &entry, &attributes);
         message.entry.hash = content_hash_view(r->file.recorded.hash);
+        message.entry.since_ns = r->file.since_ns;
     }
     length = message_pack(&message, packed, sizeof packed);
     body_copy(&body, (struct view){ packed, length });

@@ -180,18 +180,10 @@ struct deleted {
     bool has_listed;
 };
 
-/* Return a time at which --at gives the entry. */
-static uint64_t
-time_of(const struct deleted *self, const struct earlier_entry *found)
+static const char *
+time_of(const struct deleted *self, const struct earlier_entry *found, char text[MOMENT_BYTES])
 {
-    struct knarr_result result;
-    uint64_t at_ns;
-
-    if (!found->entry.is_directory)
-        return found->since_ns;
-    at_ns = earlier_before_deletion(self->knarr, past_chosen_time(), found->path, &result);
-    knarr_result_clear(&result);
-    return at_ns > found->since_ns ? at_ns : found->since_ns;
+    return moment_print(earlier_time_of_deleted(self->knarr, past_chosen_time(), found), text);
 }
 
 static bool
@@ -208,10 +200,10 @@ print_deleted(void *context, const struct earlier_entry *found)
     if (options.json) {
         json_open(&self->json, NULL, '{');
         entry_json_members(&self->json, &found->entry);
-        json_text(&self->json, "at", moment_print(time_of(self, found), time));
+        json_text(&self->json, "at", time_of(self, found, time));
         json_close(&self->json, '}');
     } else if (options.is_long) {
-        entry_line(&found->entry, base, options.is_human, moment_print(time_of(self, found), time));
+        entry_line(&found->entry, base, options.is_human, time_of(self, found, time));
     } else {
         entry_name(&found->entry, base);
     }

@@ -233,6 +233,14 @@ cluster_endpoints(const struct conf *conf)
     return bytes_text(&list);
 }
 
+static const char *configured[3]; /* the endpoint, the account and the user, if from ov.conf */
+
+bool
+call_is_given(const char *option)
+{
+    return option && option != configured[0] && option != configured[1] && option != configured[2];
+}
+
 /* Return the server's endpoint from ov.conf, and set the default account, user and keys. */
 static char *
 configured_endpoint(const struct call *call)
@@ -247,10 +255,11 @@ configured_endpoint(const struct call *call)
         endpoint = strdup(conf->endpoint);
         use_server_keys(conf);
     }
+    configured[0] = endpoint;
     if (!options.account)
-        options.account = strdup(conf->default_account);
+        configured[1] = options.account = strdup(conf->default_account);
     if (!options.user)
-        options.user = strdup(conf->default_user);
+        configured[2] = options.user = strdup(conf->default_user);
     conf_free(&conf);
     return endpoint;
 }

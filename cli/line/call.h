@@ -48,6 +48,9 @@ bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 
 bool call_has_server(void);
 bool call_workspace_is_locked(const struct conf *); /* by a server */
 
+/* Return true if the user has given this `endpoint`, `account` or `user` of the options, and not ov.conf. */
+bool call_is_given(const char *option);
+
 /* Print the mistake in the arguments, and the usage. */
 enum exit_code call_usage(const struct call *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

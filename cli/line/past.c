@@ -3,9 +3,12 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/content_hash.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/shell.h"
 #include "cli/line/options.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/text.h"
 
 #include <inttypes.h>
@@ -254,14 +257,69 @@ past_chosen_time(void)
 
 /* ---- doubts ---------------------------------------------------------------------------------- */
 
-static void
-note_uncertainty(const struct earlier_listing *listing, const struct knarr_result *result)
+void
+past_note_uncertainty(void)
 {
-    if (!listing->is_uncertain || result->outcome != KNARR_DONE || past.is_uncertain)
+    if (past.is_uncertain)
         return;
     past.is_uncertain = true;
     call_failed("no backup reaches that time, so files may be missing or older than asked");
     print_warnings();
+}
+
+static void
+note_uncertainty(const struct earlier_listing *listing, const struct knarr_result *result)
+{
+    if (listing->is_uncertain && result->outcome == KNARR_DONE)
+        past_note_uncertainty();
+}
+
+void
+past_note_gap(const char *name)
+{
+    if (strcmp(past.last_gap, name) != 0)
+        call_failed("%s may have had a version at that time that no backup has seen", name);
+    snprintf(past.last_gap, sizeof past.last_gap, "%s", name);
+    past.has_gap = true;
+}
+
+enum knarr_outcome
+past_list(struct knarr *knarr, struct earlier_listing *listing, struct knarr_result *result)
+{
+    listing->on_backup = note_failure;
+    return earlier_list(knarr, listing, result);
+}
+
+static bool
+note_sure(void *is_sure, const struct earlier_entry *found)
+{
+    *(bool *) is_sure = !found->is_unsure;
+    return true;
+}
+
+bool
+past_may_replace(struct knarr *knarr, const char *uri, const char *local_path,
+    struct knarr_result *result)
+{
+    char path[PATH_BYTES_MAX + 1], time[MOMENT_BYTES];
+    bool is_sure = false;
+    struct report report;
+
+    call_path_or_empty(uri, path);
+    earlier_list(knarr,
+        &(struct earlier_listing){ past.time, path, SCOPE_PATH, note_sure, .context = &is_sure },
+        result);
+    if (result->outcome != KNARR_DONE)
+        return false;
+    if (is_sure || !watched_path_is_in_folder(knarr, local_path))
+        return true;
+    report_set(&report, REFUSED, CAUSE_CONFLICT,
+        "%s stays, because no backup is sure of its version at that time. To take the newest one "
+        "that is known, and keep the present one: " CMD
+        "knarr restore %s --at %s --overwrite" CMD_END,
+        local_path, shell_word(uri).text, moment_print(past.time.at_ns, time));
+    refuse(result, &report);
+    return false;
 }
 
 struct visitor {
@@ -277,15 +335,13 @@ note_gap_and_visit(void *context, const struct earlier_entry *found)
 
     if (!*uri)
         return true;
-    if (found->has_gap && strcmp(past.last_gap, uri) != 0) {
-        call_failed("%s may have had a version at that time that no backup has seen", uri);
-        strcpy(past.last_gap, uri);
-        past.has_gap = true;
-    }
+    if (found->has_gap)
+        past_note_gap(uri);
     return !found->exists || self->visit(self->context, found);
 }
 
-enum knarr_outcome
+/* Visit the files and directories of the chosen time that have a URI. */
+static enum knarr_outcome
 past_visit(struct knarr *knarr, const char *path, enum history_scope scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *result)

@@ -33,10 +33,18 @@ enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, ui
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_read_options *, struct knarr_result *);
 
-/* Visit the files and directories of the chosen time that have a URI. */
-enum knarr_outcome past_visit(struct knarr *, const char *path, enum history_scope,
-    bool (*visit)(void *context, const struct earlier_entry *), void *context,
+/*
+ * Like earlier_list(), but name the backups that do not answer. The caller must pass on all other doubts:
+ * that no backup reaches the time, and that a path may have had a version that none has seen.
+ */
+enum knarr_outcome past_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
+void past_note_uncertainty(void);
+void past_note_gap(const char *name);
+
+/* Return false, with a reason, if `get --at` would replace a file of a watched folder with a guess. */
+bool past_may_replace(struct knarr *, const char *uri, const char *local_path,
     struct knarr_result *);
+
 /* Visit all changes; or with ROWS_LAST, the last versions of the paths that are deleted now. */
 enum knarr_outcome past_visit_rows(struct knarr *, const char *path, enum history_scope,
     enum history_rows, bool (*visit)(void *context, const struct earlier_entry *), void *context,

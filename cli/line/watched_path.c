@@ -6,56 +6,77 @@
 #include "cli/line/arguments.h"
 #include "cli/line/options.h"
 #include "client/backups/earlier.h"
-#include "client/folder.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 /* Read once for all arguments. */
 static struct {
     struct {
         char *directory, *uri;
+        bool is_trusted;
     } at[FOLDERS_MAX];
     size_t count;
+    size_t found; /* the index of the folder of the last local path */
     bool is_read;
 } folders;
 
 static void
-add_folder(const char *directory, const char *uri)
+add_folder(const char *directory, const char *uri, bool is_trusted)
 {
     if (folders.count == FOLDERS_MAX)
         return;
     folders.at[folders.count].directory = memory_print("%s", directory);
+    folders.at[folders.count].is_trusted = is_trusted;
     folders.at[folders.count++].uri = memory_print("%s", uri);
 }
 
-/* With only --endpoint we have no ov.conf, and ask the server if `may_ask`. False: it is not there. */
+/* Read the folders from ov.conf. False: with only --endpoint, we have none. */
 static bool
-read_folders(struct call *call, bool may_ask)
+read_folders(void)
+{
+    struct conf *conf = !folders.is_read && (options.config || !call_is_given(options.endpoint))
+        ? call_conf(false)
+        : NULL;
+    struct stat file;
+    const bool is_trusted =
+        conf && stat(conf->file, &file) == 0 && (file.st_uid == 0 || file.st_uid == geteuid());
+
+    for (size_t i = 0; conf && i < conf->folder_count; i++)
+        add_folder(conf->folders[i].path, conf->folders[i].uri, is_trusted);
+    folders.is_read |= conf != NULL;
+    conf_free(&conf);
+    return folders.is_read;
+}
+
+/* Ask the server for the folders. False: the failure is printed. */
+static bool
+ask_for_folders(struct knarr *knarr)
 {
     struct folders told = { NULL, 0 };
     struct knarr_result result;
 
-    if (!folders.is_read && (options.config || !options.endpoint)) {
-        struct conf *conf = call_conf(false);
-
-        for (size_t i = 0; conf && i < conf->folder_count; i++)
-            add_folder(conf->folders[i].path, conf->folders[i].uri);
-        folders.is_read = conf;
-        conf_free(&conf);
-    }
-    if (folders.is_read || !may_ask)
-        return true;
-    if (!call_connect(call))
-        return false;
-    folders_ask(call->knarr, NULL, FOLDER_LIST, &told, &result);
+    folders_ask(knarr, NULL, FOLDER_LIST, &told, &result);
     for (size_t i = 0; i < told.count; i++)
-        add_folder(told.at[i].directory, told.at[i].uri);
+        add_folder(told.at[i].directory, told.at[i].uri, false);
     folders_fini(&told);
     folders.is_read = true;
     return call_end(&result) == EXIT_DONE;
+}
+
+bool
+watched_path_is_trusted(const struct folder *folder)
+{
+    read_folders();
+    for (size_t i = 0; i < folders.count; i++)
+        if (folders.at[i].is_trusted && strcmp(folders.at[i].directory, folder->directory) == 0 &&
+            strcmp(folders.at[i].uri, folder->uri) == 0)
+            return true;
+    return false;
 }
 
 /* ---- from a local path to a URI -------------------------------------------------------------- */
@@ -92,9 +113,9 @@ uri_in_folder(char *take_path)
 {
     char *uri = NULL;
 
-    for (size_t i = 0; i < folders.count && !uri; i++)
+    for (size_t i = 0; i < folders.count && !uri; folders.found = i++)
         uri = uri_below(take_path, folders.at[i].directory, folders.at[i].uri);
-    for (size_t i = 0; i < folders.count && !uri; i++) {
+    for (size_t i = 0; i < folders.count && !uri; folders.found = i++) {
         char *real = without_links(folders.at[i].directory, take_path);
 
         uri = uri_below(take_path, real, folders.at[i].uri);
@@ -140,6 +161,16 @@ find_copy(const char *word)
     return uri;
 }
 
+bool
+watched_path_is_in_folder(struct knarr *knarr, const char *local_path)
+{
+    char *copy = read_folders() || ask_for_folders(knarr) ? find_copy(local_path) : NULL;
+    const bool is_in_folder = copy;
+
+    free(copy);
+    return is_in_folder;
+}
+
 /* ---- a short path, or a local one? ----------------------------------------------------------- */
 
 static bool
@@ -171,8 +202,9 @@ is_known(struct knarr *knarr, const char *uri)
 static bool
 means_copy(struct call *call, const char *word, const char *short_uri, const char *copy)
 {
-    if (strcmp(short_uri, copy) == 0 || !call_has_server() || !call_connect(call) ||
-        !is_known(call->knarr, copy))
+    if (strcmp(short_uri, copy) == 0)
+        return true;
+    if (!call_has_server() || !call_connect(call) || !is_known(call->knarr, copy))
         return false;
     if (!is_known(call->knarr, short_uri))
         return true;
@@ -210,12 +242,13 @@ watched_path_uri(struct call *call, const char *word)
 
     if (!*word || strstr(word, ":/"))
         return uri;
-    if (!read_folders(call, !is_plain)) {
+    if (!read_folders() && !is_plain && !(call_connect(call) && ask_for_folders(call->knarr))) {
         free(uri);
         return NULL;
     }
     copy = find_copy(word);
     if (copy && (!is_plain || means_copy(call, word, uri, copy))) {
+        folders.at[folders.found].is_trusted = true;
         free(uri);
         return copy;
     }

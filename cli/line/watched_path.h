@@ -15,8 +15,16 @@
  */
 
 #include "cli/line/call.h"
+#include "client/folder.h"
 
 /* Return the URI for a word of the user, on the heap. NULL: the mistake is printed. */
 char *watched_path_uri(struct call *, const char *word);
+
+bool watched_path_is_in_folder(struct knarr *, const char *local_path);
+/*
+ * Return true if more than the server's word ties the folder's directory to its URI: the user has typed
+ * a local path in it, or it is in an ov.conf that belongs to this user or to root.
+ */
+bool watched_path_is_trusted(const struct folder *);
 
 #endif

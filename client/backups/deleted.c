@@ -129,3 +129,17 @@ earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const cha
     bytes_free(&past.removals);
     return first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns; /* a backup may lag */
 }
+
+uint64_t
+earlier_time_of_deleted(struct knarr *knarr, struct earlier_time time,
+    const struct earlier_entry *found)
+{
+    struct knarr_result result;
+    uint64_t at_ns;
+
+    if (!found->entry.is_directory)
+        return found->since_ns;
+    at_ns = earlier_before_deletion(knarr, time, found->path, &result);
+    knarr_result_clear(&result);
+    return at_ns > found->since_ns ? at_ns : found->since_ns;
+}

@@ -30,7 +30,8 @@ on_entry(struct progress *self, const struct message_past_entry *m, struct texts
         .exists = m->kind < KIND_ABSENT,
         .has_gap = m->has_gap,
         .has_hash = m->has_hash,
-        .is_excluded = m->is_excluded };
+        .is_excluded = m->is_excluded,
+        .is_unsure = m->has_gap || !(m->is_certain || self->is_covered) };
 
     if (path_flaw(m->path) || !path_overlaps(m->path, view_of(self->listing->path)))
         return READ_MALFORMED;

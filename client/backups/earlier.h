@@ -30,6 +30,7 @@ struct earlier_entry {
     struct view row;
     uint64_t since_ns;
     bool exists, has_gap, has_hash, is_excluded;
+    bool is_unsure; /* it has a gap, or the backups that know it are behind the time */
 };
 
 struct earlier_listing {
@@ -55,6 +56,9 @@ enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct
  */
 enum knarr_outcome earlier_list_deleted(struct knarr *, struct earlier_listing *,
     struct knarr_result *);
+
+/* Return a time at which the history gives an entry of that listing, with all that was in it. */
+uint64_t earlier_time_of_deleted(struct knarr *, struct earlier_time, const struct earlier_entry *);
 
 /*
  * Return the time at which a deleted directory was last complete: just before the first removal that

@@ -1,6 +1,7 @@
 #include "client/backups/rollback.h"
 
 #include "base/content_hash.h"
+#include "base/hex.h"
 #include "base/names/uri.h"
 #include "client/pages.h"
 #include "client/put.h"
@@ -25,15 +26,88 @@ rollback_decide(struct rollback_facts facts)
     return facts.may_set_aside ? ROLLBACK_SET_ASIDE : ROLLBACK_KEEP_ONLY_COPY;
 }
 
-/* ---- comparisons ---------------------------------------------------------------------------- */
+/* ---- what the backups have ------------------------------------------------------------------ */
+
+struct comparison {
+    struct rollback *rollback;
+    const char *path;
+    struct view hash;
+    const char *backup; /* that is being asked */
+    bool is_same;
+};
+
+static bool
+compare(struct comparison *self, struct earlier_listing listing)
+{
+    struct knarr_result result;
+
+    listing.path = self->path;
+    listing.context = self;
+    listing.hash = self->hash;
+    earlier_list(self->rollback->reader, &listing, &result);
+    knarr_result_clear(&result);
+    return self->is_same;
+}
+
+static bool
+note_hash(void *comparison, const struct earlier_entry *found)
+{
+    ((struct comparison *) comparison)->is_same = found->has_hash;
+    return true;
+}
+
+bool
+rollback_had_content(struct rollback *self, const char *path, struct view hash)
+{
+    return compare(&(struct comparison){ self, path, .hash = hash },
+        (struct earlier_listing){ self->time, .on_entry = note_hash });
+}
+
+/* Have the server verify the copy of the backup that is being asked. */
+static bool
+verify_copy(void *comparison, const struct earlier_entry *found)
+{
+    struct comparison *self = comparison;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (self->backup && found->has_hash && !found->is_excluded)
+        self->is_same = earlier_get(self->rollback->reader, found, self->backup, found->entry.size,
+                            0, NULL, NULL, &result) == KNARR_DONE;
+    knarr_result_clear(&result);
+    return true;
+}
+
+static void
+ask_backup(void *comparison, const struct earlier_backup *backup)
+{
+    struct comparison *self = comparison;
+
+    if (self->is_same || backup->keep_days == 0)
+        return;
+    self->backup = backup->name;
+    compare(self,
+        (struct earlier_listing){ { self->rollback->began_ns, .backup = backup->name },
+            .on_entry = verify_copy });
+    self->backup = NULL;
+}
+
+bool
+rollback_keeps_content(struct rollback *self, const char *path, struct view hash)
+{
+    return compare(&(struct comparison){ self, path, .hash = hash },
+        (struct earlier_listing){ .time.at_ns = self->began_ns,
+            .on_entry = verify_copy,
+            .on_backup = ask_backup });
+}
+
+/* ---- what the primary has ------------------------------------------------------------------- */
 
 struct file {
     struct rollback *rollback;
+    const char *uri;
     const struct earlier_entry *earlier;
     struct knarr_entry present;       /* without its texts */
     uint8_t hash[CONTENT_HASH_BYTES]; /* of the present bytes; zeros: unknown */
-    const char *backup;               /* that is being asked */
-    bool is_same;
 
     uint64_t offset; /* of the next read */
     char *into;
@@ -56,79 +130,63 @@ present_hash(struct file *self)
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (content_hash_view(self->hash).length == 0 &&
-        knarr_get(self->rollback->writer, self->earlier->entry.uri, 0, UINT64_MAX,
-            content_hash_take, hash, &options, &result) == KNARR_DONE)
+        knarr_get(self->rollback->writer, self->uri, 0, UINT64_MAX, content_hash_take, hash,
+            &options, &result) == KNARR_DONE)
         content_hash_result(hash, self->hash);
     knarr_result_clear(&result);
     content_hash_free(&hash);
     return content_hash_view(self->hash);
 }
 
-static enum content_match
-compare(struct file *self, struct earlier_listing listing)
+bool
+rollback_is_answer(const struct rollback *self, const struct knarr_entry *present,
+    const struct earlier_entry *earlier)
 {
+    const bool asks_only_backups = self->time.backup || self->time.is_consistent;
+    const bool was_set_back = earlier && earlier->since_ns > present->since_ns;
+
+    return present->since_ns > 0 && present->since_ns <= self->time.at_ns && !was_set_back &&
+        !asks_only_backups;
+}
+
+bool
+rollback_is_needless(struct rollback *self, const char *uri, const struct earlier_entry *earlier)
+{
+    struct file file = { .rollback = self, .uri = uri };
     struct knarr_result result;
+    char hash[sizeof file.present.hash];
 
-    listing.path = self->earlier->path;
-    listing.context = self;
-    listing.hash = present_hash(self);
-    earlier_list(self->rollback->reader, &listing, &result);
+    knarr_describe(self->writer, uri, copy_entry, &file.present, &result);
     knarr_result_clear(&result);
-    return self->is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
+    if (!rollback_is_answer(self, &file.present, earlier))
+        return false;
+    if (file.present.is_directory)
+        return true;
+    present_hash(&file);
+    hex_write(hash, file.hash, sizeof file.hash);
+    return strcmp(hash, file.present.hash) == 0;
 }
 
-static bool
-note_hash(void *file, const struct earlier_entry *found)
+static enum content_match
+match_if(bool is_same)
 {
-    ((struct file *) file)->is_same = found->has_hash;
-    return true;
-}
-
-/* Have the server verify the copy of the backup that is being asked. */
-static bool
-verify_copy(void *file, const struct earlier_entry *found)
-{
-    struct file *self = file;
-    struct knarr_result result = { .outcome = KNARR_DONE };
-
-    if (self->backup && found->has_hash && !found->is_excluded)
-        self->is_same = earlier_get(self->rollback->reader, found, self->backup, found->entry.size,
-                            0, NULL, NULL, &result) == KNARR_DONE;
-    knarr_result_clear(&result);
-    return true;
-}
-
-static void
-ask_backup(void *file, const struct earlier_backup *backup)
-{
-    struct file *self = file;
-
-    if (self->is_same || backup->keep_days == 0)
-        return;
-    self->backup = backup->name;
-    compare(self,
-        (struct earlier_listing){ { self->rollback->began_ns, .backup = backup->name },
-            .on_entry = verify_copy });
-    self->backup = NULL;
+    return is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
 }
 
 static enum rollback_action
 examine(struct file *self)
 {
-    const struct rollback *rollback = self->rollback;
+    struct rollback *rollback = self->rollback;
+    const char *path = self->earlier->path;
     struct rollback_facts facts = { .may_overwrite = rollback->overwrites,
         .may_set_aside = rollback->sets_aside,
         .is_directory = self->present.is_directory,
         .has_same_size = self->present.size == self->earlier->entry.size };
 
     if (rollback_decide(facts) == ROLLBACK_COMPARE_EARLIER)
-        facts.earlier =
-            compare(self, (struct earlier_listing){ rollback->time, .on_entry = note_hash });
+        facts.earlier = match_if(rollback_had_content(rollback, path, present_hash(self)));
     if (rollback_decide(facts) == ROLLBACK_COMPARE_BACKUP)
-        facts.backup = compare(self,
-            (struct earlier_listing){ .time.at_ns = rollback->began_ns,
-                .on_entry = verify_copy,
-                .on_backup = ask_backup });
+        facts.backup = match_if(rollback_keeps_content(rollback, path, present_hash(self)));
     return rollback_decide(facts);
 }
 
@@ -205,7 +263,7 @@ rollback_file(struct rollback *self, const struct earlier_entry *earlier,
     struct knarr_result *result)
 {
     const char *uri = earlier->entry.uri;
-    struct file file = { .rollback = self, .earlier = earlier };
+    struct file file = { .rollback = self, .uri = uri, .earlier = earlier };
     const enum rollback_action action =
         describe(self, uri, &file.present, result) && file.present.uri ? examine(&file)
                                                                        : ROLLBACK_CREATE;

@@ -2,7 +2,7 @@
 #define CLIENT_BACKUPS_ROLLBACK_H
 
 /*
- * rollback - writes an earlier file to the primary. For `restore --at` and for the page.
+ * rollback - writes an earlier file to the primary. For `restore` and for the page.
  *
  *     the primary has      without `overwrites`   with `overwrites`
  *     no such file         restored               restored
@@ -53,6 +53,21 @@ struct rollback {
     struct knarr_result aside; /* after ROLLBACK_SET_ASIDE: `reason` is the file's new path */
     struct bytes modes;        /* for rollback_finish() */
 };
+
+/*
+ * Return true if the primary's entry, from knarr_describe(), is itself the answer for the time,
+ * because nothing has changed it since. Backups that lag cannot know that. `earlier` is what they
+ * answer, or NULL. If that is newer, the primary was set back, and the backups are right.
+ */
+bool rollback_is_answer(const struct rollback *, const struct knarr_entry *present,
+    const struct earlier_entry *earlier);
+/* The same by URI, but a file's bytes must also be intact. */
+bool rollback_is_needless(struct rollback *, const char *uri, const struct earlier_entry *earlier);
+
+/* Return true if the path had this content at the time. */
+bool rollback_had_content(struct rollback *, const char *path, struct view hash);
+/* Return true if a backup that keeps versions has this content at the path, and has just verified it. */
+bool rollback_keeps_content(struct rollback *, const char *path, struct view hash);
 
 /* Restore a file. The action counts only if the result is KNARR_DONE. */
 enum rollback_action rollback_file(struct rollback *, const struct earlier_entry *,

@@ -12,6 +12,7 @@
 
 #include "base/names/uri.h"
 #include "client/knarr.h"
+#include "client/mirror/local.h"
 
 /* Reads the files of an earlier time. The functions work like their namesakes in knarr.h. */
 struct past_reader {
@@ -22,6 +23,9 @@ struct past_reader {
     enum knarr_outcome (*get)(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
         bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
         const struct knarr_read_options *, struct knarr_result *);
+    /* Is asked before a download replaces a local entry. False: see the result. */
+    bool (*may_replace)(struct knarr *, const char *uri, const char *local_path,
+        struct knarr_result *);
 };
 
 struct frontend {
@@ -42,6 +46,9 @@ struct frontend {
 
 enum { FRONTEND_SENTENCE_BYTES = 4096 };
 
+/* Return true if a download may write to the target. Otherwise the result says why not. */
+bool frontend_allows(const struct frontend *, struct knarr *, const char *uri, struct tree_file,
+    struct knarr_result *);
 void frontend_count(const struct frontend *, uint64_t more_files, uint64_t more_bytes);
 void frontend_notice(const struct frontend *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

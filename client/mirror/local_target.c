@@ -274,6 +274,8 @@ target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fi
     if (is_special(target))
         return write_through(knarr, entry, nofollow_open(target.top_fd, target.below, O_WRONLY),
             target.path, read_options, frontend, result);
+    if (!frontend_allows(frontend, knarr, entry->uri, target, result))
+        return result->outcome;
     return replace_file(knarr, entry, target, read_options, frontend, result);
 }
 

@@ -20,9 +20,8 @@ symlink_is_marked(const struct knarr_entry *entry)
     return !entry->is_directory && attributes_get(entry->attributes, SYMLINK_MARK).at;
 }
 
-/* Read the target and the status of a link, like readlink() and lstat(). */
-static ssize_t
-read_link(struct tree_file link, char target[PATH_MAX], struct stat *found)
+ssize_t
+symlink_read(struct tree_file link, char target[PATH_MAX], struct stat *found)
 {
     const int fd = nofollow_open(link.top_fd, link.below, O_PATH | O_NOFOLLOW);
     ssize_t length;
@@ -41,7 +40,7 @@ symlink_has_hash(struct tree_file link, const char *hash)
     uint8_t bytes[CONTENT_HASH_BYTES];
     char target[PATH_MAX], text[2 * sizeof bytes + 1];
     struct stat found;
-    const ssize_t length = read_link(link, target, &found);
+    const ssize_t length = symlink_read(link, target, &found);
 
     content_hash_add(sum, target, length > 0 ? (size_t) length : 0);
     content_hash_result(sum, bytes);
@@ -57,7 +56,7 @@ symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
     struct knarr_write_options write_options = *given;
     char target[PATH_MAX];
     struct stat found;
-    const ssize_t length = read_link(link, target, &found);
+    const ssize_t length = symlink_read(link, target, &found);
 
     *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (length < 0)
@@ -97,6 +96,8 @@ symlink_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fi
     char target[PATH_MAX] = "";
     int error = 0;
 
+    if (!frontend_allows(frontend, knarr, entry->uri, link, result))
+        return result->outcome;
     (frontend->past ? frontend->past->get : knarr_get)(knarr, entry->uri, 0, UINT64_MAX,
         take_target, target, &read_options, result);
     if (result->outcome == KNARR_DONE)

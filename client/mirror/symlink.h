@@ -12,10 +12,15 @@
 #include "client/mirror/frontend.h"
 #include "client/mirror/local.h"
 
+#include <limits.h>
+
 #define SYMLINK_MARK "symlink"
 
 /* Return true if the entry stands for a link.  The entry must come with its attributes. */
 bool symlink_is_marked(const struct knarr_entry *);
+
+/* Read the target and the status of a local link, like readlink() and lstat(). */
+ssize_t symlink_read(struct tree_file, char target[PATH_MAX], struct stat *);
 
 /* Return true if the target of the local link has the hash, which is in hexadecimal. */
 bool symlink_has_hash(struct tree_file, const char *hash);

@@ -1,6 +1,6 @@
 /*
  * versions - /api/v1/fs/versions, deleted, deletion, version and restore: the versions that the
- * backups keep (client/backups/earlier.h). Also fs/watched, because only a watcher restores there.
+ * backups keep (client/backups/earlier.h). Also fs/watched, because only the command restores there.
  *
  * A version is named by its time in nanoseconds: as a text, because JavaScript would round a number.
  */
@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
-#include "base/names/moment.h"
+#include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
 #include "gateway/answer.h"
@@ -143,11 +143,11 @@ fs_watched(struct request *request)
 
 /* Return the command that puts the directory back into its watched folder, or null. */
 static json_t *
-command_json(const struct past *self, uint64_t at_ns)
+command_json(const struct past *self)
 {
     const struct identity *who = &self->request->identity;
     struct folders folders = { NULL, 0 };
-    char top[PATH_BYTES_MAX + 1], time[MOMENT_BYTES];
+    char top[PATH_BYTES_MAX + 1];
     struct knarr_result result;
     json_t *json = json_null();
 
@@ -155,14 +155,14 @@ command_json(const struct past *self, uint64_t at_ns)
     if (folders.count == 1 && who->role >= ROLE_ADMIN && /* a user is told no local paths */
         uri_to_path(view_of(folders.at->uri), view_of(who->account), view_of(who->user), top,
             &(struct report){ CAUSE_NONE, "" }) == DONE) {
-        char *get = folder_command_to_get(folders.at, top, self->path, moment_print(at_ns, time));
-        char *plain = memory_print("%s --ignore-existing", get);
+        char *local = folder_local_path(folders.at, top, self->path);
+        char *plain = memory_print(CMD "knarr restore %s" CMD_END, shell_word(local).text);
         char *command = remedy_adapt(plain, REMEDY_ONE_LINE);
 
         json = text_json(command);
         free(command);
         free(plain);
-        free(get);
+        free(local);
     }
     knarr_result_clear(&result);
     folders_fini(&folders);
@@ -180,7 +180,7 @@ fs_deletion(struct request *request)
     at_ns = earlier_before_deletion(request->knarr, self.listing.time, self.path, &self.result);
     answer_outcome(request, &self.result, self.uri,
         json_pack("{s:o, s:o}", "since_ns", json_sprintf("%" PRIu64, at_ns), "command",
-            command_json(&self, at_ns)));
+            command_json(&self)));
 }
 
 /* ---- one version --------------------------------------------------------------------------- */

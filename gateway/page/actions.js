@@ -95,10 +95,15 @@ export async function versions({ uri, isDeleted, isWatched }) {
 
     if (stored.length === 0)
         return open(title, [text("No version was found."), ...problems]);
-    if (isWatched)
-        return open(title, [text("This file belongs to a watched folder. To bring a version back, save it into that folder."),
+    if (isWatched) {
+        const { command } = isDeleted ? await fetchResult("GET", "api/v1/fs/deletion", { uri }) : {};
+
+        return open(title, [text("This file belongs to a watched folder, so you can only download its versions here."),
+            ...command ? [text("To put it back, run on the folder's machine:"), commands(command)]
+                : [text("To put one back, use knarr restore on the folder's machine.")],
             options("Versions", all.map(line)), ...problems],
         { verb: "Download", act: ({ choice }) => save("api/v1/fs/version", { uri, since_ns: all[choice].since_ns }) });
+    }
     return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
         { verb: "Restore", act: ({ choice }) => restore(all[choice]).then(() => showToast(`Restored ${nameOf(uri)}`)) });
 }

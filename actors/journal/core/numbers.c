@@ -1,8 +1,11 @@
 #include "actors/journal/core/numbers.h"
 
+#include "base/clock.h"
+
 #include <stdio.h>
 
 #define RECOVERIES "recoveries"
+#define LAST_RECOVERY RECOVERIES "/last_ns"
 
 enum { ACCEPTED_NAME_BYTES = 160 };
 
@@ -24,6 +27,13 @@ void
 journal_note_recovery(struct catalog *catalog)
 {
     catalog_note_number(catalog, RECOVERIES, catalog_number(catalog, RECOVERIES) + 1);
+    catalog_note_number(catalog, LAST_RECOVERY, clock_wall_ns());
+}
+
+uint64_t
+journal_last_recovery_ns(struct catalog *catalog)
+{
+    return catalog_number(catalog, LAST_RECOVERY);
 }
 
 uint64_t

@@ -36,6 +36,7 @@
 #define PROMOTION "promotion" /* as in FOLLOW */
 
 uint64_t journal_count_recoveries(struct catalog *);
+uint64_t journal_last_recovery_ns(struct catalog *); /* 0: none is known */
 /* Return true if a watched folder has a large loss that nobody has accepted. */
 bool journal_has_folder_loss(struct catalog *);
 /* Return true if there was no recovery, or none since the operator has accepted the backup's place. */

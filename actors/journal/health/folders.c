@@ -4,10 +4,11 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is healthy only while its watcher says so. Four things outlive a restart, in the
+ * A folder is healthy only while its watcher says so. Five things outlive a restart, in the
  * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
+ *     the machine     on which the watcher last ran, so that `restore` writes on no other
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the census      the files of the day; see actors/journal/rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
@@ -41,7 +42,8 @@
  */
 #define BASELINE "folder:baseline:"
 #define CONFIRMED "folder:excludes:"
-#define KNOWN "folder:known:" /* 1: the catalog may have state of this folder */
+#define KNOWN "folder:known:"     /* 1: the catalog may have state of this folder */
+#define MACHINE "folder:machine:" /* as in FOLDER_REPORT */
 
 /* This node's own text: the watcher, `flushes` and `accepts` at the last stop, if all was well. */
 #define AT_STOP "folder-at-stop:"
@@ -55,7 +57,7 @@ enum { MISSING_ROWS = 1024 };             /* examined for one report */
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key, *confirmed_key, *lost_key;
+    char *path, *baseline_key, *confirmed_key, *lost_key, *machine_key;
     uint64_t excludes_digest;
     struct census *census;
     uint64_t large_ms; /* since when the census shows a large loss; or 0 */
@@ -242,6 +244,7 @@ folder_new(struct journal *self, const char *path)
     folder->baseline_key = memory_print(BASELINE "%s", path);
     folder->confirmed_key = memory_print(CONFIRMED "%s", path);
     folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
+    folder->machine_key = memory_print(MACHINE "%s", path);
     folder->census = census_new(self, folder->path);
     folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
@@ -257,6 +260,7 @@ free_list(struct journal *self, struct watched_folder *folder)
         free(folder->baseline_key);
         free(folder->confirmed_key);
         free(folder->lost_key);
+        free(folder->machine_key);
         free(folder);
     }
 }
@@ -294,6 +298,7 @@ forget_if_removed(struct journal *self, const char *known_path)
     visit_baseline(self, folder, NULL);
     catalog_note_number(self->catalog, folder->confirmed_key, 0);
     catalog_note_number(self->catalog, folder->lost_key, 0);
+    catalog_note_number(self->catalog, folder->machine_key, 0);
     census_forget(self, folder->census);
     note_at_stop(self, folder, false);
     set_known(self, folder, false);
@@ -437,7 +442,8 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .missing = extra.missing,
                 .free_bytes = free_bytes(self),
                 .keeps_holes = conf_keeps_holes(&self->conf->primary),
-                .is_new = extra.is_new } },
+                .is_new = extra.is_new,
+                .machine = catalog_number(self->catalog, folder->machine_key) } },
         packed);
     bytes_free(&excludes);
 }
@@ -571,8 +577,10 @@ take_report(struct journal *self, struct watched_folder *folder,
         VIEW(is_new ? view_of("") : m->held_paths));
     follow_census(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
-    if (is_new)
+    if (is_new) {
+        catalog_note_number(self->catalog, folder->machine_key, m->machine);
         return;
+    }
     folder->flushed = MIN(m->flushed, folder->flushes);
     if (m->is_current) {
         folder->current_ns = clock_wall_ns();

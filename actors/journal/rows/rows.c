@@ -17,6 +17,7 @@
 
 #include "actors/journal/rows/rows.h"
 
+#include "actors/catalog/files.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
@@ -32,6 +33,7 @@ rows_load(struct journal *self)
 {
     self->lost_position = catalog_number(self->catalog, LOST);
     catalog_hide_lost(self->catalog, self->lost_position);
+    files_set_recovered(self->catalog, journal_last_recovery_ns(self->catalog));
 }
 
 struct fingerprint

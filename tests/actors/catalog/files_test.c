@@ -99,6 +99,27 @@ lost_rows_are_hidden(void)
 }
 
 static void
+a_row_counts_from_its_change_or_from_a_later_recovery(void)
+{
+    struct catalog_row row = { .path = "/a", .kind = PUT, .changed_ns = 20, .mtime_ns = 5 };
+    struct file file;
+
+    begin_catalog();
+    catalog_row_put(catalog, &row);
+    files_set_recovered(catalog, 10);
+    check(files_find(catalog, NULL, "/a", &file, NULL, &catalog_report) == DONE);
+    check(file.since_ns == 20);
+    files_set_recovered(catalog, 30);
+    check(files_find(catalog, NULL, "/a", &file, NULL, &catalog_report) == DONE);
+    check(file.since_ns == 30);
+    row.is_uncertain = true;
+    catalog_row_put(catalog, &row);
+    check(files_find(catalog, NULL, "/a", &file, NULL, &catalog_report) == DONE);
+    check(file.since_ns == 0);
+    end_catalog();
+}
+
+static void
 a_listing_has_attributes_and_marks_incomplete_rows(void)
 {
     struct catalog_row row = { .path = "/a",
@@ -232,6 +253,8 @@ static const struct test tests[] = {
     { "pages of any size have each name once", pages_of_any_size_have_each_name_once },
     { "tombstones are skipped in several calls", tombstones_are_skipped_in_several_calls },
     { "lost rows are hidden", lost_rows_are_hidden },
+    { "a row counts from its change or from a later recovery",
+        a_row_counts_from_its_change_or_from_a_later_recovery },
     { "a listing has attributes and marks incomplete rows",
         a_listing_has_attributes_and_marks_incomplete_rows },
     { "another thread sees a rename whole or not at all",

@@ -167,22 +167,12 @@ def test_wait_ends_in_a_folder_that_never_rests(site):
     assert content_of(on(site, "b1", "notes")) == b"n"
 
 
-def test_only_the_watcher_changes_the_copy_and_a_recovery_names_the_get(site):
+def test_only_the_watcher_changes_the_copy(site):
     watching(site, {"d/doc": b"good"})
     site.write("viking://resources/beside", "good")
-    before = moment(site)
-    make(site, {"d/doc": b"scrambled"})
-    site.write("viking://resources/beside", "scrambled")
-    site.in_sync()
     for words in (("write", URI + "/new", "--content", "x"), ("rm", URI + "/d/doc"), ("mkdir", URI + "/e"), ("rm", "-r", URI),
                   ("chmod", "600", URI + "/d/doc"), ("mv", URI, "elsewhere"), ("mv", "beside", URI + "/beside")):
         has(site.refused(*words), "is the copy of a watched folder")
-    has(site.refused("restore", URI + "/d", "--at", before, "--overwrite"),
-        "knarr get -r %s/d %s --at " % (URI, site.path("source/d")), before)
-    has(site.refused("restore", "--all", "--at", before, "--overwrite"), "knarr get -r %s %s" % (URI, site.path("source")))
-    assert [site.knarr("cat", uri) for uri in ("beside", URI + "/d/doc")] == ["good", "scrambled"]
-    site.knarr("get", "-r", URI + "/d", site.path("source/d"), "--at", before)
-    arrives(site, "d/doc", b"good")
 
 
 def test_a_large_file_delays_no_other_file_and_no_rename(site):

@@ -100,11 +100,10 @@ def protect(ann, friend):
 
 
 def suffer(ann, original):
-    ann.marks_time()
     ann.does("rm Pictures/1.jpg")
     until(lambda: ann.shell.run("knarr wait && ! knarr stat Pictures/1.jpg")[0] == 0, "the removal has followed")
     has(ann.types("knarr ls --deleted -r ~/Pictures"), "1.jpg")
-    ann.types('knarr get ~/Pictures/1.jpg ~/Pictures/1.jpg --at "$before"')
+    ann.types("knarr restore ~/Pictures/1.jpg")
     ann.is_protected(4)
     assert ann.does(CONTENTS % "Pictures") == original
 
@@ -112,7 +111,7 @@ def suffer(ann, original):
     ann.does("find Pictures -type f -exec sh -c 'for file; do echo pay >$file; done' sh {} +")
     ann.types("knarr wait")
     has(ann.types("knarr status --check", status=1), "removed or replaced")
-    ann.types('knarr get -r Pictures ~/Pictures --at "$before"')
+    ann.types('knarr restore ~/Pictures --at "$before" --overwrite')
     ann.types("knarr wait")
     ann.is_protected(4)
     assert ann.does(CONTENTS % "Pictures") == original

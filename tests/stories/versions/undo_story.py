@@ -110,7 +110,7 @@ def test_the_commands_that_read_take_the_local_path_of_a_watched_folder(site):
     assert json.loads(site.knarr("stat", site.path("link/inner"), "--json"))["uri"] == URI + "/inner"
     assert said(site, "ls", "--deleted", "-r", ".", cwd=top)[0].split() == ["sub/", "sub/c"]
     assert site.knarr("ls", "--deleted", site.path("link/sub/"), "--endpoint", site.endpoint()) == "c\n"
-    has(site.refused("restore", top + "/sub", "--at", before), "knarr get -r", URI + "/sub")
+    has(site.knarr("restore", top + "/sub", "--at", before, "--dry-run"), "would restore " + top + "/sub/")
     site.knarr("get", "-r", top + "/sub/", top + "/sub", "--at", before)
     assert content_of(top + "/sub/c") == b"c"
 

@@ -1,0 +1,481 @@
+/*
+ * folder - restores into a watched folder, with the caller's rights. The server and the watcher never
+ * write there, and the watcher then copies the restored files like any others.
+ *
+ *     the folder has                without --overwrite    with --overwrite
+ *     no such entry                 restored               restored
+ *     the same content              nothing                gets the earlier mode
+ *     that content, and then more   stays                  stays, unless you name the file itself
+ *     other content                 stays                  replaced; see client/mirror/swap.h
+ *
+ * A file comes from the primary if nothing has changed it there since the time, or if there is no
+ * --at. Otherwise it comes from the backups.
+ */
+#include "cli/commands/restore/restore.h"
+
+#include "base/clock.h"
+#include "base/health/remedy.h"
+#include "base/hex.h"
+#include "base/memory.h"
+#include "base/names/moment.h"
+#include "base/names/shell.h"
+#include "base/system/nofollow.h"
+#include "cli/line/options.h"
+#include "cli/line/watched_path.h"
+#include "client/mirror/swap.h"
+#include "client/mirror/symlink.h"
+#include "client/result.h"
+#include "conf/service.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* One path, with the version that it should get. */
+struct job {
+    struct restore *restore;
+    const char *path, *uri;
+    struct tree_file local;
+    const struct knarr_entry *wanted;
+    const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
+    struct occupant occupant;
+    bool is_occupied;
+    struct swap swap;
+};
+
+/* ---- the folder ------------------------------------------------------------------------------ */
+
+static bool
+has_unit_here(const struct folder *folder)
+{
+    char unit[UNIT_NAME_BYTES];
+
+    return *service_find_folder_unit(folder->directory, unit);
+}
+
+/*
+ * Another machine may well have a directory with the same path, so the watcher tells us its machine.
+ * We have to guess if it is of version 1.0, or has not reported since a recovery.
+ */
+static bool
+is_on_this_machine(const struct folder *folder)
+{
+    if (!folder->state.is_external && !call_is_given(options.endpoint))
+        return true;
+    if (folder->state.machine != 0)
+        return folder->state.machine == folder_this_machine();
+    return has_unit_here(folder) || local_is_directory(folder->directory);
+}
+
+/* Return true if we may write to the folder. Otherwise print the command that may. */
+static bool
+may_write(struct restore *self, const struct folder *folder)
+{
+    char *arguments = restore_arguments(self, self->top, options.at);
+    const char *uri = self->writer->arguments[0];
+    const bool is_here = is_on_this_machine(folder);
+    const bool is_trusted = watched_path_is_trusted(folder) || has_unit_here(folder);
+
+    if (!is_here)
+        call_failed("the folder %s is on another machine. To restore it, go to that machine, and "
+                    "run " CMD "knarr restore %s" CMD_END,
+            folder->directory, arguments);
+    else if (!is_trusted) /* or else a server could choose where we write */
+        call_failed("%s follows a watched folder. To write into that folder, give its local "
+                    "path: " CMD "knarr restore %s" CMD_END,
+            uri, arguments);
+    free(arguments);
+    return is_here && is_trusted;
+}
+
+/* "2026-05-12T10.02.03.250": FAT has no colons. */
+static void
+name_time(char name[MOMENT_BYTES])
+{
+    moment_print(clock_wall_ns(), name);
+    name[strlen("2026-05-12T10:02:03.250")] = '\0';
+    for (char *colon = strchr(name, ':'); colon; colon = strchr(colon, ':'))
+        *colon = '.';
+}
+
+bool
+restore_folder_open(struct restore *self, const struct folder *settings)
+{
+    struct restore_folder *folder = &self->folder;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    folder->settings = settings;
+    folder->copy = self->copies[settings - self->folders.at];
+    if (!may_write(self, settings))
+        return false;
+    name_time(folder->time);
+    local_inherit_owners(
+        geteuid() == 0); /* root's files would be of no use to the folder's owner */
+    folder->top_fd = local_open_top(settings->directory);
+    if (folder->top_fd < 0 && errno != ENOENT)
+        local_refuse(&result, settings->directory, "written", errno);
+    return call_end(&result) == EXIT_DONE;
+}
+
+void
+restore_folder_close(struct restore *self)
+{
+    if (self->folder.top_fd >= 0)
+        close(self->folder.top_fd);
+}
+
+static const char *
+below_top(const struct restore_folder *folder, const char *path)
+{
+    const char *rest = path + strlen(folder->copy);
+
+    return rest + (*rest == '/');
+}
+
+/* Like lstat(). False: see errno. */
+static bool
+look(const struct restore_folder *folder, const char *path, struct stat *found)
+{
+    errno = ENOENT;
+    return folder->top_fd >= 0 && nofollow_stat(folder->top_fd, below_top(folder, path), found);
+}
+
+bool
+restore_folder_lacks(const struct restore *self, const char *path)
+{
+    return !look(&self->folder, path, &(struct stat){ 0 });
+}
+
+static void
+fail(struct job *self, const char *act, int error)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    local_refuse(&result, self->local.path, act, error);
+    restore_check(self->restore, &result);
+    if (self->occupant.moved_to)
+        call_failed("what it held is now in %s/%s", self->restore->folder.settings->directory,
+            self->occupant.moved_to);
+    restore_report_failure(self->restore, self->path);
+}
+
+static void
+report(const struct job *self, enum rollback_action action)
+{
+    const char *top = self->restore->folder.settings->directory, *moved = self->occupant.moved_to;
+    char *aside = moved ? memory_print("%s/%s", top, moved) : NULL;
+
+    restore_report_file(self->restore, self->path, action, aside);
+    if (self->earlier)
+        restore_report_doubt(self->restore, self->earlier, action >= ROLLBACK_CREATE);
+    free(aside);
+}
+
+/* ---- directories ----------------------------------------------------------------------------- */
+
+struct final_directory {
+    char *path;
+    uint32_t mode;
+    uint64_t mtime_ns; /* 0: it stays */
+};
+
+/* A mode may forbid us to write, and each new entry changes the time. So both have to wait. */
+static void
+finish_later(const struct job *self, uint64_t mtime_ns)
+{
+    const struct final_directory final = { view_dup(view_of(self->path)), self->wanted->mode & 0777,
+        mtime_ns };
+
+    bytes_add(&self->restore->folder.directories,
+        (struct view){ (const char *) &final, sizeof final });
+}
+
+void
+restore_folder_finish(struct restore *self)
+{
+    struct restore_folder *folder = &self->folder;
+    struct final_directory *all = (void *) folder->directories.at;
+
+    for (size_t i = folder->directories.length / sizeof *all; i-- > 0;) { /* children first */
+        char *name = restore_name(self, all[i].path);
+        const struct tree_file local = { folder->top_fd, below_top(folder, all[i].path), name };
+        struct knarr_result result = { .outcome = KNARR_DONE };
+
+        local_set_mtime(local, all[i].mtime_ns);
+        if (!local_set_mode(local, all[i].mode))
+            local_refuse(&result, name, "given its mode", errno);
+        restore_check(self, &result);
+        free(all[i].path);
+        free(name);
+    }
+    bytes_free(&folder->directories);
+}
+
+/* Return 0 or an errno. */
+static int
+make_directory(const struct job *self)
+{
+    const bool is_top = !*self->local.below;
+    char *above = memory_print("%s", self->local.path);
+    const int parent = is_top ? local_open_top(dirname(above)) : local_open_parent(self->local);
+    const int fd = parent < 0 ? -1
+                              : local_make_directory(parent, local_name(self->local.path),
+                                    (self->wanted->mode & 0777) | S_IRWXU);
+    const int error = fd < 0 ? errno : 0;
+
+    if (is_top)
+        self->restore->folder.top_fd = fd;
+    else if (fd >= 0)
+        close(fd);
+    if (parent >= 0)
+        close(parent);
+    self->restore->is_aborted |= is_top && error;
+    free(above);
+    return error;
+}
+
+static void
+restore_directory(struct job *self)
+{
+    const struct rollback *rollback = &self->restore->rollback;
+    const bool is_named = restore_is_within(self->path, self->restore->top); /* or just a parent */
+    const bool may_overwrite = rollback->overwrites && is_named;
+    int error;
+
+    self->restore->directories += is_named;
+    if (self->is_occupied && S_ISDIR(self->occupant.found.st_mode)) {
+        if (may_overwrite && *self->local.below && !rollback->is_dry)
+            finish_later(self, 0);
+        return;
+    }
+    if (self->is_occupied && !may_overwrite) {
+        report(self, ROLLBACK_KEEP_CHANGED);
+        return;
+    }
+    error =
+        self->is_occupied && !rollback->is_dry ? swap_move_aside(self->local, &self->occupant) : 0;
+    if (!error && !rollback->is_dry)
+        error = make_directory(self);
+    if (error)
+        fail(self, "made", error);
+    else if (self->is_occupied)
+        report(self, ROLLBACK_SET_ASIDE);
+    if (!error && !rollback->is_dry)
+        finish_later(self, self->wanted->mtime_ns);
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+/* Return true if the local entry begins with the wanted content. Its time proves nothing. */
+static bool
+begins_with_wanted(const struct job *self)
+{
+    const struct stat *found = &self->occupant.found;
+    const uint64_t size = (uint64_t) found->st_size;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    char text[sizeof self->wanted->hash];
+
+    if (size < self->wanted->size || S_ISLNK(found->st_mode) != symlink_is_marked(self->wanted) ||
+        swap_hash(self->local, self->wanted->size, hash).length == 0)
+        return false;
+    if (self->earlier)
+        return rollback_had_content(&self->restore->rollback, self->path, content_hash_view(hash));
+    hex_write(text, hash, sizeof hash);
+    return strcmp(text, self->wanted->hash) == 0;
+}
+
+/*
+ * Return true if the watcher has seen no change since the time. That is enough where we replace nothing
+ * anyway, and so a deleted directory comes back without a read of the whole folder.
+ */
+static bool
+seems_unchanged(const struct job *self)
+{
+    const struct stat *found = &self->occupant.found;
+
+    return !self->earlier && (uint64_t) found->st_size == self->wanted->size &&
+        local_mtime_ns(found) == self->wanted->mtime_ns;
+}
+
+static bool
+is_kept_by_backup(const struct job *self)
+{
+    const struct stat *found = &self->occupant.found;
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    return self->restore->asks_backups &&
+        swap_hash(self->local, (uint64_t) found->st_size, hash).length > 0 &&
+        rollback_keeps_content(&self->restore->rollback, self->path, content_hash_view(hash));
+}
+
+/* Deal with a local entry that stays. False: we must replace it. */
+static bool
+leave_occupant(struct job *self)
+{
+    const struct rollback *rollback = &self->restore->rollback;
+    const bool has_grown = (uint64_t) self->occupant.found.st_size > self->wanted->size;
+    const bool is_named = strcmp(self->path, self->restore->top) == 0;
+
+    if (S_ISDIR(self->occupant.found.st_mode))
+        report(self, ROLLBACK_KEEP_DIRECTORY);
+    else if (!rollback->overwrites && seems_unchanged(self))
+        report(self, ROLLBACK_UNCHANGED);
+    else if ((has_grown && is_named) || !begins_with_wanted(self)) {
+        if (rollback->overwrites)
+            return false;
+        report(self, ROLLBACK_KEEP_CHANGED);
+    } else if (has_grown)
+        restore_report_growth(self->restore, self->path);
+    else if (rollback->overwrites && !rollback->is_dry &&
+        !local_set_mode(self->local, self->wanted->mode & 0777))
+        fail(self, "given its mode", errno);
+    else
+        report(self, ROLLBACK_UNCHANGED);
+    return true;
+}
+
+static bool
+take_bytes(void *job, const void *bytes, size_t length, uint64_t size)
+{
+    struct job *self = job;
+
+    progress_add(&self->restore->progress, length);
+    return swap_take(&self->swap, bytes, length, size);
+}
+
+/* The watcher may send an attacker's bytes meanwhile, with the old size and time. So we look again. */
+static void
+fetch_from_primary(struct job *self, struct knarr_result *result)
+{
+    const struct knarr_read_options fresh = { KNARR_FRESH, .verifies = true };
+    struct knarr *knarr = self->restore->reader.knarr;
+    struct knarr_entry after = { .since_ns = 0 };
+
+    if (knarr_get(knarr, self->uri, 0, UINT64_MAX, take_bytes, self, &fresh, result) != KNARR_DONE)
+        return;
+    knarr_result_clear(result);
+    if (knarr_describe(knarr, self->uri, call_copy_entry, &after, result) == KNARR_DONE &&
+        after.since_ns != self->wanted->since_ns) {
+        struct report changed;
+
+        report_set(&changed, RETRY, CAUSE_CONFLICT, "%s has changed during the read", self->uri);
+        result_report(result, RETRY, &changed);
+    }
+}
+
+/* Write the wanted file. An error of the server stays in the result, and any other is reported. */
+static void
+write_wanted(struct job *self, struct knarr_result *result)
+{
+    const struct rollback *rollback = &self->restore->rollback;
+
+    if (swap_open(&self->swap, self->local) && self->earlier)
+        earlier_get(rollback->reader, self->earlier, rollback->time.backup, 0, UINT64_MAX,
+            take_bytes, self, result);
+    else if (!self->swap.error)
+        fetch_from_primary(self, result);
+    if (result->outcome == KNARR_DONE && !self->swap.error &&
+        swap_seal(&self->swap, self->wanted) &&
+        swap_publish(&self->swap, self->is_occupied ? &self->occupant : NULL))
+        report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
+    swap_close(&self->swap);
+    if (!self->swap.error)
+        return;
+    knarr_result_clear(result);
+    result_init(result);
+    fail(self, "written", self->swap.error);
+}
+
+static void
+restore_file(struct job *self, struct knarr_result *result)
+{
+    if (self->is_occupied && leave_occupant(self))
+        return;
+    if (self->restore->rollback.is_dry) {
+        report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
+        return;
+    }
+    self->occupant.is_safe = self->is_occupied && is_kept_by_backup(self);
+    write_wanted(self, result);
+    if (result->outcome != KNARR_RETRY || strcmp(result->cause, cause_name(CAUSE_DAMAGED)) != 0)
+        return;
+    knarr_result_clear(result);
+    result_init(result);
+    write_wanted(self, result); /* the server now looks for another copy */
+}
+
+/* ---- one path -------------------------------------------------------------------------------- */
+
+static void
+restore_version(struct job job, const struct knarr_entry *wanted,
+    const struct earlier_entry *earlier, struct knarr_result *result)
+{
+    knarr_result_clear(result);
+    result_init(result);
+    job.wanted = wanted;
+    job.earlier = earlier;
+    job.is_occupied = look(&job.restore->folder, job.path, &job.occupant.found);
+    if (job.is_occupied && !options.at)
+        return;
+    if (!job.is_occupied)
+        restore_parents(job.restore, job.path);
+    job.local.top_fd = job.restore->folder.top_fd;
+    if (job.restore->is_aborted)
+        return;
+    if (wanted->is_directory)
+        restore_directory(&job);
+    else
+        restore_file(&job, result);
+    free(job.occupant.moved_to);
+}
+
+/* Return the job for a path. The caller frees `local.path`. */
+static struct job
+job_for(struct restore *restore, const char *path, char uri[URI_BYTES_MAX + 1])
+{
+    const struct restore_folder *folder = &restore->folder;
+
+    return (struct job){ restore, path, path_to_uri_or_path(path, uri),
+        { folder->top_fd, below_top(folder, path), restore_name(restore, path) },
+        .occupant.time = folder->time };
+}
+
+void
+restore_folder_make_parent(struct restore *self, const char *path)
+{
+    char uri[URI_BYTES_MAX + 1];
+    const struct job job = job_for(self, path, uri);
+
+    restore_version(job, &(struct knarr_entry){ .is_directory = true, .mode = S_IRWXU }, NULL,
+        &(struct knarr_result){ .outcome = KNARR_DONE });
+    free((char *) job.local.path);
+}
+
+void
+restore_into_folder(struct restore *self, const char *path, const struct earlier_entry *earlier)
+{
+    char uri[URI_BYTES_MAX + 1];
+    const struct job job = job_for(self, path, uri);
+    struct described present = { .entry.uri = NULL };
+    struct knarr_result result;
+    const bool is_from_primary =
+        knarr_describe(self->writer->knarr, uri, described_take, &present, &result) == KNARR_DONE &&
+        (options.at ? rollback_is_answer(&self->rollback, &present.entry, earlier) : !options.from);
+
+    present.entry.attributes = present.attributes;
+    if (result.outcome == KNARR_REFUSED) { /* the primary lacks the path */
+        knarr_result_clear(&result);
+        result_init(&result);
+    }
+    if (is_from_primary)
+        restore_version(job, &present.entry, NULL, &result);
+    if (earlier && earlier->exists && (!is_from_primary || result.outcome != KNARR_DONE))
+        restore_version(job, &earlier->entry, earlier, &result);
+    else if (earlier && !is_from_primary)
+        restore_report_doubt(self, earlier, false);
+    if (!restore_check(self, &result))
+        restore_report_failure(self, path);
+    free((char *) job.local.path);
+}

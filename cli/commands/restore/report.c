@@ -1,0 +1,216 @@
+/* report - the lines and the JSON of a restore. Every file that is replaced or left gets a line. */
+#include "cli/commands/restore/restore.h"
+
+#include "base/memory.h"
+#include "cli/line/options.h"
+#include "cli/line/past.h"
+#include "cli/output/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+char *
+restore_name(const struct restore *self, const char *path)
+{
+    char uri[URI_BYTES_MAX + 1];
+
+    if (self->folder.settings)
+        return folder_local_path(self->folder.settings, self->folder.copy, path);
+    return memory_print("%s", path_to_uri_or_path(path, uri));
+}
+
+void
+restore_begin_report(struct restore *self)
+{
+    if (options.json) {
+        json_open(&self->json, NULL, '{');
+        json_open(&self->json, "files", '[');
+    } else if (!self->rollback.is_dry) {
+        progress_begin_files(&self->progress, PROGRESS_UNKNOWN, PROGRESS_UNKNOWN);
+    }
+}
+
+bool
+restore_check(struct restore *self, struct knarr_result *result)
+{
+    if (result->outcome != KNARR_DONE) {
+        self->failed++;
+        self->is_aborted |=
+            strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
+        progress_end(&self->progress);
+    }
+    return call_end(result) == EXIT_DONE;
+}
+
+/* ---- one path -------------------------------------------------------------------------------- */
+
+/* What has become of a path. */
+struct line {
+    const char *result;         /* for JSON */
+    const char *before, *after; /* the name; NULL: people get no line */
+    const char *aside;          /* follows the line; or NULL */
+};
+
+static void
+print_line(struct restore *self, const char *path, struct line line)
+{
+    char *name = restore_name(self, path), uri[URI_BYTES_MAX + 1];
+
+    if (options.json) {
+        json_open(&self->json, NULL, '{');
+        json_text(&self->json, "uri", path_to_uri_or_path(path, uri));
+        if (self->folder.settings)
+            json_text(&self->json, "path", name);
+        json_text(&self->json, "result", line.result);
+        if (line.aside)
+            json_text(&self->json, "set_aside_as", line.aside);
+        json_close(&self->json, '}');
+    } else if (line.before) {
+        progress_end(&self->progress);
+        text_line(stdout, "%s%s%s%s", line.before, name, line.after, line.aside ? line.aside : "");
+        fflush(stdout); /* so that a log has the line after a kill */
+    }
+    free(name);
+}
+
+void
+restore_report_failure(struct restore *self, const char *path)
+{
+    char *name = restore_name(self, path);
+
+    call_failed("%s is not restored", name);
+    print_line(self, path, (struct line){ .result = "failed" });
+    free(name);
+}
+
+static struct line
+line_for(const struct restore *self, enum rollback_action action, const char *aside)
+{
+    if (action == ROLLBACK_KEEP_DIRECTORY)
+        return (struct line){ "skipped", "", .after = " is a directory now, and stays" };
+    if (action < ROLLBACK_CREATE)
+        return (struct line){ "skipped", "", .after = " has changed, and stays" };
+    if (action == ROLLBACK_CREATE)
+        return (
+            struct line){ "created", self->rollback.is_dry ? "would restore " : NULL, .after = "" };
+    if (self->rollback.is_dry)
+        return (struct line){ "replaced", "would replace ", .after = "" };
+    if (!aside)
+        return (struct line){ "replaced", "replaced ", .after = "; what it held is now a version" };
+    return (struct line){ "replaced", "replaced ",
+        self->folder.settings
+            ? "; what it held is now in "
+            : "; no backup keeps what it held, so the primary has set it aside as ",
+        aside };
+}
+
+void
+restore_report_file(struct restore *self, const char *path, enum rollback_action action,
+    const char *aside)
+{
+    if (action == ROLLBACK_UNCHANGED)
+        self->unchanged++;
+    else
+        print_line(self, path, line_for(self, action, aside));
+    self->skipped += action > ROLLBACK_UNCHANGED && action < ROLLBACK_CREATE;
+    self->restored += action >= ROLLBACK_CREATE;
+    progress_add_file(&self->progress);
+}
+
+void
+restore_report_growth(struct restore *self, const char *path)
+{
+    print_line(self, path, (struct line){ "grown", "", .after = " has only grown, and stays" });
+    restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
+}
+
+void
+restore_report_doubt(struct restore *self, const struct earlier_entry *earlier, bool is_used)
+{
+    char *name;
+
+    if (!earlier->has_gap && !(earlier->is_unsure && is_used))
+        return;
+    name = restore_name(self, earlier->path);
+    progress_end(&self->progress);
+    past_note_gap(name);
+    free(name);
+}
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+static void
+end_json(struct restore *self)
+{
+    json_number(&self->json, "at_ns", self->rollback.time.at_ns);
+    json_flag(&self->json, "dry_run", self->rollback.is_dry);
+    json_number(&self->json, "restored", self->restored);
+    json_number(&self->json, "unchanged", self->unchanged);
+    json_number(&self->json, "skipped", self->skipped);
+    json_number(&self->json, "failed", self->failed);
+    json_close(&self->json, '}');
+    json_end(&self->json);
+}
+
+static void
+print_counts(const struct restore *self)
+{
+    char files[TEXT_FIELD_BYTES], same[TEXT_FIELD_BYTES], time[TEXT_FIELD_BYTES];
+
+    printf("%s %s file%s", self->rollback.is_dry ? "would restore" : "restored",
+        text_count(self->restored, files), self->restored == 1 ? "" : "s");
+    if (self->rollback.time.at_ns > 0)
+        printf(" as of %s; %s unchanged\n", text_moment(self->rollback.time.at_ns, time),
+            text_count(self->unchanged, same));
+    else
+        puts(" from the primary");
+    if (self->skipped + self->failed > 0)
+        printf("%s not restored%s\n", text_count(self->skipped + self->failed, files),
+            self->rollback.overwrites || self->skipped == 0
+                ? ""
+                : ". To replace changed files, add --overwrite");
+}
+
+static void
+explain_empty_result(const struct restore *self, bool has_removals)
+{
+    char *name = *self->top ? restore_name(self, self->top) : memory_print("any file");
+    char time[TEXT_FIELD_BYTES];
+
+    if (options.at)
+        call_failed("no backup has %s as of %s", name,
+            text_moment(self->rollback.time.at_ns, time));
+    else if (has_removals)
+        call_failed("nothing was restored, because %s still exists. Choose a command above", name);
+    else
+        call_failed("no deleted file was found at %s. For an earlier version of a file, add --at "
+                    "TIME --overwrite",
+            name);
+    free(name);
+}
+
+enum exit_code
+restore_end_report(struct restore *self, bool lists_removals)
+{
+    const bool is_empty =
+        self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0;
+    bool has_removals;
+
+    progress_end(&self->progress);
+    if (self->is_uncertain)
+        past_note_uncertainty();
+    if (options.json)
+        json_close(&self->json, ']');
+    if (!options.json && self->skipped_access)
+        puts("Access keys and bucket settings stay as they are now, unless you name them. See "
+             "restore in knarr(1)");
+    if (!options.json && !is_empty)
+        print_counts(self);
+    has_removals = lists_removals && !self->is_aborted && restore_list_removals(self);
+    if (options.json)
+        end_json(self);
+    fflush(stdout);
+    if (is_empty)
+        explain_empty_result(self, has_removals);
+    return is_empty || self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
+}

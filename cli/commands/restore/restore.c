@@ -1,0 +1,535 @@
+/*
+ * restore - chooses the time, and visits the paths of that time.
+ *
+ *     the path           with --at    without
+ *     is gone            that time    the time that `ls --deleted` shows
+ *     is a directory     that time    none; we list the times at which files were deleted there
+ *     is a file          that time    none; we say how to get an earlier version
+ *
+ * We go through the backups' paths of that time. In a watched folder, the primary's other paths follow,
+ * because the folder may lack files that no backup has yet.
+ *
+ * Access keys and bucket settings return only with their account and URI, because an earlier state may
+ * undo a revocation.
+ */
+#include "cli/commands/restore/restore.h"
+
+#include "base/clock.h"
+#include "base/health/remedy.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/line/past.h"
+#include "conf/conf.h"
+#include "conf/gateway/key_list.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+bool
+restore_is_within(const char *path, const char *top)
+{
+    return strcmp(path, top) == 0 || path_is_under(view_of(path), view_of(top));
+}
+
+static const struct folder *
+find_folder(const struct restore *self, const char *path)
+{
+    for (size_t i = 0; i < self->folders.count; i++)
+        if (*self->copies[i] && restore_is_within(path, self->copies[i]))
+            return &self->folders.at[i];
+    return NULL;
+}
+
+bool
+restore_skips(const struct restore *self, const char *path)
+{
+    return find_folder(self, path) != self->folder.settings;
+}
+
+/* Describe a path on the primary. False: it is not there. */
+static bool
+stat_primary(struct restore *self, const char *path, struct knarr_entry *entry)
+{
+    char uri[URI_BYTES_MAX + 1];
+    struct knarr_result result;
+    const enum knarr_outcome outcome = knarr_stat(self->writer->knarr,
+        path_to_uri_or_path(path, uri), call_copy_entry, entry, &result);
+
+    if (outcome == KNARR_RETRY)
+        restore_check(self, &result);
+    knarr_result_clear(&result);
+    return outcome == KNARR_DONE;
+}
+
+bool
+restore_lacks(struct restore *self, const char *path)
+{
+    if (self->folder.settings)
+        return restore_folder_lacks(self, path);
+    return !stat_primary(self, path, &(struct knarr_entry){ .size = 0 });
+}
+
+static void
+add_option(struct bytes *words, const char *option, const char *value)
+{
+    if (!value)
+        return;
+    bytes_add_text(words, option);
+    bytes_add_text(words, shell_word(value).text);
+}
+
+static char *
+arguments_for(const struct restore *self, const char *name, const char *time)
+{
+    struct bytes words = { NULL, 0, 0 };
+
+    add_option(&words, "", name);
+    add_option(&words, " --at ", time);
+    bytes_add_text(&words, self->rollback.overwrites ? " --overwrite" : "");
+    bytes_add_text(&words, options.consistent ? " --consistent" : "");
+    bytes_add_text(&words, self->rollback.is_dry ? " --dry-run" : "");
+    add_option(&words, " --from ", options.from);
+    if (call_is_given(options.account) && !options.all) /* which visits each account */
+        add_option(&words, " --account ", options.account);
+    if (call_is_given(options.user))
+        add_option(&words, " --user ", options.user);
+    return bytes_text(&words);
+}
+
+char *
+restore_arguments(const struct restore *self, const char *path, const char *time)
+{
+    char *name = restore_name(self, path), *arguments = arguments_for(self, name, time);
+
+    free(name);
+    return arguments;
+}
+
+/* ---- the paths of the time ------------------------------------------------------------------- */
+
+static void
+restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
+{
+    struct rollback *rollback = &self->rollback;
+    enum rollback_action action = ROLLBACK_UNCHANGED;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    const bool is_needless =
+        earlier->is_unsure && rollback_is_needless(rollback, earlier->entry.uri, earlier);
+
+    if (earlier->exists && !is_needless) {
+        if (strcmp(self->top, earlier->path) == 0)
+            rollback_parents(rollback, self->top);
+        if (earlier->entry.is_directory)
+            rollback_directory(rollback, earlier, &result);
+        else
+            action = rollback_file(rollback, earlier, &result);
+    }
+    if (!restore_check(self, &result))
+        restore_report_failure(self, earlier->path);
+    else if (earlier->entry.is_directory)
+        self->directories += !path_is_scope(view_of(earlier->path));
+    else if (earlier->exists || is_needless)
+        restore_report_file(self, earlier->path, action,
+            action == ROLLBACK_SET_ASIDE && !rollback->is_dry ? rollback->aside.reason : NULL);
+    if (!is_needless)
+        restore_report_doubt(self, earlier, action >= ROLLBACK_CREATE);
+}
+
+struct seen_path {
+    UT_hash_handle hh;
+    char path[];
+};
+
+static bool
+has_seen(const struct restore *self, const char *path)
+{
+    const struct seen_path *found;
+
+    HASH_FIND_STR(self->seen, path, found);
+    return found;
+}
+
+static void
+forget_seen(struct restore *self)
+{
+    while (self->seen) {
+        struct seen_path *first = self->seen;
+
+        HASH_DEL(self->seen, first);
+        free(first);
+    }
+}
+
+/* Restore a path of a watched folder, unless it has had its turn. */
+static void
+restore_once(struct restore *self, const char *path, const struct earlier_entry *earlier)
+{
+    struct seen_path *seen;
+
+    if (has_seen(self, path))
+        return;
+    seen = memory_new(sizeof *seen + strlen(path) + 1);
+    strcpy(seen->path, path);
+    HASH_ADD_STR(self->seen, path, seen);
+    restore_into_folder(self, path, earlier);
+}
+
+static bool
+visit_earlier(void *context, const struct earlier_entry *earlier)
+{
+    struct restore *self = context;
+
+    if (!*earlier->entry.uri || restore_skips(self, earlier->path))
+        return true;
+    if (self->folder.settings)
+        restore_once(self, earlier->path, earlier);
+    else
+        restore_on_primary(self, earlier);
+    self->is_file = earlier->exists && !earlier->entry.is_directory;
+    return !self->is_aborted;
+}
+
+/* Visit the backups' paths. False: they do not reach the time, or were not asked. */
+static bool
+visit_backups(struct restore *self, const char *path, enum history_scope scope,
+    bool (*visit)(void *restore, const struct earlier_entry *))
+{
+    struct earlier_listing listing = { self->rollback.time, path, scope, visit, .context = self };
+    struct knarr_result result;
+
+    if (!self->asks_backups || self->is_aborted)
+        return false;
+    past_list(self->reader.knarr, &listing, &result);
+    return !restore_check(self, &result) || !listing.is_uncertain;
+}
+
+void
+restore_parents(struct restore *self, const char *path)
+{
+    char *parent = view_dup(path_parent(view_of(path)));
+
+    if (restore_is_within(parent, self->folder.copy) && restore_folder_lacks(self, parent)) {
+        if (!has_seen(self, parent))
+            visit_backups(self, parent, SCOPE_PATH, visit_earlier);
+        restore_once(self, parent, NULL);
+        if (restore_folder_lacks(self, parent) && !self->is_aborted && !self->rollback.is_dry)
+            restore_folder_make_parent(self, parent);
+    }
+    free(parent);
+}
+
+static bool
+visit_present(void *context, const struct knarr_entry *entry)
+{
+    struct restore *self = context;
+    char path[PATH_BYTES_MAX + 1];
+
+    call_path_or_empty(entry->uri, path);
+    if (restore_is_within(path, self->top) && (options.at || restore_folder_lacks(self, path)))
+        restore_once(self, path, NULL);
+    return !self->is_aborted;
+}
+
+/* Offer the primary's paths to the watched folder. The watcher may be removing them right now. */
+static void
+visit_primary(struct restore *self)
+{
+    const char *uri = self->writer->arguments[0];
+    struct knarr_entry top;
+    struct knarr_result result;
+
+    if (self->is_aborted || !stat_primary(self, self->top, &top))
+        return;
+    restore_once(self, self->top, NULL);
+    if (!top.is_directory || self->is_aborted)
+        return;
+    if (knarr_list(self->writer->knarr, uri, 0, true, visit_present, self, &result) != KNARR_DONE &&
+        strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0)
+        restore_check(self, &result);
+    knarr_result_clear(&result);
+}
+
+/* Return true if the named path is a file that the primary has not changed since the time. */
+static bool
+is_settled_file(struct restore *self)
+{
+    struct knarr_entry present = { .since_ns = 0 };
+    struct knarr_result result;
+
+    if (!*self->top || self->is_aborted)
+        return false;
+    knarr_describe(self->writer->knarr, self->writer->arguments[0], call_copy_entry, &present,
+        &result);
+    knarr_result_clear(&result);
+    return !present.is_directory && rollback_is_answer(&self->rollback, &present, NULL);
+}
+
+static void
+restore_tree(struct restore *self, const char *path)
+{
+    struct knarr_result result;
+    bool is_certain;
+
+    self->rollback.writer = self->writer->knarr;
+    self->is_file = false;
+    is_certain = visit_backups(self, path, SCOPE_PATH, visit_earlier);
+    if (!self->is_file)
+        is_certain &= visit_backups(self, path, SCOPE_TREE, visit_earlier);
+    if (self->folder.settings) {
+        visit_primary(self);
+        restore_folder_finish(self);
+    }
+    rollback_finish(&self->rollback, &result);
+    restore_check(self, &result);
+    if (is_certain || !self->rollback.time.at_ns || self->is_aborted)
+        return;
+    if (!is_settled_file(self))
+        self->is_uncertain = true;
+    else if (!self->is_file && !self->folder.settings) /* no backup has the file yet */
+        self->unchanged++;
+}
+
+/* Restore an account with its own connection. No URI leads into another account. */
+static bool
+visit_account(void *context, const struct earlier_entry *account)
+{
+    struct restore *self = context;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (!*account->entry.uri)
+        return true;
+    restore_report_doubt(self, account, false);
+    if (strcmp(account->path, "/" GATEWAY_ACCOUNT) == 0)
+        self->skipped_access = true;
+    else if (account->entry.is_directory && call_connect_for(self->writer, account->path, uri))
+        restore_tree(self, account->path);
+    self->failed += self->writer->status != EXIT_DONE;
+    return !self->is_aborted && self->writer->status == EXIT_DONE;
+}
+
+/* ---- the time -------------------------------------------------------------------------------- */
+
+/* Connect the reader. A watched folder can do without the backups, and then gets what the primary has. */
+static bool
+connect_reader(struct restore *self, const char *uri)
+{
+    char path[PATH_BYTES_MAX + 1];
+
+    self->asks_backups =
+        options.at ? past_connect(&self->reader, uri) : past_connect_now(&self->reader, uri, path);
+    self->rollback.reader = self->reader.knarr;
+    return self->asks_backups ||
+        (self->reader.knarr && self->folder.settings && !options.from && !options.consistent);
+}
+
+static enum exit_code
+restore_at(struct restore *self, const char *uri, struct period period)
+{
+    self->rollback.time =
+        self->asks_backups ? past_chosen_time() : (struct earlier_time){ .at_ns = period.last_ns };
+    restore_begin_report(self);
+    if (uri)
+        restore_tree(self, self->top);
+    else
+        self->is_uncertain |= !visit_backups(self, "/", SCOPE_CHILDREN, visit_account);
+    return restore_end_report(self, false);
+}
+
+struct deletion {
+    struct restore *restore;
+    bool is_heard; /* a backup knows of it */
+};
+
+/* The changes of the path arrive from the newest one on, until we have its last version. */
+static bool
+note_last_version(void *context, const struct earlier_entry *found)
+{
+    struct deletion *self = context;
+    struct rollback *rollback = &self->restore->rollback;
+
+    self->is_heard |= !found->exists;
+    if (found->exists)
+        rollback->time = (struct earlier_time){ .backup = options.from,
+            .at_ns = earlier_time_of_deleted(rollback->reader, past_chosen_time(), found) };
+    return !found->exists;
+}
+
+/* Return true if the primary may have lost files of the named path, which the user has deleted. */
+static bool
+has_deletion_arrived(struct restore *self)
+{
+    const struct folder *folder = self->folder.settings;
+
+    return (folder && folder->state.watcher == WATCHER_ALIVE && folder->state.held == 0) ||
+        !stat_primary(self, self->top, &(struct knarr_entry){ .size = 0 });
+}
+
+/* Choose the time at which the named path was last complete. False: a backup should know a later one. */
+static bool
+choose_time_before_deletion(struct restore *self)
+{
+    struct deletion deletion = { .restore = self };
+    struct earlier_listing listing = { past_chosen_time(), self->top, SCOPE_PATH, note_last_version,
+        .context = &deletion, .rows = ROWS_ALL };
+    struct knarr_result result;
+
+    past_list(self->reader.knarr, &listing, &result);
+    return restore_check(self, &result) && (deletion.is_heard || !listing.is_uncertain);
+}
+
+static enum exit_code
+restore_deleted(struct restore *self)
+{
+    const bool has_versions = self->asks_backups;
+
+    if (restore_lacks(self, self->top) && !(has_versions && choose_time_before_deletion(self)))
+        self->is_uncertain = has_deletion_arrived(self);
+    self->asks_backups = self->rollback.time.at_ns > 0;
+    restore_begin_report(self);
+    restore_tree(self, self->top);
+    return restore_end_report(self, has_versions && !self->is_file);
+}
+
+/* Return true, and say so, if the named path is a file that exists, and there is no --at. */
+static bool
+refuses_present_file(struct restore *self)
+{
+    struct knarr_entry present;
+    char *name;
+
+    if (options.at || restore_lacks(self, self->top) || !stat_primary(self, self->top, &present) ||
+        present.is_directory)
+        return false;
+    name = restore_name(self, self->top);
+    call_failed("%s still exists. For an earlier version, add --at TIME --overwrite. To list the "
+                "times: " CMD "knarr versions %s" CMD_END,
+        name, shell_word(name).text);
+    free(name);
+    return true;
+}
+
+/* ---- watched folders below the path ---------------------------------------------------------- */
+
+/* Only a command that names a watched folder writes there, so print these commands. */
+static void
+name_skipped_folders(const struct restore *self)
+{
+    for (size_t i = 0; i < self->folders.count; i++) {
+        const struct folder *folder = &self->folders.at[i];
+        char *arguments = arguments_for(self, folder->directory, options.at);
+
+        call_failed("%s is not restored, because it follows a watched folder. To restore that "
+                    "folder%s: " CMD "knarr restore %s" CMD_END,
+            folder->uri, folder->state.is_external ? ", on its machine" : "", arguments);
+        free(arguments);
+    }
+}
+
+static enum exit_code
+restore_named(struct restore *self, const char *uri, struct period period)
+{
+    const struct folder *folder = find_folder(self, self->top);
+    enum exit_code code = EXIT_FAILED;
+
+    if ((folder && !restore_folder_open(self, folder)) || refuses_present_file(self))
+        return EXIT_FAILED;
+    if (connect_reader(self, uri))
+        code = options.at ? restore_at(self, uri, period) : restore_deleted(self);
+    if (folder || self->folders.count == 0)
+        return code;
+    name_skipped_folders(self);
+    return EXIT_FAILED;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int overwrites, is_dry;
+
+const struct poptOption restore_options[] = {
+    INCLUDE_OPTIONS(past_options),
+    { "all", 0, POPT_ARG_NONE, &options.all, 0,
+        "restore the files of all accounts, instead of one PATH", NULL },
+    { "overwrite", 0, POPT_ARG_NONE, &overwrites, 0,
+        "also replace files that have changed since then; their present content is kept, too",
+        NULL },
+    { "dry-run", 'n', POPT_ARG_NONE, &is_dry, 0, "list the files, and change nothing", NULL },
+    INCLUDE_OPTIONS(json_option),
+    POPT_TABLEEND,
+};
+
+static const char *
+usage_mistake(const struct call *call)
+{
+    const bool has_one_target = call->count + options.all == 1;
+
+    if (!(has_one_target && options.at) && options.from && strchr(options.from, '/'))
+        return "--from takes the name of a backup. To recover from a directory or a URL, use "
+               "--location with recover; see " CMD "knarr recover --help" CMD_END;
+    if (!has_one_target)
+        return "give either a PATH or --all. If the primary is lost, see " CMD
+               "knarr recover --help" CMD_END ". If it only has missing or damaged files, run " CMD
+               "knar"
+               "r "
+               "veri"
+               "fy "
+               "--"
+               "repa"
+               "ir" CMD_END;
+    if (!options.at && (options.all || overwrites || options.consistent))
+        return "say with --at TIME which state you want back. 'knarr versions PATH' lists the "
+               "times";
+    if (options.all && (options.account || options.user))
+        return "--all restores every account. For one account, give the PATH viking:// instead";
+    return NULL;
+}
+
+static void
+count_bytes(void *progress, uint64_t count)
+{
+    progress_add(progress, count);
+}
+
+enum exit_code
+run_restore(struct call *call)
+{
+    struct restore self = { .writer = call,
+        .reader.command = call->command,
+        .rollback = { .began_ns = clock_wall_ns(),
+            .overwrites = overwrites,
+            .sets_aside = true,
+            .is_dry = is_dry,
+            .on_bytes = count_bytes,
+            .context = &self.progress },
+        .folder.top_fd = -1,
+        .json.out = stdout };
+    const char *mistake = usage_mistake(call), *uri = call->arguments[0];
+    struct period period = { 0, 0 };
+    struct knarr_result result;
+    enum exit_code code;
+
+    if (mistake)
+        return call_usage(call, "%s", mistake);
+    if (options.at && !option_period(call, options.at, &period))
+        return EXIT_USAGE;
+    if (!call_has_server())
+        return call_failed("restore needs a running server. If the primary or the machine is lost, "
+                           "see knarr recover --help. Otherwise start the server");
+    if (!call_connect(call))
+        return call->status;
+    call_path_or_empty(uri, self.top);
+    if (folders_ask(call->knarr, uri, FOLDER_LIST, &self.folders, &result) != KNARR_DONE)
+        return call_end(&result);
+    self.copies = memory_new((self.folders.count + 1) * sizeof *self.copies);
+    for (size_t i = 0; i < self.folders.count; i++)
+        call_path_or_empty(self.folders.at[i].uri, self.copies[i]);
+    code = restore_named(&self, uri, period);
+    restore_folder_close(&self);
+    folders_fini(&self.folders);
+    forget_seen(&self);
+    free(self.copies);
+    knarr_close(&self.reader.knarr);
+    return code;
+}

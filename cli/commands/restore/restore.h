@@ -1,0 +1,91 @@
+#ifndef CLI_COMMANDS_RESTORE_RESTORE_H
+#define CLI_COMMANDS_RESTORE_RESTORE_H
+
+/*
+ * restore - the one way back from a mistake.
+ *
+ *     restore.c    chooses the time, and visits the paths of that time
+ *     folder.c     puts one path back into a watched folder. All others go to the primary, through
+ *                  client/backups/rollback.h
+ *     removals.c   without --at: lists when the files of a directory were deleted
+ *     report.c     what the user reads
+ *
+ * No file is removed, and no content is destroyed. After an interruption, the same command either
+ * goes on, or prints the command that does.
+ */
+
+#include "base/names/moment.h"
+#include "cli/line/call.h"
+#include "cli/output/json.h"
+#include "cli/output/progress.h"
+#include "client/backups/rollback.h"
+#include "client/folder.h"
+
+/* The watched folder in which the named path lies. */
+struct restore_folder {
+    const struct folder *settings; /* NULL: the files go to the primary */
+    const char *copy;              /* the path of its copy */
+    int top_fd;                    /* -1 while the folder itself is missing */
+    struct bytes directories;      /* that get their mode and time at the end */
+    char time[MOMENT_BYTES];       /* names this run below .knarr/replaced */
+};
+
+struct restore {
+    struct call *writer, reader; /* reading and writing overlap, so each has a connection */
+    struct rollback rollback;
+    struct folders folders; /* that overlap the restored tree */
+    char (
+        *copies)[PATH_BYTES_MAX + 1]; /* their paths, which a change of the account must not move */
+    struct restore_folder folder;
+    char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
+    struct seen_path *seen;       /* in a folder: the paths that had their turn */
+    bool asks_backups;            /* false: only the primary has files to offer */
+    bool is_file;                 /* the last path */
+    bool is_uncertain;            /* no backup reaches the time, so paths may be missing */
+    bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
+    bool skipped_access; /* the account with the keys and the bucket settings */
+    uint64_t directories, restored, unchanged, skipped, failed;
+    struct progress progress;
+    struct json json;
+};
+
+/* restore.c */
+bool restore_is_within(const char *path, const char *top); /* or equal */
+/* Return true if the path is in a watched folder other than the one that we write to. */
+bool restore_skips(const struct restore *, const char *path);
+bool restore_lacks(struct restore *, const char *path); /* the folder, or else the primary */
+/* In a watched folder: restore the missing directories above a path. */
+void restore_parents(struct restore *, const char *path);
+/* Return the words after "knarr restore" for a path; `time` may be NULL. The caller frees them. */
+char *restore_arguments(const struct restore *, const char *path, const char *time);
+
+/* folder.c */
+bool restore_folder_open(struct restore *,
+    const struct folder *);                   /* false: the reason is printed */
+void restore_folder_finish(struct restore *); /* the directories */
+void restore_folder_close(struct restore *);
+bool restore_folder_lacks(const struct restore *, const char *path);
+/* Create a private directory, for one whose mode at the time nobody knows. */
+void restore_folder_make_parent(struct restore *, const char *path);
+/* `earlier` is the backups' answer for the path, or NULL. */
+void restore_into_folder(struct restore *, const char *path, const struct earlier_entry *earlier);
+
+/* removals.c */
+bool restore_list_removals(struct restore *); /* false: there are none */
+
+/* report.c */
+void restore_begin_report(struct restore *);
+/* Count and print a failure, and clear the result. True: there was none. */
+bool restore_check(struct restore *, struct knarr_result *);
+void restore_report_failure(struct restore *, const char *path);
+/* `aside` is where the replaced content went, unless a backup keeps it; or NULL. */
+void restore_report_file(struct restore *, const char *path, enum rollback_action,
+    const char *aside);
+void restore_report_growth(struct restore *, const char *path);
+/* Name the path if the backups' answer may be wrong. Without a gap, only if we have used it. */
+void restore_report_doubt(struct restore *, const struct earlier_entry *, bool is_used);
+enum exit_code restore_end_report(struct restore *, bool lists_removals);
+/* Return the path as the user knows it: a local path, or a URI. The caller frees it. */
+char *restore_name(const struct restore *, const char *path);
+
+#endif

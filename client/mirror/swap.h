@@ -1,0 +1,57 @@
+#ifndef CLIENT_MIRROR_SWAP_H
+#define CLIENT_MIRROR_SWAP_H
+
+/*
+ * swap - puts a file into a folder in which people are working, and destroys nothing.
+ *
+ * The new file is complete and synced before it gets a name, and a rename never replaces anything.
+ * What happens to an entry that has that name depends on whether its content is safe elsewhere:
+ *
+ *     safe      exchange both files in one step ──▶ is the old one as we saw it? ──yes──▶ remove it
+ *                                                        │ no: exchange them again
+ *     not safe  ─────────────────────────────────────────▼
+ *               move the old one to .knarr/replaced/TIME/ ──▶ sync ──▶ give the new one its name
+ *
+ * So after a kill or a power cut, each old file has a name, or is safe elsewhere. The watcher leaves
+ * out every directory called .knarr. No symbolic link below the top is followed.
+ */
+
+#include "base/content_hash.h"
+#include "client/mirror/local.h"
+
+/* The entry that has the name, as it was before we read it. */
+struct occupant {
+    struct stat found;
+    bool is_safe;     /* a backup keeps its content */
+    const char *time; /* the name of the directory below .knarr/replaced */
+    char *moved_to;   /* a result: its new path below the top, which the caller frees; or NULL */
+};
+
+struct swap {
+    struct tree_file target;
+    int directory, fd; /* of the target, and of the new file */
+    char *name;        /* temporary */
+    bool has_name;
+    off_t written;
+    int error; /* errno of the first failure, or 0 */
+};
+
+/*
+ * Hash the first `size` bytes of a file, or the target of a link. The result is empty for any other
+ * entry, and after an error.
+ */
+struct view swap_hash(struct tree_file, uint64_t size, uint8_t hash[CONTENT_HASH_BYTES]);
+
+/* Each of these steps returns false after a failure; see `error`. Always end with swap_close(). */
+bool swap_open(struct swap *, struct tree_file target);
+bool swap_take(void *swap, const void *bytes, size_t length, uint64_t size); /* for knarr_get */
+/* Give the new file the entry's mode and time, or turn it into the link that the entry stands for. */
+bool swap_seal(struct swap *, const struct knarr_entry *);
+/* Give the new file its name. Without an occupant, the name must be free. */
+bool swap_publish(struct swap *, struct occupant *);
+void swap_close(struct swap *);
+
+/* Only move the occupant out of the way. Return 0 or an errno. */
+int swap_move_aside(struct tree_file, struct occupant *);
+
+#endif
