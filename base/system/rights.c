@@ -259,8 +259,23 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
     if (geteuid() < FIRST_PERSON || owner >= FIRST_PERSON ||
         (owner == 0 && !S_ISREG(denial->stat.st_mode)))
         return false;
-    return print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run this as the user %s: sudo -u %s ...",
+    return print_line(advice,
+        RIGHTS_ADVICE "%s; " ADVICE "run this as the user %s: " CMD_AS_IS "sudo -u %s ..." CMD_END,
         user, user_name(owner).text, user_name(owner).text);
+}
+
+/* `chown -R` would change a symbolic link, and not the tree behind it. So we name that tree. */
+static void
+by_chown(struct advice *advice, const struct denial *denial, const char *user)
+{
+    char *tree = denial->is_inside ? realpath(denial->path, NULL) : NULL;
+    const char *path = tree ? tree : denial->path;
+    char at[PATH_BYTES + 2];
+
+    if (strlen(path) < PATH_BYTES && quote(at, view_of(path)))
+        print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
+            user, denial->is_inside ? "-R " : "", user, at);
+    free(tree);
 }
 
 static void
@@ -283,8 +298,7 @@ by_owner(struct advice *advice, const struct denial *denial, const char *user, s
             RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo install -d -o %s %s" CMD_END, user, user,
             at);
     else
-        print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
-            user, denial->is_inside ? "-R " : "", user, at);
+        by_chown(advice, denial, user);
 }
 
 struct advice

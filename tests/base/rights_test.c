@@ -80,6 +80,8 @@ a_service_gets_its_directory(void)
     says(SERVICE, 0, EACCES, "own/closed/x",
         " for the user 949; run: sudo chown -R 949: /own/closed");
     says(SERVICE, 0, EACCES, "own/tree/x", " for the user 949; run: sudo chown -R 949: /own/tree");
+    check(chdir(directory) == 0 && symlink("../disk", "own/link") == 0 && chdir("/") == 0);
+    says(SERVICE, 0, EACCES, "own/link/x", " for the user 949; run: sudo chown -R 949: /disk");
 }
 
 static void
