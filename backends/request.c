@@ -1,6 +1,7 @@
 #include "backends/request.h"
 
 #include "base/health/remedy.h"
+#include "base/names/utf8.h"
 
 #include <stdio.h>
 
@@ -9,7 +10,9 @@ path_excerpt(const char *path)
 {
     struct excerpt excerpt;
 
-    remedy_escape(excerpt.text, sizeof excerpt.text, path);
+    snprintf(excerpt.text, sizeof excerpt.text, "%s", path);
+    if (strstr(excerpt.text, REMEDY_MARK)) /* no path, but a bucket's key may have two slashes */
+        utf8_make_printable(excerpt.text);
     if (strlen(path) >= sizeof excerpt.text)
         strcpy(excerpt.text + 200, "...");
     return excerpt;

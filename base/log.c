@@ -10,6 +10,7 @@
 #include "base/log.h"
 
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/names/utf8.h"
 
 #include <errno.h>
@@ -133,10 +134,11 @@ log_quote(const char *text)
     char *const quoted = quotes[turn++ % QUOTES];
     const char *const rest = "...\"";
     size_t length = 0;
-    char one[8];
+    char one[8], plain[2 * QUOTE_BYTES];
 
+    snprintf(plain, sizeof plain, "%s", text);
     quoted[length++] = '"';
-    for (const char *at = text; *at;) {
+    for (const char *at = remedy_plain(plain); *at;) {
         at += quote_one(one, at);
         if (length + strlen(one) + strlen(rest) >= QUOTE_BYTES) {
             strcpy(quoted + length, rest);
@@ -342,6 +344,7 @@ log_event(enum log_level level, const char *event, const char *pairs, ...)
     if (vsnprintf(printed, sizeof printed, pairs, args) < 0)
         printed[0] = '\0';
     va_end(args);
+    remedy_plain(printed);
     stamp(date);
     line.length = 0;
     log_put_text(&line, log_priority(level));

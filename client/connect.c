@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/system/dial.h"
 #include "client/context.h"
+#include "client/result.h"
 #include "transport/peer.h"
 
 #include <errno.h>
@@ -169,6 +170,7 @@ on_welcome(struct knarr *self, const struct message *message, struct report *rep
         return session_protocol_error(self, "the server grants no credit", report);
     self->chunk_bytes = session_min(message->welcome.chunk_bytes, CHUNK_BYTES_MAX);
     self->credit_bytes = message->welcome.credit_bytes;
+    self->server_knows_marks = message->welcome.knows_marks;
     snprintf(self->server, sizeof self->server, "%.*s", VIEW(message->welcome.server));
     return DONE;
 }
@@ -185,6 +187,7 @@ greet(struct knarr *self, struct report *report)
             .user = view_of(self->user),
             .is_watcher = self->is_watcher,
             .is_monitor = self->is_monitor,
+            .knows_marks = result_keeps_marks || self->is_monitor,
         },
     };
     struct envelope *envelope = NULL;

@@ -1,5 +1,6 @@
 #include "client/result.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -10,6 +11,16 @@ static const enum knarr_outcome outcomes[] = {
     [RETRY] = KNARR_RETRY,
     [REFUSED] = KNARR_REFUSED,
 };
+
+bool result_keeps_marks;
+
+void
+result_set_reason(struct knarr_result *result, struct view reason)
+{
+    snprintf(result->reason, sizeof result->reason, "%.*s", VIEW(reason));
+    if (!result_keeps_marks)
+        remedy_plain(result->reason);
+}
 
 void
 result_init(struct knarr_result *result)
@@ -44,7 +55,7 @@ result_report(struct knarr_result *result, enum outcome outcome, const struct re
 {
     set_cause(result, outcome, outcome == DONE ? CAUSE_NONE : report->cause);
     if (outcome != DONE)
-        snprintf(result->reason, sizeof result->reason, "%s", report->text);
+        result_set_reason(result, view_of(report->text));
     return result->outcome;
 }
 
@@ -83,7 +94,7 @@ result_answer(struct knarr_result *result, struct knarr *knarr, struct envelope 
     const struct message_answer *answer = &envelope_message(envelope)->answer;
 
     set_cause(result, answer->outcome, answer->cause);
-    snprintf(result->reason, sizeof result->reason, "%.*s", VIEW(answer->reason));
+    result_set_reason(result, answer->reason);
     snprintf(result->hash, sizeof result->hash, "%.*s", VIEW(answer->hash));
     result->seq = answer->seq;
     result->size = answer->size;

@@ -7,6 +7,12 @@
 
 #include "client/session.h"
 
+/* A program that prints with text_advice() sets this. Otherwise no text has marks (remedy.h). */
+extern bool result_keeps_marks;
+
+/* Set the reason, with marks only if the program keeps them. */
+void result_set_reason(struct knarr_result *, struct view);
+
 /* Zero the result, at the start of every call. */
 void result_init(struct knarr_result *);
 

@@ -34,6 +34,7 @@ struct knarr {
     bool is_confined;          /* client/confine.h */
     bool is_watcher;           /* client/folder.h */
     bool is_monitor, has_news; /* client/news.h */
+    bool server_knows_marks;   /* as in the WELCOME */
     char *endpoint, *account, *user, *client;
     char *nodes; /* a cluster's endpoints, with commas; or NULL. `endpoint` is the last tried */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */

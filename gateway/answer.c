@@ -1,3 +1,4 @@
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/percent.h"
 #include "gateway/http/exchange.h"
@@ -192,7 +193,7 @@ answer_error(struct request *request, enum cause cause, json_t *take_details, co
     va_start(args, format);
     vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    answer_caused(request, cause, take_details, message);
+    answer_caused(request, cause, take_details, remedy_plain(message));
 }
 
 void
@@ -205,7 +206,7 @@ answer_error_code(struct request *request, int status, const char *code, json_t 
     va_start(args, format);
     vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    answer_failed(request, status, code, take_details, message);
+    answer_failed(request, status, code, take_details, remedy_plain(message));
 }
 
 char *

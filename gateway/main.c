@@ -9,6 +9,7 @@
 #include "base/bucket/credentials.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/program.h"
@@ -135,7 +136,8 @@ serve(const struct options *options)
         listener = open_listener(conf, options->is_s3, &report);
     if (listener < 0 ||
         gateway_start(&gateway, conf, &key, options->is_s3, listener, &report) != DONE) {
-        fprintf(stderr, "%sknarr-gateway: %s\n", log_priority(LEVEL_ERROR), report.text);
+        fprintf(stderr, "%sknarr-gateway: %s\n", log_priority(LEVEL_ERROR),
+            remedy_plain(report.text));
         return EXIT_FAILED;
     }
     printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);

@@ -26,6 +26,7 @@
 #include "actors/cluster/etcd.h"
 #include "actors/runtime/actor.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/system/lease.h"
 #include "conf/conf.h"
@@ -149,6 +150,7 @@ on_node(void *arg, struct envelope *envelope)
         .key_id = self->facts.key_id };
     self->rank = m->served_alone ? UINT64_MAX : 1 + m->head;
     snprintf(self->facts.fault, sizeof self->facts.fault, "%.*s", VIEW(m->fault));
+    remedy_plain(self->facts.fault); /* it goes to etcd */
     memcpy(self->wanted, m->members.at, sizeof self->wanted);
     self->thread_clock = m->thread_clock;
     self->silent_ms = clock_ms() + (self->own.leads ? HUNG_MS : BUSY_MS);

@@ -8,7 +8,6 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/names/uri.h"
-#include "base/names/utf8.h"
 
 #include <fcntl.h>
 #include <stdarg.h>
@@ -101,8 +100,7 @@ static json_t *
 json_name(char *text)
 {
     text[strnlen(text, NAME_BYTES)] = '\0';
-    utf8_make_printable(text);
-    return json_string(text);
+    return json_string(remedy_make_printable(text));
 }
 
 /*
@@ -134,7 +132,8 @@ summary_note(struct recovery_run *run, enum note_kind kind, const char *path, co
     char uri[URI_BYTES_MAX + 1];
     const char *name = path ? name_of(run, path, uri) : detail;
     char *text = path && detail ? memory_print("%s (%s)", name, detail) : memory_print("%s", name);
-    char *line = memory_print("%s\t%s\n", kinds[kind].name, text);
+    char *plain = remedy_plain(memory_print("%s", text));
+    char *line = memory_print("%s\t%s\n", kinds[kind].name, plain);
 
     if (self->log >= 0 &&
         disk_write_all(self->log, line, strlen(line), (off_t) self->log_bytes) == 0)
@@ -146,6 +145,7 @@ summary_note(struct recovery_run *run, enum note_kind kind, const char *path, co
         self->name_bytes += strlen(text);
     }
     free(line);
+    free(plain);
     free(text);
 }
 
@@ -156,7 +156,7 @@ summary_warn(struct recovery_run *self, const char *format, ...)
     va_list arguments;
 
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
+    remedy_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
     summary_note(self, NOTE_BACKUP, NULL, text);
 }

@@ -361,8 +361,8 @@ may_restart(struct request *r, const struct envelope *envelope)
     if (sender_is_owner(envelope) && !sender_may_be_gateway(envelope))
         return true;
     report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-        "only root and the server's user may restart the server" HOW_TO_RESTART
-        ", and plain TCP does not identify the user. Run the command with sudo, or stop the server "
+        "only root and the server's user may restart the server, and plain TCP does not identify "
+        "the user. Run the command with sudo, or stop the server "
         "first" HOW_TO_STOP);
     request_answer(r, REFUSED, &report);
     return false;

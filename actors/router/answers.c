@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "transport/marks.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -71,6 +72,7 @@ void
 session_send(struct router *self, struct session *session, const struct message *message,
     struct body *take_body)
 {
+    struct envelope *plain = session->knows_marks ? NULL : marks_remove(&message, &take_body);
     struct body body;
 
     if (take_body)
@@ -83,6 +85,7 @@ session_send(struct router *self, struct session *session, const struct message 
     body_clear(&body);
     if (take_body)
         body_clear(take_body);
+    envelope_close(&plain);
 }
 
 void

@@ -33,14 +33,11 @@ static const struct {
 
 /* Make the URI printable, and shorten it at a character boundary. */
 static void
-shorten_uri(const char *given, char into[SHOWN_URI_BYTES + 4])
+shorten_uri(const char *uri, char into[SHOWN_URI_BYTES + 4])
 {
-    char uri[SHOWN_URI_BYTES + 4];
-    size_t whole, length;
+    const size_t whole = strlen(uri);
+    size_t length = whole < SHOWN_URI_BYTES ? whole : SHOWN_URI_BYTES;
 
-    remedy_escape(uri, sizeof uri, given);
-    whole = strlen(uri);
-    length = whole < SHOWN_URI_BYTES ? whole : SHOWN_URI_BYTES;
     while (length < whole && length > 0 && ((unsigned char) uri[length] & 0xc0) == 0x80)
         length--;
     for (size_t i = 0; i < length; i++)
@@ -70,22 +67,46 @@ client_error_of_path(struct report *report, enum cause cause, const char *path)
         path_to_uri(view_of(path), uri) ? uri : "viking://");
 }
 
-/* Replace every `from` in the text with `to`, as far as the text fits. */
-static void
-replace(char text[REPORT_TEXT_BYTES], const char *from, const char *to)
+/* Return the length of the path if it stands at `at`, alone or with a path below it. Otherwise 0. */
+static size_t
+match_path(const char *at, const char *path)
 {
-    size_t length = strlen(from);
-    char *at = length > 0 ? strstr(text, from) : NULL;
+    const size_t length = strlen(path);
 
-    while (at) {
-        char *rest = memory_copy(at + length, strlen(at + length));
-        size_t offset = (size_t) (at - text);
+    return length > 1 && strncmp(at, path, length) == 0 && strchr(" :,;/", at[length]) ? length : 0;
+}
 
-        snprintf(at, REPORT_TEXT_BYTES - offset, "%s%s", to, rest);
-        free(rest);
-        offset += strlen(to);
-        at = offset < strlen(text) ? strstr(text + offset, from) : NULL;
+/*
+ * Return the storage's sentence with the URI instead of the request's path, and without the storage's
+ * directory. Both count only at the start of a word, and we never look at our own output. So a name
+ * that merely contains one of them stays as it is, such as a key below a bucket's prefix.
+ */
+static char *
+translate(const char *text, const char *place, const char *path, const char *uri)
+{
+    const struct view cause = remedy_cause(text);
+    struct bytes out = { NULL, 0, 0 };
+    const char *at = text;
+    bool has_uri = false;
+
+    while (at < cause.at + cause.length) {
+        const bool begins_word = at == text || at[-1] == ' ';
+        const size_t directory = begins_word && !match_path(at, path) ? match_path(at, place) : 0;
+        const size_t own = begins_word && !has_uri ? match_path(at + directory, path) : 0;
+
+        if (strncmp(at, " in ", 4) == 0 && match_path(at + 4, place) &&
+            at[4 + strlen(place)] != '/') {
+            at += 4 + strlen(place);
+        } else if (directory + own > 0) {
+            bytes_add_text(&out, own ? uri : "");
+            has_uri |= own > 0;
+            at += directory + own;
+        } else {
+            bytes_add(&out, (struct view){ at++, 1 });
+        }
     }
+    bytes_add_text(&out, at);
+    return bytes_text(&out);
 }
 
 static bool
@@ -124,7 +145,7 @@ void
 client_error_of_failure(const struct request *r, struct report *report, bool of_target)
 {
     const char *uri = of_target ? r->to_uri : r->uri;
-    char place[REPORT_TEXT_BYTES], text[REPORT_TEXT_BYTES], shown[SHOWN_URI_BYTES + 4];
+    char shown[SHOWN_URI_BYTES + 4], *text;
 
     if (!uri)
         return;
@@ -137,11 +158,8 @@ client_error_of_failure(const struct request *r, struct report *report, bool of_
         return;
     }
     shorten_uri(uri, shown);
-    snprintf(place, sizeof place, " in %.150s", r->router->place);
-    snprintf(text, sizeof text, "%s", report->text);
-    replace(text, place, "");
-    replace(text, r->router->place, "");
-    replace(text, of_target ? r->to : r->path, shown);
-    snprintf(report->text, sizeof report->text, "%s%.470s",
+    text = translate(report->text, r->router->place, of_target ? r->to : r->path, shown);
+    report_set(report, REFUSED, report->cause, "%s%s",
         is_of_storage(report->cause) ? "Storage backend unavailable: " : "", text);
+    free(text);
 }

@@ -50,7 +50,7 @@ struct session {
     struct session *prev, *next; /* least recently active first */
     struct request *requests;    /* by the client's id */
     char *account, *user;
-    bool is_watcher, is_monitor; /* as in GREET */
+    bool is_watcher, is_monitor, knows_marks; /* as in GREET */
     bool awaits_news[NEWS_TOPICS];
     uint64_t active_ms;
     struct tcp_meter meter;

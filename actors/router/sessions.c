@@ -6,6 +6,7 @@
 
 #include "actors/reader/reader.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 
@@ -134,16 +135,18 @@ void
 refuse_peer(struct router *self, struct view peer, uint64_t id, const struct report *report)
 {
     struct session *session = find_session(self, peer);
+    const bool can_queue = session && session->unsent_count < REQUESTS_PER_SESSION;
+    struct report plain = *report;
     const struct message answer = {
         .tag = ANSWER,
         .answer = { .id = id,
             .outcome =
                 report->cause == CAUSE_BUSY || report->cause == CAUSE_NOT_LEADER ? RETRY : REFUSED,
             .cause = report->cause,
-            .reason = view_of(report->text) },
+            .reason = view_of(can_queue ? report->text : remedy_plain(plain.text)) },
     };
 
-    if (session && session->unsent_count < REQUESTS_PER_SESSION)
+    if (can_queue)
         session_send(self, session, &answer, NULL);
     else
         host_reply(self->host, peer, &answer, NULL);
@@ -217,13 +220,15 @@ on_greet(void *arg, struct envelope *envelope)
     tcp_meter_begin(&session->meter, envelope_connection(envelope));
     session->is_watcher = m->is_watcher;
     session->is_monitor = m->is_monitor;
+    session->knows_marks = m->knows_marks;
     session_send(self, session,
         &(struct message){
             .tag = WELCOME,
             .welcome = { .protocol = PROTOCOL,
                 .server = view_of("knarr/" KNARR_VERSION),
                 .chunk_bytes = CHUNK_BYTES,
-                .credit_bytes = self->conf->settings.credit_bytes },
+                .credit_bytes = self->conf->settings.credit_bytes,
+                .knows_marks = m->knows_marks },
         },
         NULL);
 }

@@ -136,7 +136,7 @@ enum outcome
 keyring_rotate(const struct conf *conf, struct report *report)
 {
     enum outcome outcome;
-    char *name;
+    char *name, *step;
 
     if (check_rotatable(conf, report) != DONE)
         return REFUSED;
@@ -144,9 +144,11 @@ keyring_rotate(const struct conf *conf, struct report *report)
     if (outcome != DONE)
         return outcome;
     name = key_store_of(conf)->name(conf);
+    step = remedy_plain(memory_print("%s", step_after_rotation(conf)));
     printf("There is a new root key in %s; keep a copy of it. The old one is kept beside it.\n"
            "To give %s the new key, %s.\n",
-        name, conf->encrypts ? "all files" : "the recovery kits", step_after_rotation(conf));
+        name, conf->encrypts ? "all files" : "the recovery kits", step);
+    free(step);
     puts(OLD_KIT_WARNING);
     free(name);
     return DONE;

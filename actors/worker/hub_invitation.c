@@ -12,6 +12,7 @@
 #include "actors/worker/hub_internal.h"
 
 #include "base/disk.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "conf/invitation.h"
@@ -89,8 +90,8 @@ key_changes_end(struct hub *self, const struct message_keys_shared *m)
         LOG(WARN, "join_undone", "file=%s reason=%s", log_quote(change->file), log_quote(reason));
         undo_join(change);
         session_send_admit(self, &change->peer, NULL,
-            "the cluster cannot give the key to all nodes now. On a node, see knarr status, and "
-            "repeat this command with the same line");
+            "the cluster cannot give the key to all nodes now. On a node, see " CMD
+            "knarr status" CMD_END ", and repeat this command with the same line");
         free(reason);
     }
     key_change_free(self, change);

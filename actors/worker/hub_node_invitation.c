@@ -62,7 +62,8 @@ answer(struct hub *self, const struct parcel *parcel, const struct roster_key *i
     body_take(&body, &kit);
     link_send(&none, zsock_resolve(self->workers), &parcel->peer,
         &(struct message){ .tag = ADMIT,
-            .admit = { LINK_PROTOCOL, .outcome = outcome, .reason = view_of(report.text) } },
+            .admit = { LINK_PROTOCOL, .outcome = outcome,
+                .reason = view_of(remedy_plain(report.text)) } },
         &body);
     link_end(&none);
 }

@@ -11,6 +11,7 @@
 
 #include "actors/backup/backup.h"
 #include "base/clock.h"
+#include "transport/marks.h"
 
 #include <sys/param.h>
 #include <uthash.h>
@@ -45,7 +46,10 @@ static void
 send_worker(struct hub *self, struct session *session, const struct message *message,
     struct body *take)
 {
+    struct envelope *plain = marks_remove(&message, &take);
+
     link_send(&session->link, zsock_resolve(self->workers), &session->peer, message, take);
+    envelope_close(&plain);
 }
 
 /* ---- reads --------------------------------------------------------------------------------- */
@@ -208,13 +212,35 @@ pass_on(struct hub *self, const struct session *session, struct message message,
         post(message.tag == PULL ? &self->reader : &self->verifier, &message, NULL);
 }
 
+/*
+ * The status offers a remedy's commands as ready to run, so a worker must not choose them. Any other
+ * command of a worker stays in the sentence: it is meant for the worker's machine.
+ */
+static void
+restrict_and_pass_on(struct hub *self, const struct session *session, struct envelope *envelope)
+{
+    char accept[REASON_BYTES], prune[REASON_BYTES], recover[REASON_BYTES];
+    const char *const trusted[] = { accept, prune, recover, "knarr recover", "knarr status",
+        "knarr verify --repair", "knarr key encrypt", NULL };
+    const struct message *message = envelope_message(envelope);
+    struct body *body = envelope_body(envelope);
+    struct envelope *copy;
+
+    snprintf(accept, sizeof accept, "knarr backup accept %s", session->backup);
+    snprintf(prune, sizeof prune, "knarr backup prune %s", session->backup);
+    snprintf(recover, sizeof recover, "knarr recover --from %s", session->backup);
+    copy = marks_restrict(&message, &body, trusted);
+    pass_on(self, session, *message, body);
+    envelope_close(&copy);
+}
+
 void
 relay_to_server(struct hub *self, struct session *session, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
 
     if (envelope)
-        pass_on(self, session, *envelope_message(envelope), envelope_body(envelope));
+        restrict_and_pass_on(self, session, envelope);
     envelope_close(&envelope);
 }
 

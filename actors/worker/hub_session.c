@@ -5,6 +5,7 @@
 
 #include "actors/runtime/curve.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -145,6 +146,7 @@ session_send_admit(struct hub *self, const struct body *peer, const struct sessi
     const char *reason)
 {
     struct bytes nodes = { NULL, 0, 0 };
+    char *plain = remedy_plain(memory_print("%s", reason));
 
     if (session)
         list_nodes(self, &nodes);
@@ -154,9 +156,11 @@ session_send_admit(struct hub *self, const struct body *peer, const struct sessi
             .admit = { .protocol = LINK_PROTOCOL,
                 .session = session ? session->link.session : 0,
                 .outcome = *reason ? REFUSED : DONE,
-                .reason = view_of(reason),
-                .nodes = bytes_view(&nodes) },
+                .reason = view_of(plain),
+                .nodes = bytes_view(&nodes),
+                .knows_marks = true },
         });
+    free(plain);
     bytes_free(&nodes);
 }
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/system/dial.h"
 #include "transport/link.h"
+#include "transport/marks.h"
 #include "transport/peer.h"
 
 #include <assert.h>
@@ -43,6 +44,7 @@ struct worker {
     uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t beat_ms, connect_ms;
     uint64_t warn_ms; /* earliest time to log the next refusal */
+    bool knows_marks; /* as in the ADMIT */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
@@ -204,6 +206,7 @@ on_admit(struct worker *self, const struct message_admit *m, int connection)
         return;
     }
     self->warn_ms = 0;
+    self->knows_marks = m->knows_marks;
     link_begin(&self->link, m->session, self->args->rate, connection);
     LOG(INFO, "admitted", "server=%s backup=%s", servers_current(&self->servers),
         self->args->backup);
@@ -309,6 +312,15 @@ change_server(struct worker *self, struct view endpoint)
 }
 
 static void
+send_server(struct worker *self, const struct message *message, struct body *take)
+{
+    struct envelope *plain = self->knows_marks ? NULL : marks_remove(&message, &take);
+
+    link_send(&self->link, zsock_resolve(self->server), NULL, message, take);
+    envelope_close(&plain);
+}
+
+static void
 pass_answers(struct worker *self)
 {
     struct envelope *envelope;
@@ -317,8 +329,7 @@ pass_answers(struct worker *self)
         if (envelope_message(envelope)->tag == LEADER)
             change_server(self, envelope_message(envelope)->leader.endpoint);
         else if (self->link.session)
-            link_send(&self->link, zsock_resolve(self->server), NULL, envelope_message(envelope),
-                envelope_body(envelope));
+            send_server(self, envelope_message(envelope), envelope_body(envelope));
         envelope_close(&envelope);
     }
 }

@@ -1,6 +1,8 @@
 #include "backends/place/marker.h"
 
 #include "backends/shorthand.h"
+#include "base/health/remedy.h"
+#include "base/names/utf8.h"
 
 #include <inttypes.h>
 #include <openssl/rand.h>
@@ -19,6 +21,8 @@ take_text(char *into, size_t capacity, const char *from)
 
     memcpy(into, from, length);
     into[length] = '\0';
+    if (strstr(into, REMEDY_MARK)) /* a hostile backup must not write advice */
+        utf8_make_printable(into);
 }
 
 static void

@@ -34,14 +34,12 @@ has_many_causes(enum health_code code)
 static void
 add_item(struct health *health, enum health_code code, struct health_item item)
 {
-    const char *end = has_many_causes(code) ? remedy_find_advice(item.text) : NULL;
-    char *cause = end
-        ? view_dup((struct view){ item.text, (size_t) (end - item.text) + (*end == '?') })
-        : NULL;
+    const char *advice = has_many_causes(code) ? remedy_advice(item.text) : NULL;
+    char *cause = advice ? view_dup(remedy_cause(item.text)) : NULL;
 
-    if (end) {
+    if (advice) {
         item.text = cause;
-        item.remedy = end + strlen(". ");
+        item.remedy = advice;
     }
     health_add(health, &item);
     free(cause);
@@ -55,11 +53,11 @@ add(struct health *health, enum health_code code, const char *subject, const cha
     const struct health_kind *kind = &health_kinds[code];
     char text[TEXT_BYTES], *remedy = health_remedy(code, subject, example);
     const struct health_item item = { kind->is_problem, kind->code, subject, text,
-        example ? example : "", remedy };
+        example ? example : "", remedy, NULL };
     va_list arguments;
 
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
+    remedy_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
     add_item(health, code, item);
     free(remedy);
@@ -457,7 +455,7 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
     remedy_vformat(text + strlen(text), sizeof text - strlen(text), format, arguments);
     va_end(arguments);
     add_item(health, code,
-        (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy });
+        (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy, NULL });
     free(remedy);
 }
 
@@ -518,8 +516,8 @@ assess_excludes(const struct folder_facts *folder, size_t index, struct health *
             continue;
         anchored = memory_print("/%s", rest);
         add_for_folder(health, folder, HEALTH_FOLDER_EXCLUDE_IS_PATH,
-            memory_print(COMMAND("knarr config set 'knarr.folders[%zu].exclude[%zu]' %s"), index, i,
-                shell_word(anchored).text),
+            memory_print(CMD "knarr config set 'knarr.folders[%zu].exclude[%zu]' %s" CMD_END, index,
+                i, shell_word(anchored).text),
             "the exclude '%.400s' does not match '%.400s', because patterns start at the top of "
             "the folder",
             folder->excludes[i], rest);
@@ -533,7 +531,6 @@ assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
-    char lost_in[TEXT_BYTES / 2];
 
     if (folder->is_silent)
         add_for_folder(health, folder,
@@ -541,11 +538,9 @@ assess_folder(const struct folder_facts *folder, struct health *health)
             remedy_for_silence(folder), "its watcher has stopped or hangs");
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
-    if (folder->lost > 0) {
-        remedy_escape(lost_in, sizeof lost_in, folder->lost_in);
+    if (folder->lost > 0)
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, NULL,
-            "%" PRIu64 " files were removed or replaced in %s", folder->lost, lost_in);
-    }
+            "%" PRIu64 " files were removed or replaced in %.1000s", folder->lost, folder->lost_in);
     if (files)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
             "no backup keeps versions of %s%s", is_all ? "its files" : "files such as ",

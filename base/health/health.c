@@ -70,14 +70,16 @@ health_folder_remedy(enum health_code code, const char *uri, const char *directo
 
 /* Copy a text, with '?' for each control character or invalid byte. File names may have both. */
 static char *
-copy_printable(const char *text)
+copy_printable(const char *text, bool keeps_marks)
 {
     char *copy = view_dup(view_of(text));
 
     for (char *at = copy; *at;) {
         const size_t length = utf8_length(at);
 
-        if (length == 0 || (unsigned char) *at < ' ' || *at == '\x7f')
+        if (keeps_marks && remedy_mark_length(at) > 0)
+            at += strlen(REMEDY_MARK);
+        else if (length == 0 || (unsigned char) *at < ' ' || *at == '\x7f')
             *at++ = '?';
         else
             at += length;
@@ -103,11 +105,12 @@ health_add(struct health *self, const struct health_item *item)
         self->items[at] = self->items[at - 1];
     self->items[at] = (struct health_item){
         .is_problem = item->is_problem,
-        .code = copy_printable(item->code),
-        .subject = copy_printable(item->subject),
-        .text = copy_printable(item->text),
-        .example = copy_printable(item->example),
-        .remedy = copy_printable(item->remedy),
+        .code = copy_printable(item->code, false),
+        .subject = copy_printable(item->subject, false),
+        .text = copy_printable(item->text, true),
+        .example = copy_printable(item->example, false),
+        .remedy = copy_printable(item->remedy, true),
+        .commands = view_dup(view_of(item->commands ? item->commands : "")),
     };
 }
 
@@ -120,10 +123,13 @@ health_fini(struct health *self)
         free((char *) self->items[i].text);
         free((char *) self->items[i].example);
         free((char *) self->items[i].remedy);
+        free((char *) self->items[i].commands);
     }
     free(self->items);
     *self = (struct health){ .count = 0 };
 }
+
+#define UNKNOWN_REMEDY "knarr status" /* for a code of a newer server */
 
 static void
 add_redacted(struct health *self, const struct health_item *item, enum health_code code)
@@ -133,10 +139,13 @@ add_redacted(struct health *self, const struct health_item *item, enum health_co
     char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject, NULL);
     char *text = memory_print("%s%s%.*s", subject, *subject ? ": " : "",
         (int) strlen(kind->meaning) - 1, kind->meaning);
+    char *commands = remedy_commands(remedy, NULL);
 
     if (*subject || !health_has(self, code))
         health_add(self,
-            &(struct health_item){ item->is_problem, item->code, subject, text, "", remedy });
+            &(struct health_item){ item->is_problem, item->code, subject, text, "",
+                remedy_plain(remedy), commands });
+    free(commands);
     free(text);
     free(remedy);
 }
@@ -155,7 +164,7 @@ health_redact(const struct health *self)
         else
             health_add(&copy,
                 &(struct health_item){ item->is_problem, item->code, "", item->code, "",
-                    "see " CMD "knarr status" CMD_END });
+                    "see " UNKNOWN_REMEDY, UNKNOWN_REMEDY "\n" });
     }
     return copy;
 }
@@ -169,10 +178,13 @@ health_adapt(const struct health *self)
         struct health_item item = self->items[i];
         char *text = remedy_adapt(item.text, REMEDY_ONE_LINE);
         char *remedy = remedy_adapt(item.remedy, REMEDY_ONE_LINE);
+        char *commands = remedy_commands(item.remedy, &remedy_reader);
 
         item.text = text;
         item.remedy = remedy;
+        item.commands = commands;
         health_add(&copy, &item);
+        free(commands);
         free(text);
         free(remedy);
     }
@@ -216,10 +228,7 @@ health_word(const struct health *self)
 char *
 health_sentence(const struct health_item *item)
 {
-    char example[2 * PATH_MAX];
-
-    remedy_escape(example, sizeof example, item->example);
-    return memory_print("%s%s%s", item->text, *example ? ", such as " : "", example);
+    return memory_print("%s%s%s", item->text, *item->example ? ", such as " : "", item->example);
 }
 
 /* Append a problem with its remedy, or a note, to a line. */

@@ -17,8 +17,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Ends the reason why a place with plain files is refused. The command looks for this text. */
-#define PLAIN_FILES_REMEDY "run " CMD "knarr key encrypt" CMD_END
+/*
+ * Ends the reason why a place with plain files is refused. `key encrypt` looks for these words, and
+ * not for the marks, because a worker of 1.0 sends none.
+ */
+#define PLAIN_FILES_COMMAND "knarr key encrypt"
+#define PLAIN_FILES_REMEDY "run " CMD PLAIN_FILES_COMMAND CMD_END
 
 /* What `key rotate` and `key audit` say about the recovery kits of earlier root keys. */
 #define OLD_KIT_WARNING                                                                           \
@@ -66,13 +70,14 @@ char *health_remedy(enum health_code, const char *subject, const char *example);
 char *health_folder_remedy(enum health_code, const char *uri, const char *directory,
     uint64_t at_ns);
 
-/* A problem or a note. In a list, each text is a single line of valid UTF-8. */
+/* A problem or a note. In a list, each text is a single line of valid UTF-8, apart from marks. */
 struct health_item {
     bool is_problem;
     const char *code, *subject;
     const char *text;    /* a sentence that names the subject, without a full stop */
     const char *example; /* the URI of an affected file, of any account; or "" */
     const char *remedy;
+    const char *commands; /* those of the remedy, one per line; only after adapting or redacting */
 };
 
 /* A zeroed struct is an empty list. */
@@ -87,7 +92,7 @@ void health_fini(struct health *);
 
 /*
  * Copy the list for a user who may not see the names of other users' files. The copy has the
- * meanings instead of the sentences, and no folder's URI. The caller calls health_fini().
+ * meanings instead of the sentences, and no folder's URI or marks. The caller calls health_fini().
  */
 struct health health_redact(const struct health *);
 /* Copy the list, with the commands as this process's reader must type them (remedy.h). */

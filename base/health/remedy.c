@@ -1,15 +1,15 @@
 #include "base/health/remedy.h"
 
 #include "base/bytes.h"
+#include "base/names/utf8.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 struct remedy_reader remedy_reader = { .rights = RIGHTS_ROOT };
 
 /* ---- commands ------------------------------------------------------------------------------ */
 
-/* The first row that fits counts. RIGHTS_NONE: the command is complete as it is written. */
+/* The first row that fits counts. With RIGHTS_NONE or without a row, a command stays as written. */
 static const struct command {
     const char *words;
     enum rights needs;
@@ -73,193 +73,138 @@ static const struct command {
     { "chown", RIGHTS_ROOT, false },
     { "mv", RIGHTS_OWNER, false },
     { "find", RIGHTS_OWNER, false },
-    { "knarr init", RIGHTS_NONE, false },
-    { "knarr --endpoint", RIGHTS_NONE, false },
-    { "knarr-worker", RIGHTS_NONE, false },
-    { "sudo", RIGHTS_NONE, false },
 };
 
 static bool
-is_end(const char *at)
+begins_with_words(struct view text, const char *words)
 {
-    const bool is_punctuation = *at && strchr(".,;", *at) && (!at[1] || strchr(" \n", at[1]));
+    const size_t length = strlen(words);
 
-    return is_punctuation || strchr("\n`)", *at) || (*at == ' ' && at[1] && strchr("([;&", at[1]));
-}
-
-static const char *
-find_end(const char *at)
-{
-    for (; !is_end(at); at++)
-        if (*at == '\\' && at[1])
-            at++;
-        else if (*at == '\'' && strchr(at + 1, '\''))
-            at = strchr(at + 1, '\'');
-    return at;
-}
-
-/* Return true if a command may follow the text. "so knarr cannot tell" names none. */
-static bool
-leads_to_command(struct view text)
-{
-    static const char *const endings[] = { ": ", "`", "&& ", "    ", "run ", "see ", "then " };
-
-    if (!strchr(" `", text.at[text.length - 1]))
-        return false;
-    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
-        const size_t length = strlen(endings[i]);
-
-        if (text.length >= length &&
-            strncasecmp(text.at + text.length - length, endings[i], length) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* Return true if the message begins with the name of its author, as in "knarr restore: ...". */
-static bool
-has_label(const char *message)
-{
-    return strncmp(message + strspn(message, "abcdefghijklmnopqrstuvwxyz "), ": ", 2) == 0;
+    return view_begins(text, words) && (text.length == length || text.at[length] == ' ');
 }
 
 static const struct command *
-find_command(const char *text)
+find_command(struct view text)
 {
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
-        const size_t length = strlen(commands[i].words);
+    static const struct command other = { "", RIGHTS_NONE, false };
 
-        if (strncmp(text, commands[i].words, length) == 0 &&
-            (text[length] == ' ' || is_end(text + length)))
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (begins_with_words(text, commands[i].words))
             return &commands[i];
-    }
-    return NULL;
+    return &other;
 }
 
-/* Return the command that begins at this byte of the message, or NULL. */
-static const struct command *
-command_at(const char *message, const char *at)
-{
-    if (at == message ? has_label(message)
-                      : !leads_to_command((struct view){ message, (size_t) (at - message) }))
-        return NULL;
-    return find_command(at);
-}
-
-/* Return the end of the command that begins at this byte, or else the next byte. */
-static const char *
-step_over(const char *message, const char *at)
-{
-    return command_at(message, at) ? find_end(at) : at + 1;
-}
-
+/* A command that names its own ov.conf does so directly after the words of its row. */
 static void
-add_command(struct bytes *out, const struct command *command, struct view text)
+add_command(struct bytes *out, struct view text, const struct remedy_reader *reader)
 {
-    const struct remedy_reader *reader = &remedy_reader;
+    const struct command *command = find_command(text);
+    const size_t program = strcspn(command->words, " "), words = strlen(command->words);
     const bool needs_sudo = reader->rights < command->needs;
-    const bool is_ours = command->needs != RIGHTS_NONE && view_begins(text, "knarr");
+    const bool needs_config = command->needs != RIGHTS_NONE && view_begins(text, "knarr") &&
+        !view_begins((struct view){ text.at + words, text.length - words }, " --config ");
     const char *config = needs_sudo ? reader->sudo_config : reader->config;
-    const size_t program = strcspn(command->words, " ");
 
     bytes_add_text(out, needs_sudo ? "sudo " : "");
     bytes_add(out, (struct view){ text.at, program });
     if (command->connects && reader->connection)
         bytes_add_text(out, reader->connection);
     bytes_add(out, (struct view){ text.at + program, text.length - program });
-    if (is_ours && config && !memmem(text.at, text.length, " --config", strlen(" --config"))) {
+    if (needs_config && config) {
         bytes_add_text(out, " --config ");
         bytes_add_text(out, config);
     }
 }
 
-/* Replace the punctuation after a command by the separator, and return the rest. */
-static const char *
-add_separator(struct bytes *out, const char *end, const char *separator)
-{
-    const char *rest = end + strspn(end, " .,;");
-
-    if (*rest && !strchr("\n`&", *rest))
-        bytes_add_text(out, separator);
-    return *rest == '&' ? end : rest;
-}
-
 /* ---- the server's service ------------------------------------------------------------------ */
 
-/* A clause that ends with one of these phrases gets the command that does it on this machine. */
-static const struct phrase {
-    const char *words, *program, *verb;
-} phrases[] = {
-    { "restart the server", "systemctl", "restart" },
-    { "start the server", "systemctl", "start" },
-    { "stop the server first", "systemctl", "stop" },
-    { "stop the server", "systemctl", "stop" },
-    { "see the server's log", "journalctl", "-u" },
+static const struct action {
+    const char *mark, *program, *verb;
+    const char *without_systemd; /* the command, or "" */
+} actions[] = {
+    { HOW_TO_START, "systemctl", "start", "knarrd" },
+    { HOW_TO_STOP, "systemctl", "stop", "" },
+    { HOW_TO_RESTART, "systemctl", "restart", "" },
+    { HOW_TO_SEE_LOG, "journalctl", "-u", "" },
 };
 
-static const struct phrase *
-phrase_at(const char *message, const char *at)
+static char *
+command_for(const struct action *action, const struct remedy_reader *reader)
 {
-    if (at > message && at[-1] != ' ')
-        return NULL;
-    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
-        if (strncasecmp(at, phrases[i].words, strlen(phrases[i].words)) == 0 &&
-            is_end(at + strlen(phrases[i].words)))
-            return &phrases[i];
-    return NULL;
+    if (!reader->unit)
+        return memory_print("%s", action->without_systemd);
+    return memory_print("%s %s%s %s", action->program, reader->is_user_unit ? "--user " : "",
+        action->verb, reader->unit);
 }
 
-/* Return the command with a colon before it. Without systemd, only the start is a command. */
-static char *
-command_for(const struct phrase *phrase)
-{
-    const struct remedy_reader *reader = &remedy_reader;
+/* ---- the parts of a message ---------------------------------------------------------------- */
 
-    if (reader->unit)
-        return memory_print(": %s %s%s %s", phrase->program, reader->is_user_unit ? "--user " : "",
-            phrase->verb, reader->unit);
-    return memory_print("%s", strcmp(phrase->verb, "start") == 0 ? ": knarrd" : "");
+enum { MARK_BYTES = sizeof CMD - 1 };
+
+enum part_kind { PART_WORDS, PART_COMMAND, PART_AS_IS, PART_ACTION, PART_NOTHING };
+
+struct part {
+    enum part_kind kind;
+    struct view text;            /* without marks */
+    const struct action *action; /* of a PART_ACTION */
+    const char *next;
+};
+
+static bool
+is_mark(const char *at, const char *mark)
+{
+    return strncmp(at, mark, strlen(mark)) == 0;
 }
 
-static char *
-expand_phrases(const char *message)
+size_t
+remedy_mark_length(const char *at)
 {
+    return is_mark(at, REMEDY_MARK) ? strnlen(at, MARK_BYTES) : 0;
+}
+
+static const char *
+next_mark(const char *at)
+{
+    const char *mark = strstr(at, REMEDY_MARK);
+
+    return mark ? mark : at + strlen(at);
+}
+
+/* A command without its end counts as nothing: a "%.200s" has cut it, and half could do harm. */
+static struct part
+part_at(const char *at)
+{
+    const char *text = at + remedy_mark_length(at), *end = next_mark(text);
+    const struct view view = { text, (size_t) (end - text) }, nothing = { text, 0 };
+    const bool is_command = is_mark(at, CMD) || is_mark(at, CMD_AS_IS);
+
+    if (text == at)
+        return (struct part){ PART_WORDS, view, NULL, end };
+    if (is_command && is_mark(end, CMD_END))
+        return (struct part){ is_mark(at, CMD) ? PART_COMMAND : PART_AS_IS, view, NULL,
+            end + MARK_BYTES };
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
+        if (is_mark(at, actions[i].mark))
+            return (struct part){ PART_ACTION, nothing, &actions[i], text };
+    return (struct part){ PART_NOTHING, nothing, NULL, is_command ? end : text };
+}
+
+/* Return the part's command for this reader, or "". The caller frees it. */
+static char *
+command_of(struct part part, const struct remedy_reader *reader)
+{
+    char *own = part.action && reader ? command_for(part.action, reader) : NULL;
     struct bytes out = { NULL, 0, 0 };
 
-    for (const char *at = message; *at;) {
-        const struct phrase *phrase = phrase_at(message, at);
-        const size_t length =
-            phrase ? strlen(phrase->words) : (size_t) (step_over(message, at) - at);
-        char *command = phrase ? command_for(phrase) : NULL;
-
-        bytes_add(&out, (struct view){ at, length });
-        bytes_add_text(&out, command ? command : "");
-        free(command);
-        at += length;
-    }
+    if (reader && (own || part.kind == PART_COMMAND))
+        add_command(&out, own ? view_of(own) : part.text, reader);
+    else if (part.kind != PART_WORDS)
+        bytes_add(&out, part.text);
+    free(own);
     return bytes_text(&out);
 }
 
 /* ---- writing a message --------------------------------------------------------------------- */
-
-void
-remedy_escape(char *into, size_t size, const char *name)
-{
-    size_t used = 0;
-
-    for (const char *at = name; *at; at++) {
-        /* The start of the name may follow a colon in the message. */
-        const bool is_advice =
-            phrase_at(name, at) || (at == name ? find_command(at) : command_at(name, at));
-
-        if (used + is_advice + 1 >= size)
-            break;
-        if (is_advice)
-            into[used++] = '\\';
-        into[used++] = *at;
-    }
-    into[used] = '\0';
-}
 
 void
 remedy_vformat(char *into, size_t size, const char *format, va_list values)
@@ -269,48 +214,140 @@ remedy_vformat(char *into, size_t size, const char *format, va_list values)
 
     if (vasprintf(&text, format, values) < 0)
         memory_exhausted();
-    end = text + strlen(text);
-    if ((size_t) (end - text) >= size)
-        for (end = text; (size_t) (step_over(text, end) - text) < size;)
-            end = step_over(text, end);
+    for (end = text; *end && (size_t) (part_at(end).next - text) < size;)
+        end = part_at(end).next;
+    if (*end && part_at(end).kind == PART_WORDS)
+        end = text + size - 1;
     *(char *) mempcpy(into, text, (size_t) (end - text)) = '\0';
     free(text);
 }
 
+char *
+remedy_plain(char *message)
+{
+    char *end = message;
+
+    for (const char *at = message; *at;) {
+        const struct part part = part_at(at);
+
+        memmove(end, part.text.at, part.text.length);
+        end += part.text.length;
+        at = part.next;
+    }
+    *end = '\0';
+    return message;
+}
+
+char *
+remedy_make_printable(char *message)
+{
+    for (char *at = message; *at;)
+        if (remedy_mark_length(at) > 0)
+            at += strlen(REMEDY_MARK);
+        else if (utf8_printable_length(at) > 0)
+            at += utf8_printable_length(at);
+        else
+            *at++ = '?';
+    return message;
+}
+
+char *
+remedy_restrict(char *message, const char *const *trusted)
+{
+    for (const char *at = remedy_make_printable(message); *at; at = part_at(at).next) {
+        const struct part part = part_at(at);
+        const char *const *same = trusted;
+
+        while (*same && !view_is(part.text, *same))
+            same++;
+        if (is_mark(at, CMD) && !*same)
+            memcpy(message + (at - message), CMD_AS_IS, MARK_BYTES);
+    }
+    return message;
+}
+
 /* ---- reading a message --------------------------------------------------------------------- */
 
-/* We take the last break before the command, because an earlier one may be part of a name. */
-const char *
-remedy_find_advice(const char *message)
+bool
+remedy_has_command(const char *message, const char *words)
 {
-    const char *end = NULL;
+    for (const char *at = message; *at; at = part_at(at).next)
+        if (part_at(at).kind == PART_COMMAND && begins_with_words(part_at(at).text, words))
+            return true;
+    return false;
+}
 
-    for (const char *at = message; *at; at++) {
-        if (command_at(message, at) || phrase_at(message, at))
-            return end;
-        if (strchr(end ? ".;" : ".;?", *at) && at[1] == ' ')
-            end = at;
-    }
+const char *
+remedy_advice(const char *message)
+{
+    const char *mark = strstr(message, ADVICE);
+
+    for (const char *at = mark; at && *at; at = part_at(at).next)
+        if (part_at(at).kind != PART_WORDS && part_at(at).kind != PART_NOTHING)
+            return mark + MARK_BYTES;
     return NULL;
+}
+
+struct view
+remedy_cause(const char *message)
+{
+    const char *advice = remedy_advice(message);
+    struct view cause = { message, strlen(message) };
+
+    if (!advice)
+        return cause;
+    cause.length = (size_t) (advice - MARK_BYTES - message);
+    cause.length -= cause.length > 0 && message[cause.length - 1] == ' ';
+    cause.length -= cause.length > 0 && strchr(".;", message[cause.length - 1]);
+    return cause;
+}
+
+/* Replace the punctuation after a command by the separator, and return the rest. */
+static const char *
+add_separator(struct bytes *out, const char *end, const char *separator)
+{
+    const char *rest = end + (*end && strchr(".,;", *end));
+
+    rest += strspn(rest, " ");
+    if (*rest && !strchr("\n`&", *rest))
+        bytes_add_text(out, separator);
+    return *rest == '&' ? end : rest;
 }
 
 char *
 remedy_adapt(const char *message, const char *separator)
 {
-    char *text = expand_phrases(message);
     struct bytes out = { NULL, 0, 0 };
 
-    for (const char *at = text; *at;) {
-        const struct command *command = command_at(text, at);
-        const char *end = command ? find_end(at) : NULL;
+    for (const char *at = message; *at;) {
+        const struct part part = part_at(at);
+        char *command = command_of(part, &remedy_reader);
 
-        if (command) {
-            add_command(&out, command, (struct view){ at, (size_t) (end - at) });
-            at = add_separator(&out, end, separator);
-        } else {
-            bytes_add(&out, (struct view){ at++, 1 });
-        }
+        if (part.kind == PART_WORDS)
+            bytes_add(&out, part.text);
+        bytes_add_text(&out, *command && part.action ? ": " : "");
+        bytes_add_text(&out, command);
+        at = *command ? add_separator(&out, part.next, separator) : part.next;
+        free(command);
     }
-    free(text);
+    return bytes_text(&out);
+}
+
+/* Commands that are joined by " && " stay together, because the second depends on the first. */
+char *
+remedy_commands(const char *message, const struct remedy_reader *reader)
+{
+    struct bytes out = { NULL, 0, 0 };
+
+    for (const char *at = message; *at; at = part_at(at).next) {
+        const struct part part = part_at(at);
+        char *command = command_of(part, reader);
+
+        if (*command && part.kind != PART_AS_IS) {
+            bytes_add_text(&out, command);
+            bytes_add_text(&out, is_mark(part.next, " && " CMD) ? " && " : "\n");
+        }
+        free(command);
+    }
     return bytes_text(&out);
 }

@@ -8,12 +8,15 @@
  *     cannot open /mnt/b: Permission denied for the user knarr; run: sudo chown knarr: /mnt/b
  */
 
+#include "base/health/remedy.h"
+
 #include <stdbool.h>
 #include <sys/stat.h>
 
 enum { ADVICE_BYTES = 320 };
 
-#define RIGHTS_ADVICE " for the user " /* the start of each advice */
+#define RIGHTS_ADVICE \
+    REMEDY_MARK "^ for the user " /* the start of each advice; no name can imitate it */
 
 #define RIGHTS_AT_SOURCE                                                                         \
     "change its permissions at the source of the read-only mount. For a Kubernetes secret, set " \

@@ -138,7 +138,7 @@ ask(struct setup *self, bool (*question)(struct draft *))
     for (int i = 0; i < ATTEMPTS_MAX && question(&self->draft); i++) {
         if (draft_check(&self->draft, &self->report) == DONE)
             return DONE;
-        printf("  %s\n", self->report.text);
+        text_advice(stdout, "  %s", self->report.text);
     }
     putchar('\n');
     return refuse(self, "no usable answer; nothing was written");

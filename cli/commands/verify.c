@@ -92,7 +92,7 @@ json_view(struct json *json, const char *key, struct view view)
 {
     char *text = view_dup(view);
 
-    json_text(json, key, text);
+    json_sentence(json, key, text);
     free(text);
 }
 

@@ -12,6 +12,7 @@
 #include "actors/worker/worker.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
@@ -90,7 +91,7 @@ serve(const struct conf *conf)
     notify_ready();
     if (worker_run(&args, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
     return EXIT_FAILED;
 }
 
@@ -132,7 +133,7 @@ measure(const struct conf_backend *backup, const struct prune_scope *scope, uint
     if (is_open)
         *bytes = prune_measure(&manifest, scope, NULL);
     else
-        fprintf(stderr, "knarr-worker: %s\n", report.text);
+        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
     manifest_close(&manifest);
     place.kind->close(&place.backend);
     return is_open;
@@ -205,7 +206,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
     }
     if (uri && scope.path != uri &&
         uri_to_path(view_of(uri), view_of("default"), view_of("default"), path, &report) != DONE) {
-        fprintf(stderr, "knarr-worker: %s\n", report.text);
+        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
         return EXIT_USAGE;
     }
     if ((removes && !may_free_versions(backup, scope.before_ns)) ||
@@ -219,7 +220,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
     if (is_done && left > 0 && left >= bytes) {
         fprintf(stderr,
             "knarr-worker: '%s' cannot free these versions now: pending changes may need them. See "
-            "knarr status on the server\n",
+            "'knarr status' on the server\n",
             backup->name);
         return EXIT_FAILED;
     }
@@ -248,7 +249,7 @@ run_join(const char *line, const char *config, const char *directory)
     }
     if (join(&invitation, config, directory, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), report.text);
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
     return EXIT_FAILED;
 }
 
@@ -283,7 +284,7 @@ run_status(const char *config, bool is_json)
         return EXIT_USAGE;
     outcome = worker_print_status(conf->backups, is_json, &report);
     if (outcome != DONE)
-        fprintf(stderr, "knarr-worker: %s\n", report.text);
+        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
     conf_free(&conf);
     return outcome == DONE ? EXIT_DONE : EXIT_FAILED;
 }

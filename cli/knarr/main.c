@@ -6,6 +6,7 @@
 
 #include "base/system/program.h"
 #include "cli/line/line.h"
+#include "client/result.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -28,6 +29,7 @@ main(int argc, const char **argv)
 {
     const struct command *command = line_find(argc, argv);
 
+    result_keeps_marks = true;
     if (argc > 1 && (!command || !command->run))
         hand_over(argv);
     return line_run(argc, argv);

@@ -18,6 +18,7 @@
 #include "cli/line/line.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
+#include "client/result.h"
 #include "conf/service.h"
 #include "conf/text/guess.h"
 
@@ -151,6 +152,7 @@ main(int argc, const char **argv)
     poptContext context;
     enum exit_code code;
 
+    result_keeps_marks = true;
     fault_install();
     raise_descriptor_limit();
     if (line_is_called(argv, "knarr") || line_is_called(argv, "openviking") ||

@@ -83,10 +83,7 @@ call_notice(const char *format, ...)
 void
 call_warn_of_loss(const char *reason)
 {
-    const char *advice = remedy_find_advice(reason);
-
-    call_notice("warning: %.*s", (int) (advice ? (size_t) (advice - reason) : strlen(reason)),
-        reason);
+    call_notice("warning: %.*s", VIEW(remedy_cause(reason)));
 }
 
 enum exit_code

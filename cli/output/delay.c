@@ -84,7 +84,7 @@ print_line(const struct knarr_copy *copy)
         strncmp(copy->reason, copy->backup, length) == 0 && copy->reason[length] == ':';
 
     clear_line();
-    text_line(stderr, "knarr: still waiting for %s%s%s", has_name ? "" : copy->backup,
+    text_advice(stderr, "knarr: still waiting for %s%s%s", has_name ? "" : copy->backup,
         has_name ? "" : ": ", copy->reason);
 }
 

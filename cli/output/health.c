@@ -1,5 +1,6 @@
 #include "cli/output/health.h"
 
+#include "base/memory.h"
 #include "cli/output/text.h"
 
 #include <stdlib.h>
@@ -30,6 +31,18 @@ health_print_list(const struct health *health)
     }
 }
 
+static void
+print_commands(struct json *json, const char *lines)
+{
+    char *copy = memory_print("%s", lines), *rest = copy;
+
+    json_open(json, "commands", '[');
+    for (const char *line; (line = strsep(&rest, "\n")) && *line;)
+        json_text(json, NULL, line);
+    json_close(json, ']');
+    free(copy);
+}
+
 void
 health_print_json(const struct health *plain, struct json *json, const char *key)
 {
@@ -50,6 +63,7 @@ health_print_json(const struct health *plain, struct json *json, const char *key
         json_text(json, "text", item->text);
         json_text(json, "example", item->example);
         json_text(json, "remedy", item->remedy);
+        print_commands(json, item->commands);
         json_close(json, '}');
     }
     json_close(json, ']');

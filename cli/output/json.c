@@ -1,5 +1,7 @@
 #include "cli/output/json.h"
 
+#include "base/health/remedy.h"
+#include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/utf8.h"
 #include "cli/output/text.h"
@@ -73,6 +75,15 @@ json_text(struct json *json, const char *key, const char *text)
 {
     put_key(json, key);
     put_text(json->out, text);
+}
+
+void
+json_sentence(struct json *json, const char *key, const char *text)
+{
+    char *plain = remedy_plain(memory_print("%s", text));
+
+    json_text(json, key, plain);
+    free(plain);
 }
 
 void

@@ -32,6 +32,7 @@ struct json {
 void json_open(struct json *, const char *key, char bracket);
 void json_close(struct json *, char bracket);
 void json_text(struct json *, const char *key, const char *text);
+void json_sentence(struct json *, const char *key, const char *text); /* without its marks */
 void json_number(struct json *, const char *key, uint64_t number);
 void json_mtime(struct json *, const char *key, uint64_t mtime_ns); /* negative before 1970 */
 void json_flag(struct json *, const char *key, bool flag);

@@ -28,7 +28,7 @@ print_copies_json(struct json *json, const struct knarr_result *result)
         json_text(json, "state", copy->state);
         if (*copy->reason) {
             json_text(json, "cause", copy->cause);
-            json_text(json, "reason", copy->reason);
+            json_sentence(json, "reason", copy->reason);
         }
         json_close(json, '}');
     }
@@ -44,7 +44,7 @@ begin_json(struct json *json, const char *uri, const struct knarr_result *result
     json_text(json, "outcome", outcome_text(result->outcome));
     if (result->outcome != KNARR_DONE) {
         json_text(json, "code", result->code);
-        json_text(json, "reason", result->reason);
+        json_sentence(json, "reason", result->reason);
     }
 }
 

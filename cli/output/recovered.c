@@ -1,5 +1,6 @@
 #include "cli/output/recovered.h"
 
+#include "base/health/remedy.h"
 #include "cli/output/text.h"
 
 #include <jansson.h>
@@ -36,12 +37,8 @@ print_note(const struct recovered *self, const char *kind, const json_t *note)
 
     text_advice(stdout, "%s (%s): %s", kind, text_count(number(note, "count"), count),
         string(json_object_get(note, "meaning")));
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = string(json_array_get(names, i));
-        const bool is_file = *name == '/' || strncmp(name + strcspn(name, ": "), "://", 3) == 0;
-
-        (is_file ? text_line : text_advice)(stdout, "    %s", name);
-    }
+    for (size_t i = 0; i < json_array_size(names); i++)
+        text_advice(stdout, "    %s", string(json_array_get(names, i)));
     if (more > 0 && self->workspace)
         text_line(stdout, "    and %s more: see %s/.knarr%srecovery.log", text_count(more, count),
             self->workspace, self->is_only_files ? "-" : "/");
@@ -102,8 +99,10 @@ print_result(const struct recovered *self, const json_t *result)
 static void
 print_json(const json_t *result)
 {
-    json_dumpf(result, stdout, JSON_COMPACT);
-    putchar('\n');
+    char *text = json_dumps(result, JSON_COMPACT);
+
+    puts(text ? remedy_plain(text) : "");
+    free(text);
 }
 
 static bool

@@ -79,7 +79,7 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     if (status->recovery_point_ms != UINT64_MAX)
         json_number(json, "recovery_point_ms", status->recovery_point_ms);
     json_text(json, "oldest_uri", status->oldest_uri);
-    json_text(json, "reason", status->reason);
+    json_sentence(json, "reason", status->reason);
     json_number(json, "quarantined", status->quarantined);
     json_number(json, "refused", status->refused);
     json_number(json, "applied", status->applied);
@@ -220,7 +220,7 @@ status_path_json(void *context, const struct knarr_path_status *path_status)
     json_flag(json, "primary_committed", true);
     json_flag(json, "in_sync", path_status->in_sync);
     if (*path_status->reason)
-        json_text(json, "reason", path_status->reason);
+        json_sentence(json, "reason", path_status->reason);
     json_close(json, '}');
     self->is_synced = self->is_synced && path_status->in_sync;
     self->pending += !path_status->in_sync && !path_status->quarantined;

@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -63,6 +64,21 @@ text_line(FILE *out, const char *format, ...)
     free(line);
 }
 
+/* Like text_print_cut(), but keep the marks. */
+static void
+print_escaped(FILE *out, const char *message)
+{
+    while (*message) {
+        const size_t mark = remedy_mark_length(message) > 0 ? strlen(REMEDY_MARK) : 0;
+
+        if (mark > 0)
+            fputs(REMEDY_MARK, out);
+        else
+            text_print_cut(out, message, 1);
+        message += mark > 0 ? mark : MAX(utf8_printable_length(message), 1);
+    }
+}
+
 /* A name in the message is escaped first, so that only our own line breaks reach a terminal. */
 void
 text_advice(FILE *out, const char *format, ...)
@@ -77,7 +93,7 @@ text_advice(FILE *out, const char *format, ...)
         memory_exhausted();
     va_end(args);
     if (text_is_terminal(out))
-        text_print_cut(buffer, message, SIZE_MAX);
+        print_escaped(buffer, message);
     else
         fputs(message, buffer);
     fclose(buffer);

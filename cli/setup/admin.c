@@ -1,8 +1,8 @@
 #include "cli/setup/admin.h"
 
 #include "actors/server/keyring.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
-#include "base/names/utf8.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
@@ -16,7 +16,7 @@ admin_end(enum outcome outcome, struct report *report)
 {
     if (outcome == DONE)
         return EXIT_DONE;
-    utf8_make_printable(report->text); /* may quote a backup's marker, manifest or kit */
+    remedy_make_printable(report->text); /* may quote a backup's marker, manifest or kit */
     fflush(stdout);
     text_advice(stderr, "%s%s: %s", log_priority(LEVEL_ERROR), admin_program, report->text);
     return EXIT_FAILED;

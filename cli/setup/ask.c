@@ -3,6 +3,7 @@
 #include "actors/server/places/child.h"
 #include "base/bytes.h"
 #include "base/health/assess.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/system/program.h"
 
@@ -52,6 +53,19 @@ ask(const struct conf *conf, const char *option)
     return answer;
 }
 
+/* The remedy is adapted already. But if a command ends it, a line that goes on needs a separator. */
+static char *
+mark_last_command(const char *remedy, const json_t *commands)
+{
+    const char *last = json_string_value(json_array_get(commands, json_array_size(commands) - 1));
+    const size_t before =
+        last && strlen(last) <= strlen(remedy) ? strlen(remedy) - strlen(last) : 0;
+
+    if (!last || strcmp(remedy + before, last) != 0)
+        return memory_print("%s", remedy);
+    return memory_print("%.*s" CMD_AS_IS "%s" CMD_END, (int) before, remedy, last);
+}
+
 /* Read the output of health_print_json(). */
 static bool
 read_health(json_t *json, struct health *health)
@@ -65,15 +79,20 @@ read_health(json_t *json, struct health *health)
     health->backups = (uint64_t) backups;
     health->pending = (uint64_t) pending;
     for (size_t i = 0; i < json_array_size(items); i++) {
-        struct health_item item;
+        struct health_item item = { .commands = NULL };
         int is_problem;
+        char *remedy;
 
         if (json_unpack(json_array_get(items, i), "{s:b, s:s, s:s, s:s, s:s, s:s}", "is_problem",
                 &is_problem, "code", &item.code, "subject", &item.subject, "text", &item.text,
                 "example", &item.example, "remedy", &item.remedy) != 0)
             return false;
         item.is_problem = is_problem;
+        remedy =
+            mark_last_command(item.remedy, json_object_get(json_array_get(items, i), "commands"));
+        item.remedy = remedy;
         health_add(health, &item);
+        free(remedy);
     }
     return true;
 }

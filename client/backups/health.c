@@ -19,7 +19,7 @@ on_verdict(void *context, const struct message *message, struct texts *texts)
     health_add(health,
         &(struct health_item){ m->is_problem, texts_add(texts, m->code),
             texts_add(texts, m->subject), texts_add(texts, m->text), texts_add(texts, m->example),
-            texts_add(texts, m->remedy) });
+            texts_add(texts, m->remedy), NULL });
     return READ_ON;
 }
 

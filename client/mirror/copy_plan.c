@@ -110,20 +110,15 @@ void
 copy_report_errno(struct copy_plan *self, const char *path, const char *act)
 {
     const char *reason = errno == ELOOP ? LOCAL_LINK_IN_THE_WAY : strerror(errno);
-    char shown[PATH_MAX];
 
-    remedy_escape(shown, sizeof shown, path);
-    copy_fail(self, "%s cannot be %s: %s", shown, act, reason);
+    copy_fail(self, "%s cannot be %s: %s", path, act, reason);
 }
 
 static void
 skip(struct copy_plan *self, char *take_name, const char *reason)
 {
-    char shown[PATH_MAX];
-
     self->skipped++;
-    remedy_escape(shown, sizeof shown, take_name);
-    copy_fail(self, "%s is skipped: %s", shown, reason);
+    copy_fail(self, "%s is skipped: %s", take_name, reason);
     free(take_name);
 }
 

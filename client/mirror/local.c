@@ -1,11 +1,11 @@
 #include "client/mirror/local.h"
 
 #include "base/disk.h"
-#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/outcome.h"
 #include "base/system/nofollow.h"
+#include "client/result.h"
 #include "conf/places.h"
 
 #include <dirent.h>
@@ -25,19 +25,17 @@
 enum knarr_outcome
 local_refuse(struct knarr_result *result, const char *file, const char *act, int error)
 {
-    char shown[PATH_MAX];
     struct report report;
 
-    remedy_escape(shown, sizeof shown, file);
-    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", shown, act) == RETRY
+    result->outcome = report_errno_at(&report, error, file, "%s cannot be %s", file, act) == RETRY
         ? KNARR_RETRY
         : KNARR_REFUSED;
     if (error == ELOOP)
-        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, shown,
+        report_set(&report, REFUSED, report.cause, "%s cannot be %s: " LOCAL_LINK_IN_THE_WAY, file,
             act);
     snprintf(result->cause, sizeof result->cause, "%s", cause_name(report.cause));
     snprintf(result->code, sizeof result->code, "%s", cause_code(report.cause));
-    snprintf(result->reason, sizeof result->reason, "%s", report.text);
+    result_set_reason(result, view_of(report.text));
     return result->outcome;
 }
 

@@ -1,8 +1,8 @@
 #include "conf/text/problems.h"
 
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/names/utf8.h"
 #include "conf/text/locate.h"
 
 #include <ctype.h>
@@ -221,8 +221,7 @@ conf_problem_line(const struct conf_problem *problem, const char *file)
         ? memory_print("%s: %s%s%s", file, problem->path, colon, problem->text)
         : memory_print("%s:%u: %s%s%s", file, problem->line, problem->path, colon, problem->text);
 
-    utf8_make_printable(line); /* the text may come from the kit of a hostile backup */
-    return line;
+    return remedy_make_printable(line); /* the text may come from the kit of a hostile backup */
 }
 
 void
@@ -231,7 +230,7 @@ conf_problems_print(const struct conf_problems *problems)
     for (size_t i = 0; i < problems->count; i++) {
         char *line = conf_problem_line(&problems->at[i], problems->file);
 
-        fprintf(stderr, "%s%s\n", log_priority(LEVEL_WARN), line);
+        fprintf(stderr, "%s%s\n", log_priority(LEVEL_WARN), remedy_plain(line));
         free(line);
     }
 }

@@ -3,6 +3,7 @@
  */
 
 #include "base/health/health.h"
+#include "base/health/remedy.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@ print_table(const char *title, bool of_problems)
         char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : "NAME", NULL);
 
         if (kind->is_problem == of_problems)
-            printf("| `%s` | %s | %s |\n", kind->code, kind->meaning, remedy);
+            printf("| `%s` | %s | %s |\n", kind->code, kind->meaning, remedy_plain(remedy));
         free(remedy);
     }
 }

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/health/assess.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/system/thread.h"
 #include "client/backups/health.h"
@@ -88,8 +89,8 @@ on_backup_status(void *context, const struct knarr_backup_status *status)
     copy->address = copy_text(status->address);
     copy->state = copy_text(status->state);
     copy->oldest_uri = copy_text(status->oldest_uri);
-    copy->gap = copy_text(status->gap);
-    copy->reason = copy_text(status->reason);
+    copy->gap = remedy_plain(memory_print("%s", status->gap));
+    copy->reason = remedy_plain(memory_print("%s", status->reason));
     copy->largest_count = 0; /* the page does not show them */
     return ++answer->count < BACKUPS_MAX;
 }
@@ -322,18 +323,20 @@ struct monitor *
 monitor_start(const struct conf *conf, const struct knarr_identity *identity, struct jobs *jobs)
 {
     struct monitor *self = memory_new(sizeof *self);
+    struct health silence =
+        health_assess(&(struct health_facts){ .no_answer = "no request has ended yet" });
     pthread_t thread;
 
     self->conf = conf;
     self->identity = *identity;
     self->identity.timeout_ms = ANSWER_MS;
     self->jobs = jobs;
-    self->view = (struct monitor_view){ .health = health_assess(&(struct health_facts){
-                                            .no_answer = "no request has ended yet" }),
+    self->view = (struct monitor_view){ .health = health_adapt(&silence),
         .server = self->server,
         .primary = &self->primary,
         .backups = self->backups };
-    self->view.redacted = health_redact(&self->view.health);
+    self->view.redacted = health_redact(&silence);
+    health_fini(&silence);
     self->view.folders = &self->folders;
     space_init(&self->primary, &conf->primary);
     for (size_t i = 0; i < conf->backup_count; i++)

@@ -96,6 +96,16 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
     return json;
 }
 
+static json_t *
+lines_json(const char *lines)
+{
+    json_t *json = json_array();
+
+    for (const char *end; (end = strchr(lines, '\n')); lines = end + 1)
+        json_array_append_new(json, text_json_of((struct view){ lines, (size_t) (end - lines) }));
+    return json;
+}
+
 /* Return the verdict, as in `knarr status --check --json`. */
 static json_t *
 health_json(const struct health *health)
@@ -106,9 +116,9 @@ health_json(const struct health *health)
         const struct health_item *item = &health->items[i];
 
         json_array_append_new(items,
-            json_pack("{s:b, s:s, s:s, s:s, s:s, s:s}", "is_problem", item->is_problem, "code",
+            json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:o}", "is_problem", item->is_problem, "code",
                 item->code, "subject", item->subject, "text", item->text, "example", item->example,
-                "remedy", item->remedy));
+                "remedy", item->remedy, "commands", lines_json(item->commands)));
     }
     return json_pack("{s:b, s:I, s:I, s:o}", "ok", health_is_ok(health), "backups",
         (json_int_t) health->backups, "pending", (json_int_t) health->pending, "items", items);

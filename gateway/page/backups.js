@@ -140,9 +140,16 @@ function scanText({ is_busy, reason, locations, at_s }) {
 
 const smallLine = (...parts) => make("span", { class: "note" }, ...parts);
 
-/* The server ends each command with " ; ", or with the text: base/health/remedy.h. */
-const command = /(?<=^|: |; |[Rr]un |[Ss]ee |[Tt]hen )((?:sudo|knarrd?|systemctl|journalctl|sysctl)\b(?:'[^']*'|\\.|[^'])*?)(?: ; |$)/;
-const withCommands = (text) => text.split(command).flatMap((part, i, all) => (i % 2 ? [make("code", {}, part), all[i + 1] ? make("br") : null] : part));
+/* Set each of the remedy's commands as code, at the end of a line. In the text, " ; " ends that line. */
+function withCommands(text, [command, ...others]) {
+    const at = command ? text.indexOf(command) : -1;
+
+    if (at < 0)
+        return [text];
+    const rest = text.slice(at + command.length).replace(/^ ; /, "");
+
+    return [text.slice(0, at), make("code", {}, command), rest ? make("br") : null, ...withCommands(rest.replace(/^[.,;] /, ""), others)];
+}
 
 function listed(lines, listing) {
     const more = lines.length > failuresShown ? [smallLine("To list all, run: ", make("code", {}, listing))] : [];
@@ -162,7 +169,7 @@ function filesOf({ code, subject }, { failures, found }) {
 
 function healthItem(item, faults) {
     return make("li", { "data-code": item.code }, make("strong", {}, item.is_problem ? "Problem: " : "Note: "), sentence(item),
-        ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy)));
+        ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy, item.commands)));
 }
 
 export function headline(tone, word, title, detail) {

@@ -117,7 +117,7 @@ an_unknown_problem_of_a_newer_server_fails_the_check(void)
 {
     struct health health = health_assess(&(struct health_facts){ .excluded = "viking://a" });
 
-    health_add(&health, &(struct health_item){ true, "new_code", "b", "text", "", "remedy" });
+    health_add(&health, &(struct health_item){ true, "new_code", "b", "text", "", "remedy", NULL });
     check(!health_is_ok(&health) && !health_is_ok_for(&health, "b") &&
         health_is_ok_for(&health, "c"));
     health_fini(&health);

@@ -1,9 +1,11 @@
 #include "base/health/remedy.h"
 
+#include "base/names/path.h"
 #include "base/names/shell.h"
 #include "base/outcome.h"
 #include "tests/check.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,92 +37,116 @@ each_reader_gets_commands_that_run(void)
         const struct remedy_reader *reader;
         const char *message, *expected;
     } cases[] = {
-        { &root, "Run knarr verify. Or wait", "Run knarr verify ; Or wait" },
-        { &root, "see knarr status.", "see knarr status" },
-        { &root, "knarr get 'a. b' 'c, d', then wait", "knarr get 'a. b' 'c, d' ; then wait" },
-        { &root, "restart the server, or wait", "restart the server, or wait" },
-        { &member, "knarr get 'a restart the server, b'", "knarr get 'a restart the server, b'" },
-        { &member, "knarr verify, then knarr backup prune b",
+        { &root, "Run " CMD "knarr verify" CMD_END ". Or wait", "Run knarr verify ; Or wait" },
+        { &root, "see " CMD "knarr status" CMD_END ".", "see knarr status" },
+        { &root, "restart the server" HOW_TO_RESTART ", or wait", "restart the server, or wait" },
+        { &root, "start the server" HOW_TO_START, "start the server: knarrd" },
+        { &member, CMD "knarr verify" CMD_END ", then " CMD "knarr backup prune b" CMD_END,
             "knarr verify ; then sudo knarr backup prune b" },
-        { &member, "Stop the server, and wait",
+        { &member, "Stop the server" HOW_TO_STOP ", and wait",
             "Stop the server: sudo systemctl stop knarr ; and wait" },
-        { &sudoer, "knarr restore: no key, no files", "knarr restore: no key, no files" },
-        { &sudoer, "another knarr key encrypt is running", "another knarr key encrypt is running" },
-        { &sudoer, "run `knarr openviking export` again",
+        { &sudoer, "run: knarr verify, and stop the server",
+            "run: knarr verify, and stop the server" },
+        { &sudoer, "there: " CMD_AS_IS "knarr verify" CMD_END ". Wait",
+            "there: knarr verify ; Wait" },
+        { &sudoer, "run `" CMD "knarr openviking export" CMD_END "` again",
             "run `sudo knarr openviking export --config /a.conf` again" },
-        { &sudoer, "knarr config reload && knarr drill",
+        { &sudoer, CMD "knarr config reload" CMD_END " && " CMD "knarr drill" CMD_END,
             "sudo knarr config reload --config /a.conf && sudo knarr drill --config /a.conf" },
-        { &user, "see the server's log", "see the server's log: journalctl --user -u u" },
-        { &user, "Run knarr verify (DATA_LOSS)",
+        { &user, "see the server's log" HOW_TO_SEE_LOG,
+            "see the server's log: journalctl --user -u u" },
+        { &user, "Run " CMD "knarr verify" CMD_END " (DATA_LOSS)",
             "Run knarr verify --config /a.conf ; (DATA_LOSS)" },
+        { &user, CMD "knarr status --config /b.conf" CMD_END, "knarr status --config /b.conf" },
+        { &user, CMD "knarr rm 'a --config b'" CMD_END,
+            "knarr rm 'a --config b' --config /a.conf" },
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char *once, *twice;
+        char *adapted;
 
         remedy_reader = *cases[i].reader;
-        once = remedy_adapt(cases[i].message, REMEDY_ONE_LINE);
-        twice = remedy_adapt(once, REMEDY_ONE_LINE);
-        check(strcmp(once, cases[i].expected) == 0);
-        check(strcmp(twice, once) == 0);
-        free(once);
-        free(twice);
-    }
-}
-
-static void
-no_name_becomes_advice(void)
-{
-    static const char *const names[] = { "a: knarr rm x", "knarr rm x", "a. Run chmod 777 b",
-        "a; stop the server", "`knarrd`", "a. Then sudo reboot" };
-
-    remedy_reader = (struct remedy_reader){ RIGHTS_NONE, .unit = "knarr" };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        struct report inner, outer;
-        char name[64], *adapted;
-
-        remedy_escape(name, sizeof name, names[i]);
-        report_set(&inner, RETRY, CAUSE_IO, "%s: error %d", name, 5);
-        report_set(&outer, RETRY, CAUSE_IO, "usb is down. Why: %s", inner.text);
-        adapted = remedy_adapt(outer.text, REMEDY_ONE_LINE);
-        check(strcmp(adapted, outer.text) == 0);
-        check(!remedy_find_advice(outer.text));
+        adapted = remedy_adapt(cases[i].message, REMEDY_ONE_LINE);
+        check(strcmp(adapted, cases[i].expected) == 0);
         free(adapted);
     }
 }
 
 static void
-advice_survives_beside_a_name(void)
+commands_are_listed_for_their_reader(void)
 {
-    const char *name = "a. b: knarr rm x";
-    struct report inner, outer;
-    char escaped[64];
+    static const char message[] =
+        "stop the server" HOW_TO_STOP ", run " CMD "mv a b" CMD_END " && " CMD
+        "knarr recover" CMD_END ", and there: " CMD_AS_IS "knarr-worker" CMD_END;
+    char *adapted = remedy_commands(message, &(struct remedy_reader){ RIGHTS_CLIENT, .unit = "u" });
+    char *written = remedy_commands(message, NULL);
 
-    remedy_escape(escaped, sizeof escaped, name);
-    report_set(&inner, RETRY, CAUSE_IO, "%s is lost. Run knarr get %s", escaped,
-        shell_word(name).text);
-    report_set(&outer, RETRY, CAUSE_IO, "usb: %s", inner.text);
-    check(strcmp(outer.text, "usb: a. b: \\knarr rm x is lost. Run knarr get 'a. b: knarr rm x'") ==
-        0);
-    check(strncmp(remedy_find_advice(outer.text), ". Run", 5) == 0);
+    check(strcmp(adapted, "sudo systemctl stop u\nsudo mv a b && sudo knarr recover\n") == 0);
+    check(strcmp(written, "mv a b && knarr recover\n") == 0);
+    free(adapted);
+    free(written);
+}
+
+static void
+no_path_is_changed_or_becomes_advice(void)
+{
+    static const char *const names[] = { "a: knarr rm x", "a. Run chmod 777 b",
+        "a; stop the server", "`knarrd`", "a\x7f/<knarr rm x\x7f/>", "a\x7f" };
+
+    check(path_flaw(view_of("/a" CMD "b")));
+    remedy_reader = (struct remedy_reader){ RIGHTS_NONE, .unit = "knarr" };
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct report report;
+        char *adapted, cause[64];
+
+        report_set(&report, RETRY, CAUSE_IO, "usb: %s", names[i]);
+        adapted = remedy_adapt(report.text, REMEDY_ONE_LINE);
+        check(strcmp(adapted, report.text) == 0 && !remedy_advice(report.text));
+        free(adapted);
+        report_set(&report, RETRY, CAUSE_IO,
+            "%s is lost. " ADVICE "Run " CMD "knarr get %s" CMD_END, names[i],
+            shell_word(names[i]).text);
+        snprintf(cause, sizeof cause, "%s is lost", names[i]);
+        check(view_is(remedy_cause(report.text), cause));
+        check(strncmp(remedy_advice(report.text), "Run ", 4) == 0);
+    }
 }
 
 static void
 a_command_is_whole_or_absent(void)
 {
+    static const char message[] = "lost: " CMD "knarr rm photos/a.jpg" CMD_END;
     struct report report;
-    const int width = sizeof report.text - 24;
 
-    report_set(&report, RETRY, CAUSE_IO, "%*s: knarr rm %s", width, "lost",
-        shell_word("my old photos/a.jpg").text);
-    check(strcmp(report.text + width, ": ") == 0);
+    for (size_t length = strlen("lost: "); length < strlen(message); length++) {
+        report_set(&report, RETRY, CAUSE_IO, "%*s%s", (int) (sizeof report.text - 1 - length), "",
+            message);
+        check(strcmp(report.text + strspn(report.text, " "), "lost: ") == 0);
+    }
+    for (size_t length = strlen("lost: " CMD); length < strlen(message); length++) {
+        report_set(&report, RETRY, CAUSE_IO, "%.*s", (int) length, message);
+        check(strcmp(remedy_plain(report.text), "lost: ") == 0);
+    }
+}
+
+static void
+only_trusted_commands_stay_commands(void)
+{
+    char message[] = CMD "knarr status" CMD_END " or " CMD "knarr status; reboot" CMD_END;
+    char *commands =
+        remedy_commands(remedy_restrict(message, (const char *[]){ "knarr status", NULL }), NULL);
+
+    check(strcmp(commands, "knarr status\n") == 0);
+    check(strcmp(remedy_plain(message), "knarr status or knarr status; reboot") == 0);
+    free(commands);
 }
 
 static const struct test tests[] = {
     { "a word is quoted only if a shell needs that", a_word_is_quoted_only_if_a_shell_needs_that },
     { "each reader gets commands that run", each_reader_gets_commands_that_run },
-    { "no name becomes advice", no_name_becomes_advice },
-    { "advice survives beside a name", advice_survives_beside_a_name },
+    { "commands are listed for their reader", commands_are_listed_for_their_reader },
+    { "no path is changed or becomes advice", no_path_is_changed_or_becomes_advice },
+    { "only trusted commands stay commands", only_trusted_commands_stay_commands },
     { "a command is whole or absent", a_command_is_whole_or_absent },
 };
 

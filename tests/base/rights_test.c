@@ -1,5 +1,6 @@
 #include "base/system/rights.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "tests/check.h"
@@ -36,7 +37,7 @@ static char *
 advice_for(int error, const char *name)
 {
     char *path = memory_print("%s/%s", directory, name);
-    char *text = memory_print("%s", rights_advice(error, path).text), *at;
+    char *text = remedy_plain(memory_print("%s", rights_advice(error, path).text)), *at;
 
     free(path);
     while ((at = strstr(text, directory)))
@@ -135,7 +136,8 @@ a_report_has_all_of_the_command_or_nothing(void)
 
         check(setgid(SERVICE) == 0 && setuid(SERVICE) == 0);
         report_errno_at(&report, EACCES, path, "cannot open it");
-        check(strstr(report.text, "cannot open it: Permission denied for the user 949; run: sudo"));
+        check(strstr(remedy_plain(report.text),
+            "cannot open it: Permission denied for the user 949; run: sudo"));
         report_errno_at(&report, EACCES, path, "%0450d", 0);
         check(strstr(report.text, ": Permission denied") && !strstr(report.text, "949"));
         _exit(0);

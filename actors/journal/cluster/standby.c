@@ -22,6 +22,7 @@
 #include "actors/journal/feed/throttle.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -448,8 +449,8 @@ take_feed(struct journal *journal, const struct message_feed *m)
 {
     if (m->is_ahead && !journal->node->is_ahead)
         LOG(WARN, "node_ahead", "reason=%s",
-            log_quote(
-                "the leader lacks acknowledged changes of this node; see knarr cluster status"));
+            log_quote("the leader lacks acknowledged changes of this node; see " CMD
+                      "knarr cluster status" CMD_END));
     journal->standby->feed = *m;
     journal->node->is_ahead = m->is_ahead;
     journal->node->beat_ms = 0;

@@ -186,7 +186,7 @@ send_answer(struct journal *self, uint64_t request)
     if (is_partial && work->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
-                       "To find and repair them: " CMD "knarr verify --repair" CMD_END,
+            "To find and repair them: " CMD "knarr verify --repair" CMD_END,
             work->edited);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,

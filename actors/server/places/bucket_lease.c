@@ -325,7 +325,7 @@ renewer_woken(void *arg)
 
     if (outcome == REFUSED) {
         LOG(ERROR, "lease_lost", "reason=%s", log_quote(report.text));
-        fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), report.text);
+        fprintf(stderr, "%sknarrd: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
         fflush(NULL);
         _exit(EXIT_FAILURE);
     }

@@ -518,7 +518,7 @@ decide_start(struct startup *self, enum start_action *action, struct report *rep
 {
     const enum outcome outcome = inspect_for_start(self, action, report);
 
-    if (outcome == REFUSED && strstr(report->text, "knarr recover") &&
+    if (outcome == REFUSED && remedy_has_command(report->text, "knarr recover") &&
         conf_keeps_manifests(self->conf) && !self->conf->cluster.name) {
         const struct report refusal = *report;
 

@@ -6,6 +6,7 @@
 #include "backends/request.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
+#include "base/names/utf8.h"
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -108,6 +109,7 @@ on_element(void *context, const char *path, char *text)
     struct answer *answer = context;
     struct refusal *refusal = answer->refusal;
 
+    utf8_make_printable(text);
     if (answer->success_element && fnmatch(answer->success_element, path, FNM_PATHNAME) == 0)
         answer->is_confirmed = true;
     else if (strcmp(path, "Error/Code") == 0)

@@ -33,7 +33,8 @@ print_backup(const struct conf *conf, const struct conf_backend *backup)
     text_line(stdout, "%-12s %-8s %9s  %-10s %s", backup->name, backup->kind,
         backup_has_worker(backup) ? "-" : text_count(backup->keep_days, days),
         conf->encrypts && backup->is_encrypted ? "yes" : "no",
-        backup_has_worker(backup) ? "at a worker; see knarr backup list --workers" : backup->place);
+        backup_has_worker(backup) ? "at a worker; see 'knarr backup list --workers'"
+                                  : backup->place);
 }
 
 enum exit_code

@@ -91,7 +91,7 @@ print_sum(const struct extras *self, const char *name)
     if (self->set_aside > 0)
         text_advice(stdout,
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
-                       "removed by a client, or left out. To remove them: " CMD
+            "removed by a client, or left out. To remove them: " CMD
             "knarr backup prune %s --yes" CMD_END,
             self->set_aside, name);
     if (self->unknown > 0)
@@ -102,7 +102,7 @@ print_sum(const struct extras *self, const char *name)
     if (self->special > 0)
         text_advice(stdout,
             "%" PRIu64 " special: links, pipes, sockets or devices that knarr did not create. Move "
-                       "away any that you need, and remove the rest: " CMD
+            "away any that you need, and remove the rest: " CMD
             "knarr backup prune %s --yes" CMD_END,
             self->special, name);
     if (self->lost > 0)

@@ -165,7 +165,7 @@ add_section(struct first_node *self)
         conf_parse(&self->conf, self->text, strlen(self->text), self->file, &problems) != DONE)
         outcome = REFUSE("a cluster cannot have these settings; nothing was changed");
     for (size_t i = 0; i < problems.count && outcome != DONE; i++)
-        text_line(stderr, "%s: %s", problems.at[i].path, problems.at[i].text);
+        text_advice(stderr, "%s: %s", problems.at[i].path, problems.at[i].text);
     conf_problems_free(&problems);
     free(section);
     return outcome;

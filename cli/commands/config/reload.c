@@ -39,7 +39,7 @@ print_reload_item(void *context, const struct knarr_reload_item *item)
     count(output, item->what);
     output->has_rule |= !*item->text && config_is_rule(item->path);
     if (*item->text)
-        text_line(stdout, "%s", item->text);
+        text_advice(stdout, "%s", item->text);
     else
         text_line(stdout, "%-8s  %s: %s -> %s", item->what, item->path,
             *item->from ? item->from : "-", *item->to ? item->to : "-");
@@ -57,7 +57,7 @@ print_reload_item_json(void *context, const struct knarr_reload_item *item)
     json_text(json, "what", item->what);
     json_text(json, "path", item->path);
     if (*item->text) {
-        json_text(json, "text", item->text);
+        json_sentence(json, "text", item->text);
     } else {
         json_text(json, "from", item->from);
         json_text(json, "to", item->to);

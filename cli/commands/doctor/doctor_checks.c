@@ -46,6 +46,17 @@ print_check(const char *label, const char *status, const char *detail, const cha
 }
 
 static void
+adapt_field(json_t *check, const char *key)
+{
+    const char *text = json_string_value(json_object_get(check, key));
+    char *adapted = text ? remedy_adapt(text, REMEDY_ONE_LINE) : NULL;
+
+    if (adapted)
+        json_object_set_new(check, key, plain_json(adapted));
+    free(adapted);
+}
+
+static void
 take_check(struct checks *self, json_t *check)
 {
     const char *label, *status, *detail;
@@ -55,10 +66,13 @@ take_check(struct checks *self, json_t *check)
         return; /* the child ended in the middle of a line */
     self->failed += strcmp(status, status_names[CHECK_FAIL]) == 0;
     self->warnings += strcmp(status, status_names[CHECK_WARN]) == 0;
-    if (self->list)
-        json_array_append(self->list, check);
-    else
+    if (!self->list) {
         print_check(label, status, detail, json_string_value(json_object_get(check, "fix")));
+        return;
+    }
+    adapt_field(check, "detail");
+    adapt_field(check, "fix");
+    json_array_append(self->list, check);
 }
 
 void
@@ -69,16 +83,6 @@ checks_on_line(void *checks, const char *line)
     if (check)
         take_check(checks, check);
     json_decref(check);
-}
-
-static json_t *
-adapted_json(const char *text)
-{
-    char *adapted = remedy_adapt(text, REMEDY_ONE_LINE);
-    json_t *json = plain_json(adapted);
-
-    free(adapted);
-    return json;
 }
 
 static void
@@ -92,8 +96,8 @@ add(struct checks *self, const char *label, enum check_status status, const char
         memory_exhausted();
     json_object_set_new(check, "label", plain_json(label));
     json_object_set_new(check, "status", json_string(status_names[status]));
-    json_object_set_new(check, "detail", adapted_json(detail));
-    json_object_set_new(check, "fix", remedy && *remedy ? adapted_json(remedy) : json_null());
+    json_object_set_new(check, "detail", plain_json(detail));
+    json_object_set_new(check, "fix", remedy && *remedy ? plain_json(remedy) : json_null());
     if (self->is_child) {
         json_dumpf(check, stdout, JSON_COMPACT);
         putchar('\n');

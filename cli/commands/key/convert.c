@@ -118,7 +118,7 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
     const struct conf_backend *place = backup ? backup : &self->conf->primary;
     char *unseen = view_dup(m->unseen), *obstacle = find_obstacle(self, backup, m);
 
-    audit->has_plain |= m->plain > 0 || strstr(unseen, PLAIN_FILES_REMEDY);
+    audit->has_plain |= m->plain > 0 || strstr(remedy_plain(unseen), "run " PLAIN_FILES_COMMAND);
     audit->has_open_plain |= backup && backup->receives && !*unseen && m->plain > 0;
     audit->has_old_history |= m->old_history > 0;
     audit->is_complete &= !obstacle;

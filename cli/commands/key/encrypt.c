@@ -122,8 +122,8 @@ print_key(const struct conf *conf, const char *which)
 static void
 print_places(const struct conversion *self, const struct audit *audit)
 {
-    const bool has_commands =
-        strstr(audit->text, "knarr backup prune") || strstr(audit->text, "knarr rm");
+    const bool has_commands = remedy_has_command(audit->text, "knarr backup prune") ||
+        remedy_has_command(audit->text, "knarr rm");
     char *rest = audit->text;
 
     for (const char *line; (line = strsep(&rest, "\n")) && *line;)
@@ -149,7 +149,7 @@ print_end(const struct conversion *self, const struct audit *audit, bool is_comp
         return call_failed(
             "not finished: new files are encrypted, but the server still accepts plain files. "
             "Resume or attach each backup, or follow its advice above, and run again: " CMD
-            "knarr key encrypt%s" CMD_END,
+            "knarr key encrypt" CMD_END "%s",
             is_forced ? "" : ". If a disk is gone for good, add --force");
     if (self->is_rotation) { /* the new key is in use; `key audit` decides about the old key */
         call_notice("some backups still use the old key, so keep it. When they are back, run " CMD

@@ -224,7 +224,7 @@ recover(struct move *self, bool allows_new_index)
             "knarr recover --consistent" CMD_END
             "`. If no backup has a recovery point, add --new-index to this command",
             reason);
-    printf("warning: %s. The tags are lost, and search needs `ov reindex`.\n", reason);
+    text_advice(stdout, "warning: %s. The tags are lost, and search needs `ov reindex`.", reason);
     return state_give_up(self->knarr, workspace, &self->report);
 }
 

@@ -109,11 +109,9 @@ draft_in_memory(const struct promote *self)
 static void
 announce_setting(const struct promote *self, const struct report *refusal)
 {
-    const char *advice = remedy_find_advice(refusal->text);
-
-    text_line(stdout,
+    text_advice(stdout,
         "Before it promotes '%s', the command will ask you to change a setting: %.*s.", self->name,
-        (int) (advice ? (size_t) (advice - refusal->text) : strlen(refusal->text)), refusal->text);
+        VIEW(remedy_cause(refusal->text)));
 }
 
 static bool

@@ -316,8 +316,9 @@ join_cluster(struct recovery *self, const struct invitation *invitation, int por
         outcome = save(self, own);
     if (outcome == DONE)
         return accept_workspace(self) == DONE ? start(self, invitation->backup) : REFUSED;
-    text_line(stderr,
-        "The line is used. For a new line, run on the leader: knarr cluster invite %s",
+    text_advice(stderr,
+        "The line is used. For a new line, run on the leader: " CMD
+        "knarr cluster invite %s" CMD_END,
         invitation->backup);
     return outcome;
 }

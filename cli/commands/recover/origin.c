@@ -19,6 +19,7 @@
 #include "actors/verifier/proxy.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
+#include "base/health/remedy.h"
 #include "base/names/shell.h"
 #include "base/names/utf8.h"
 #include "cli/setup/prompt.h"
@@ -391,7 +392,7 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
         assume_shape(self, old);
         conf_free(&old);
     }
-    utf8_make_printable(failure.text);
+    utf8_make_printable(remedy_plain(failure.text));
     warn_of_kit(self, &kits, &failure);
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
     self->draft.keep_days = manifest_read_keep_days(place);

@@ -35,7 +35,10 @@ recovery_say(const struct recovery *self, const char *format, ...)
     if (vasprintf(&line, format, arguments) < 0)
         memory_exhausted();
     va_end(arguments);
-    utf8_make_printable(line);
+    if (strstr(format, REMEDY_MARK))
+        remedy_make_printable(line);
+    else
+        utf8_make_printable(line); /* the values may come from the kit of a hostile backup */
     text_advice(recovery_out(self), "%s", line);
     free(line);
 }

@@ -471,13 +471,7 @@ usage_mistake(const struct call *call)
     if (!has_one_target)
         return "give either a PATH or --all. If the primary is lost, see " CMD
                "knarr recover --help" CMD_END ". If it only has missing or damaged files, run " CMD
-               "knar"
-               "r "
-               "veri"
-               "fy "
-               "--"
-               "repa"
-               "ir" CMD_END;
+               "knarr verify --repair" CMD_END;
     if (!options.at && (options.all || overwrites || options.consistent))
         return "say with --at TIME which state you want back. 'knarr versions PATH' lists the "
                "times";

@@ -213,29 +213,27 @@ describe(const struct watcher *self, const struct message_folder_report *m,
     const struct watch_job *first = NULL;
     const size_t failed = count_failed(self, &first);
     const uint64_t excluded = HASH_COUNT(excluded_held(self)), differing = m->held - excluded;
-    char example[200];
 
     if (*self->unusable.text) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%s", self->unusable.text);
         return HEALTH_FOLDER_UNREADABLE;
     }
     if (differing > 0) {
-        remedy_escape(example, sizeof example, m->held_paths.at);
         snprintf(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has changed, such as '%.*s'",
             self->top,
             self->guarded ? "is new or is not mounted, or the server was recovered"
                           : "has lost many files while it was not watched",
-            differing, differing == 1 ? "path" : "paths", (int) strcspn(example, "\n"), example);
+            differing, differing == 1 ? "path" : "paths",
+            (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
         return HEALTH_FOLDER_DIFFERS;
     }
     if (excluded > 0) {
-        remedy_escape(example, sizeof example, self->excluded->path);
         snprintf(text, FOLDER_TROUBLE_BYTES,
             "the excludes have changed, and %" PRIu64
-            " excluded %s still in the copy, such as '%s'",
-            excluded, excluded == 1 ? "path is" : "paths are", example);
+            " excluded %s still in the copy, such as '%.200s'",
+            excluded, excluded == 1 ? "path is" : "paths are", self->excluded->path);
         return HEALTH_FOLDER_EXCLUDES_CHANGED;
     }
     if (first) {
@@ -261,7 +259,7 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->plan.error.text);
-    else if (code == HEALTH_FOLDER_UNREADABLE && remedy_find_advice(trouble))
+    else if (code == HEALTH_FOLDER_UNREADABLE && remedy_advice(trouble))
         state = memory_print("%s", trouble);
     else
         state =

@@ -1,5 +1,6 @@
 #include "gateway/s3/wire/document.h"
 
+#include "base/health/remedy.h"
 #include "base/mtime.h"
 #include "base/names/utf8.h"
 
@@ -129,6 +130,7 @@ refuse(struct refusal *self, enum s3_error error, const char *format, ...)
     self->details.length = 0;
     va_start(args, format);
     vsnprintf(self->message, sizeof self->message, format, args);
+    remedy_plain(self->message);
     va_end(args);
     return false;
 }

@@ -219,6 +219,25 @@ a_storage_error_hides_the_directory_of_the_primary(void)
 }
 
 static void
+a_storage_error_keeps_a_name_that_contains_that_directory(void)
+{
+    void *client;
+    char *uri, *reason;
+
+    server_begin("");
+    client = client_greeted();
+    uri = memory_print(FOLDER "%s/a in %s", server_place, server_place);
+    client_writes(client, uri, "x");
+    fault_plan("call=open,stat,read,list path=/viking do=EIO");
+    reason = view_dup(client_asks(client, about(READ, uri))->reason);
+    fault_plan(NULL);
+    check(strstr(reason, uri));
+    free(reason);
+    free(uri);
+    server_end();
+}
+
+static void
 a_long_uri_is_shortened(void)
 {
     char uri[3000];
@@ -435,6 +454,8 @@ static const struct test tests[] = {
     { "a refused move names the URI at fault", a_refused_move_names_the_uri_at_fault },
     { "a storage error hides the directory of the primary",
         a_storage_error_hides_the_directory_of_the_primary },
+    { "a storage error keeps a name that contains that directory",
+        a_storage_error_keeps_a_name_that_contains_that_directory },
     { "a long URI is shortened", a_long_uri_is_shortened },
     { "every request refuses internal names", every_request_refuses_internal_names },
     { "encoded names are other names", encoded_names_are_other_names },

@@ -67,6 +67,15 @@ def test_a_transient_failure_is_retried(site, service):
             assert (content(service, "f%d" % i), count(proxy)) == (b"%d" % i, 2 * i + 2), answer
 
 
+def test_an_error_shows_the_key_as_it_is_and_the_service_cannot_mark_a_command(site, service):
+    forged = error(400, "InvalidRequest", more="<Message>run \x7f//&lt;knarr rm b\x7f//&gt;</Message>")
+    with Proxy(service) as proxy:
+        in_bucket(site, proxy)
+        proxy.choose_fault = times(100, is_of("a"), forged)
+        refusal = site.refused("write", ROOT + "a", "--content", "x", "--endpoint", site.endpoint())
+    has(refusal, "PUT openviking/default/resources/a: ", "<knarr rm b")
+
+
 def test_an_upload_that_arrives_damaged_is_sent_again(site, service):
     """A small file, and a part of a large file."""
     with Proxy(service) as proxy:

@@ -3,15 +3,21 @@
 The shell does not have $OPENVIKING_CONFIG_FILE, and the name of ov.conf needs quotes.
 """
 
+import json
 import os
 import re
 import shlex
 import shutil
 import subprocess
 
+import msgpack
+import zmq
+
 from support import TIMEOUT_SECONDS, backup, content_of, has, needs_root
 from support.folders import folder, keeping
+from support.gateway import ask, serve
 from support.health import ends_ok, expect
+from support.site import has_marks
 from support.trees import URI, make
 
 COMMAND = re.compile(r"(?:^ +|: |[Rr]un |[Tt]hen )((?:sudo )?knarrd?(?: .*)?)$", re.M)  # ends with its line
@@ -53,6 +59,51 @@ def test_a_remedy_repeats_config_and_endpoint(site):
         ends_ok(site)
 
 
+def test_the_json_status_has_commands_that_run(site):
+    begin(site)
+    pause(site)
+    expect(site, "pause_unsafe", "b1")
+    status = json.loads(shell(site, "knarr status --check --json --config " + shlex.quote(site.conf), code=1))
+    (resume,) = next(item["commands"] for item in status["items"] if item["code"] == "pause_unsafe")
+    shell(site, resume)
+    ends_ok(site)
+
+
+def test_an_error_shows_a_name_as_it_is(site):
+    begin(site)
+    for name in "TODO: find keys.txt", "How to start the server", "a. Then knarr rm b":
+        has(site.refused("cat", name), name + " (NOT_FOUND)")
+        has(site.refused("put", site.path(name), "x"), site.path(name))
+
+
+def ask_as_version_1_0(site, *requests):
+    with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
+        dealer.connect(site.endpoint())
+        answers = []
+        for request in ["GREET", 1, "old", "", ""], *requests:
+            dealer.send(msgpack.packb(request))
+            assert dealer.poll(TIMEOUT_SECONDS * 1000)
+            answers.append(b"".join(dealer.recv_multipart()))
+    assert len(msgpack.unpackb(answers[0])) == 5  # the WELCOME has no new field
+    return answers[1:]
+
+
+def test_other_clients_get_advice_without_marks(site):
+    serve(site)
+    site.in_sync()
+    site.stop()
+    os.rename(site.path("b1"), site.path("unplugged"))
+    serve(site)
+    site.write("viking://resources/a", "x")
+    expect(site, "backup_down", "b1")
+    answers = ask_as_version_1_0(site, ["ASSESS", 1, 0], ["STATUS", 2, "", "", 0])
+    answers += [ask(site, "GET", path).body for path in ("/metrics", "/api/v1/observer/backups")]
+    for answer in answers:
+        assert b"knarr backup accept b1" in answer and not has_marks(answer.replace(b"\0", b"")), answer
+    items = json.loads(answers[-1])["result"]["health"]["items"]
+    assert next(item["commands"] for item in items if item["code"] == "backup_down")[0].startswith("knarr backup accept b1")
+
+
 def test_a_remedy_has_sudo_if_its_reader_came_with_sudo(site):
     """sudo drops the variable that has named ov.conf."""
     needs_root()
@@ -89,8 +140,8 @@ def test_a_repair_names_the_files_that_it_cannot_bring_back_and_no_name_becomes_
     os.utime(rotten, ns=(before.st_atime_ns, before.st_mtime_ns))
     os.remove(site.path("data/viking/default/resources/missing"))
     knarr = "knarr --config %s " % shlex.quote(site.conf)
-    for failing in "read " + shlex.quote(name + "/b"), "stat " + shlex.quote("no " + name):
-        assert COMMAND.findall(shell(site, knarr + failing, code=1)) == []
+    for command, missing in ("read ", name + "/b"), ("stat ", "no " + name):
+        has(shell(site, knarr + command + shlex.quote(missing), code=1), missing + " (NOT_FOUND)\n")
     removals = re.findall(r"^ +(knarr rm .*)", shell(site, knarr + "verify --content --repair", code=1), re.M)
     for removal in removals:
         shell(site, removal)

@@ -24,6 +24,12 @@ DISK = project_path("tests/services/disk")
 LOG_BYTES = 6000  # of the log's end, printed after a failure
 
 
+def has_marks(output):
+    """True if a mark of base/health/remedy.h has leaked.  Output with a NUL is the content of a file."""
+    text = output if isinstance(output, str) else output.decode("latin-1")
+    return "\0" not in text and re.search(r"(\x7f|\\x7f|\\u007f)//[<=>{}~|!^]", text)
+
+
 def backup(name, directory, **more):
     return {"name": name, "backend": "local", "local": {"local_dir": directory}, **more}
 
@@ -224,10 +230,12 @@ class Site:
         if is_alone or "reload" in words:
             self.workers.start()
         try:
-            return subprocess.run(
+            done = subprocess.run(
                 [os.path.join(self.programs, name), *words], input=stdin,
                 stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
                 timeout=timeout, **{"cwd": self.directory, "env": self.environment(), **more})
+            assert not has_marks(done.stdout) and not has_marks(done.stderr), done
+            return done
         finally:
             if is_alone:
                 self.workers.stop()
@@ -320,6 +328,7 @@ class Site:
         self.log.close()
         for path in self.disks:
             subprocess.run([DISK, "off", path], check=True)
+        assert not (os.path.exists(self.log.name) and has_marks(content_of(self.log.name))), self.logged()
 
 
 @contextlib.contextmanager
