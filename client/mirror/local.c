@@ -104,10 +104,13 @@ local_open_parent(struct tree_file file)
 char *
 local_temporary_name(const char *name)
 {
+    size_t length = strnlen(name, 200);
     uint32_t number = 0;
 
+    while (length > 0 && (name[length] & 0xc0) == 0x80) /* exFAT refuses half a character */
+        length--;
     (void) !getrandom(&number, sizeof number, 0);
-    return memory_print(".%.200s.%08" PRIx32, name, number);
+    return memory_print(".%.*s.%08" PRIx32, (int) length, name, number);
 }
 
 bool

@@ -9,7 +9,7 @@
  *     other content                 stays                  replaced; see client/mirror/swap.h
  *
  * A file comes from the primary if nothing has changed it there since the time, or if there is no
- * --at. Otherwise it comes from the backups.
+ * --at. Otherwise it comes from the backups; but see rescue_only_copy().
  */
 #include "cli/commands/restore/restore.h"
 
@@ -28,6 +28,7 @@
 #include "conf/service.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,7 @@ struct job {
     const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
     struct occupant occupant;
     bool is_occupied;
+    bool is_silent; /* about success, because another job for the path follows */
     struct swap swap;
 };
 
@@ -152,8 +154,13 @@ static void
 fail(struct job *self, const char *act, int error)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
+    /* To replace a file, we need rights on its directory, so that is what the advice must name. */
+    char *culprit =
+        view_dup(error == EACCES && self->is_occupied ? path_parent(view_of(self->local.path))
+                                                      : view_of(self->local.path));
 
-    local_refuse(&result, self->local.path, act, error);
+    local_refuse(&result, culprit, act, error);
+    free(culprit);
     restore_check(self->restore, &result);
     if (self->occupant.moved_to)
         call_failed("what it held is now in %s/%s", self->restore->folder.settings->directory,
@@ -378,7 +385,7 @@ write_wanted(struct job *self, struct knarr_result *result)
         fetch_from_primary(self, result);
     if (result->outcome == KNARR_DONE && !self->swap.error &&
         swap_seal(&self->swap, self->wanted) &&
-        swap_publish(&self->swap, self->is_occupied ? &self->occupant : NULL))
+        swap_publish(&self->swap, self->is_occupied ? &self->occupant : NULL) && !self->is_silent)
         report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
     swap_close(&self->swap);
     if (!self->swap.error)
@@ -431,6 +438,45 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     free(job.occupant.moved_to);
 }
 
+/* Return true if the folder lacks a file of the primary, and no backup keeps that content. */
+static bool
+is_only_on_primary(const struct job *self, const struct knarr_entry *present)
+{
+    uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
+
+    if (!present->uri || present->is_directory || !restore_folder_lacks(self->restore, self->path))
+        return false;
+    for (size_t i = 0; i < sizeof hash && present->hash[0]; i++)
+        sscanf(present->hash + 2 * i, "%2" SCNx8, &hash[i]);
+    return !rollback_keeps_content(&self->restore->rollback, self->path, content_hash_view(hash));
+}
+
+/*
+ * Put the primary's file into the folder, where it then counts as a changed file. Without this step:
+ *
+ *     1. The backups are away, so only the primary gets today's work.
+ *     2. The folder loses many files, and the watcher keeps their copies.
+ *     3. We create yesterday's version, and the watcher copies it over today's.
+ *
+ * Return true if the earlier version may follow.
+ */
+static bool
+rescue_only_copy(struct job job, const struct knarr_entry *present, struct knarr_result *result)
+{
+    const struct rollback *rollback = &job.restore->rollback;
+
+    if (rollback->is_dry && options.at) {
+        report(&job, rollback->overwrites ? ROLLBACK_REPLACE : ROLLBACK_KEEP_CHANGED);
+        return false;
+    }
+    job.is_silent = options.at;
+    restore_version(job, present, NULL, result);
+    if (result->outcome == KNARR_DONE)
+        return options.at && !restore_folder_lacks(job.restore, job.path);
+    return strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
+}
+
 /* Return the job for a path. The caller frees `local.path`. */
 static struct job
 job_for(struct restore *restore, const char *path, char uri[URI_BYTES_MAX + 1])
@@ -446,10 +492,15 @@ void
 restore_folder_make_parent(struct restore *self, const char *path)
 {
     char uri[URI_BYTES_MAX + 1];
-    const struct job job = job_for(self, path, uri);
+    struct job job = job_for(self, path, uri);
+    int error;
 
-    restore_version(job, &(struct knarr_entry){ .is_directory = true, .mode = S_IRWXU }, NULL,
-        &(struct knarr_result){ .outcome = KNARR_DONE });
+    restore_parents(self, path);
+    job.local.top_fd = self->folder.top_fd;
+    job.wanted = &(struct knarr_entry){ .is_directory = true, .mode = S_IRWXU };
+    error = self->is_aborted ? 0 : make_directory(&job);
+    if (error && self->is_aborted) /* otherwise the path below it reports the same error */
+        fail(&job, "made", error);
     free((char *) job.local.path);
 }
 
@@ -463,17 +514,22 @@ restore_into_folder(struct restore *self, const char *path, const struct earlier
     const bool is_from_primary =
         knarr_describe(self->writer->knarr, uri, described_take, &present, &result) == KNARR_DONE &&
         (options.at ? rollback_is_answer(&self->rollback, &present.entry, earlier) : !options.from);
+    bool needs_earlier = earlier && earlier->exists;
 
     present.entry.attributes = present.attributes;
     if (result.outcome == KNARR_REFUSED) { /* the primary lacks the path */
         knarr_result_clear(&result);
         result_init(&result);
     }
-    if (is_from_primary)
+    if (is_from_primary) {
         restore_version(job, &present.entry, NULL, &result);
-    if (earlier && earlier->exists && (!is_from_primary || result.outcome != KNARR_DONE))
+        needs_earlier &= result.outcome != KNARR_DONE;
+    } else if (needs_earlier && is_only_on_primary(&job, &present.entry)) {
+        needs_earlier = rescue_only_copy(job, &present.entry, &result);
+    }
+    if (needs_earlier)
         restore_version(job, &earlier->entry, earlier, &result);
-    else if (earlier && !is_from_primary)
+    else if (earlier && !earlier->exists && !is_from_primary)
         restore_report_doubt(self, earlier, false);
     if (!restore_check(self, &result))
         restore_report_failure(self, path);

@@ -181,7 +181,8 @@ explain_empty_result(const struct restore *self, bool has_removals)
         call_failed("no backup has %s as of %s", name,
             text_moment(self->rollback.time.at_ns, time));
     else if (has_removals)
-        call_failed("nothing was restored, because %s still exists. Choose a command above", name);
+        call_failed("nothing was restored, because %s %s. Choose a command above", name,
+            self->directories > 0 ? "was empty when it was last deleted" : "still exists");
     else
         call_failed("no deleted file was found at %s. For an earlier version of a file, add --at "
                     "TIME --overwrite",
@@ -194,7 +195,7 @@ restore_end_report(struct restore *self, bool lists_removals)
 {
     const bool is_empty =
         self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0;
-    bool has_removals;
+    bool has_removals, has_missed;
 
     progress_end(&self->progress);
     if (self->is_uncertain)
@@ -210,7 +211,8 @@ restore_end_report(struct restore *self, bool lists_removals)
     if (options.json)
         end_json(self);
     fflush(stdout);
-    if (is_empty)
+    has_missed = is_empty || (has_removals && self->restored + self->failed + self->skipped == 0);
+    if (has_missed)
         explain_empty_result(self, has_removals);
-    return is_empty || self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
+    return has_missed || self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
 }

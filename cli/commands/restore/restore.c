@@ -188,7 +188,8 @@ visit_earlier(void *context, const struct earlier_entry *earlier)
         restore_once(self, earlier->path, earlier);
     else
         restore_on_primary(self, earlier);
-    self->is_file = earlier->exists && !earlier->entry.is_directory;
+    self->is_file |=
+        earlier->exists && !earlier->entry.is_directory && strcmp(earlier->path, self->top) == 0;
     return !self->is_aborted;
 }
 
@@ -390,7 +391,9 @@ restore_deleted(struct restore *self)
     self->asks_backups = self->rollback.time.at_ns > 0;
     restore_begin_report(self);
     restore_tree(self, self->top);
-    return restore_end_report(self, has_versions && !self->is_file);
+    /* After a dry run, the list would repeat the files that we would restore. */
+    return restore_end_report(self,
+        has_versions && !self->is_file && !(self->rollback.is_dry && self->restored > 0));
 }
 
 /* Return true, and say so, if the named path is a file that exists, and there is no --at. */

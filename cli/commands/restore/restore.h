@@ -40,7 +40,7 @@ struct restore {
     char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
     struct seen_path *seen;       /* in a folder: the paths that had their turn */
     bool asks_backups;            /* false: only the primary has files to offer */
-    bool is_file;                 /* the last path */
+    bool is_file;                 /* the named path, at the time */
     bool is_uncertain;            /* no backup reaches the time, so paths may be missing */
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
     bool skipped_access; /* the account with the keys and the bucket settings */

@@ -104,6 +104,21 @@ def test_a_directory_that_exists_gets_a_command_for_each_run_of_removals(site):
     same(tree(source(site)), {b"a": None, b"a/1": b"1", b"a/2": b"2", b"a/stays": b"s", b"young": b"y", b"edited": b"new"})
 
 
+def test_a_directory_that_was_made_again_and_deleted_again_points_to_its_earlier_files(site):
+    watching(site, {"d/a": b"a", "stays": b"s"})
+    for files, code in ({}, 1), ({"d/lock": b"l"}, 0):
+        remove(site, "d")
+        site.in_sync()
+        os.mkdir(source(site, "d"))
+        make(site, files)
+        site.in_sync()
+        remove(site, "d")
+        site.in_sync()
+        site.knarr(*printed_commands(site.knarr("restore", source(site, "d"), code=code))[0])
+        same(tree(source(site, "d")), {b"a": b"a", **{b"lock": content for content in files.values()}})
+        site.in_sync()
+
+
 @pytest.mark.slow
 def test_the_folder_first_gets_what_only_the_primary_has(site):
     make(site, MANY)
@@ -206,6 +221,26 @@ def test_work_that_no_backup_has_is_set_aside_and_earlier_work_stays(site):
     mirrored(site)
     await_ok(site)
     same(set_aside(site), {"thesis": b"2"})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("overwrites", [False, True])
+def test_work_that_only_the_primary_has_is_not_overwritten_through_the_watcher(site, overwrites):
+    watching(site, {**MANY, "d0/thesis": b"1"})
+    before = moment(site)
+    site.knarr("backup", "pause", "b1")
+    make(site, {"d0/thesis": b"2"})
+    on_primary(site, "d0/thesis", b"2")
+    with stopped(site):
+        remove(site, "d0", "d1", "d2")
+    await_finding(site, "the folder lacks")
+    words = ["restore", source(site), "--at", before, *["--overwrite"] * overwrites, "--json"]
+    preview, done = [json.loads(site.knarr(*words, *more, code=0 if overwrites else 1)) for more in (["--dry-run"], [])]
+    for answer in preview, done:
+        same((answer["restored"], answer["skipped"]), (31, 0) if overwrites else (30, 1))
+    same(content_of(source(site, "d0/thesis")), b"1" if overwrites else b"2")
+    if overwrites:
+        same(set_aside(site), {"d0/thesis": b"2"})
 
 
 def test_outside_a_folder_a_lagging_backup_takes_back_no_earlier_work(site):
@@ -358,6 +393,43 @@ def test_root_follows_no_link_and_keeps_the_owner(site):
     same(tree(source(site)), {b"d": None, b"d/a": b"a", b"e": None, b"e/b": b"b", b"f": b"f"})
     same({os.lstat(os.path.join(here, name)).st_uid for here, _, names in os.walk(source(site)) for name in [".", *names]
           if not os.path.islink(os.path.join(here, name))}, {ANN})
+
+
+def test_a_file_in_the_place_of_a_directory_fails_each_path_below_it_once(site):
+    watching(site, {"d/e/a": b"a", "d/e/b": b"b"})
+    before = moment(site)
+    remove(site, "d")
+    make(site, {"d": b"a file"})
+    listed = json.loads(site.knarr("restore", source(site), "--at", before, "--json", code=1))["files"]
+    same(sorted(file["uri"] for file in listed), [URI + name for name in ("/d", "/d/e", "/d/e/a", "/d/e/b")])
+
+
+@pytest.mark.slow
+def test_the_advice_for_a_read_only_directory_works(site):
+    needs_root()
+    make(site, {"d/a": b"good"})
+    subprocess.run(["chown", "-R", "65534:65534", source(site)], check=True)
+    os.chmod(source(site, "d"), 0o555)
+    site.run_as_nobody()
+    watching(site, {})
+    words = ["restore", source(site), "--at", moment(site), "--overwrite"]
+    make(site, {"d/a": b"evil"})
+    said = site.run(*words, **site.as_user).stderr.decode()
+    subprocess.run(re.search(r"chmod \S+ \S+", said)[0].split(), check=True, **site.as_user)
+    same((site.run(*words, **site.as_user).returncode, content_of(source(site, "d/a"))), (0, b"good"))
+
+
+@pytest.mark.slow
+def test_a_long_name_comes_back_on_exfat(site):
+    """A temporary name is shorter, and must not end within a character."""
+    name = "x" + "\u00e4" * 120
+    needs_root()
+    site.disk("exfat", source(site))
+    watching(site, {name: b"long", "stays": b"s"})
+    remove(site, name)
+    site.in_sync()
+    site.knarr("restore", source(site, name))
+    same(content_of(source(site, name)), b"long")
 
 
 # ---- which folder, and where -------------------------------------------------------------------
