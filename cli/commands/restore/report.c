@@ -212,7 +212,8 @@ restore_end_report(struct restore *self, bool lists_removals)
         end_json(self);
     fflush(stdout);
     has_missed = is_empty || (has_removals && self->restored + self->failed + self->skipped == 0);
-    if (has_missed)
+    /* We have not looked at the watched folders below the path, whose commands follow. */
+    if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
     return has_missed || self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
 }

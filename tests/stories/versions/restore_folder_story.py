@@ -451,6 +451,16 @@ def test_a_restore_of_a_parent_leaves_the_folder_and_prints_its_command(site):
     same(content_of(source(site, "doc")), b"good")
 
 
+def test_a_restore_of_a_parent_does_not_deny_that_the_backups_have_the_folder(site):
+    watching(site, {"a": b"a", "b": b"b"})
+    before = moment(site)
+    remove(site, "a")
+    site.in_sync()
+    for words in ["--all", "--at", before], [ROOT]:
+        said = site.refused("restore", *words)
+        assert "follows a watched folder" in said and "no backup has" not in said and "no deleted file" not in said, said
+
+
 @pytest.mark.slow
 def test_a_folder_on_another_machine_is_not_written_here(site):
     """Both machines have a directory of that name, and the other one is switched off."""
