@@ -24,6 +24,7 @@
 #include "cli/setup/revision.h"
 #include "client/mirror/copy_plan.h"
 #include "client/mirror/local.h"
+#include "conf/changes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -178,21 +179,55 @@ lacking_bytes(const struct revision *revision, const struct contents *contents, 
     return contents->bytes > stored ? contents->bytes - stored : 0;
 }
 
+enum { NEW_NAME_BYTES = 32 };
+
+static void
+choose_backup_name(const struct conf *conf, const char *wanted, char name[NEW_NAME_BYTES])
+{
+    snprintf(name, NEW_NAME_BYTES, "%s", wanted);
+    for (unsigned number = 2; conf_find_backup(conf, name); number++)
+        snprintf(name, NEW_NAME_BYTES, "%s-%u", wanted, number);
+}
+
+/* The old primary must not stay a backup, or the folder would fill its disk after all. */
+static char *
+print_way_to_larger_disk(const struct conf *conf)
+{
+    char larger[NEW_NAME_BYTES], smaller[NEW_NAME_BYTES];
+
+    if (conf->cluster.name)
+        return memory_print("Or enlarge the primary's disk on each node");
+    choose_backup_name(conf, "larger-disk", larger);
+    choose_backup_name(conf, "smaller-disk", smaller);
+    return memory_print("Or move the primary to a larger disk, and repeat this command afterwards. "
+                        "%s a new directory on that disk: " CMD
+                        "knarr backup add %s DIRECTORY" CMD_END ", then " CMD
+                        "knarr wait --on %s" CMD_END ", then " CMD
+                        "knarr promote %s --old-name %s --yes" CMD_END ", then " CMD
+                        "knarr backup remove %s" CMD_END,
+        call_has_server() ? "Choose" : "Start the server" HOW_TO_START ". Then choose", larger,
+        larger, larger, smaller, smaller);
+}
+
 /* Refuse copies that would take the last part of the primary's disk. */
 static enum exit_code
 check_space(const struct conf *conf, uint64_t bytes)
 {
     char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
     struct statvfs space;
+    char *way;
 
     if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
         bytes <= folder_free_bytes(&space))
         return EXIT_DONE;
-    return call_failed(
+    way = print_way_to_larger_disk(conf);
+    call_failed(
         "the primary holds a second copy of the folder, and needs %s of space. %s has only %s, "
-        "apart from a reserve of %d %%. Free some space, or exclude files",
+        "apart from a reserve of %d %%. Free some space, or exclude files. %s",
         size_text(bytes, needed), conf->primary.place,
-        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT);
+        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT, way);
+    free(way);
+    return EXIT_FAILED;
 }
 
 const struct conf_folder *

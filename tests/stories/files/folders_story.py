@@ -949,6 +949,41 @@ def test_a_folder_leaves_a_part_of_the_primarys_disk_free(site):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_fresh", [True, False])
+def test_a_folder_that_does_not_fit_gets_the_way_to_a_larger_disk(site, is_fresh):
+    """One file is larger than the disk of the workspace, which stays where it is."""
+    with Mounted(site, "data", 100 * MIB):
+        make(site, {"film": os.urandom(MIB) * 120, "small": b"s"})
+        if is_fresh:
+            serve(site)
+        else:
+            site.configure([keeping(site), keeping(site, "smaller-disk")])
+            site.start()
+            site.write("earlier", "stays")
+            make(site, {"a": b"a"}, "other")
+            site.knarr("folder", "add", "other")
+            site.in_sync()
+            assert site.stop() == 0
+        refusal = site.refused("folder", "add", "source")
+        assert ("Start the server" in refusal) != is_fresh
+        if not is_fresh:
+            site.start()
+        commands = re.findall(r"(?m)(?:disk:|then) (?:sudo )?knarr (.*)$", refusal)
+        assert len(commands) == 4, refusal
+        for command in commands:
+            site.knarr(*shlex.split(command.replace("DIRECTORY", site.path("large/knarr"))))
+        site.knarr("folder", "add", "source", URI)
+        site.in_sync()
+        assert tree(on(site, "large/knarr")) == tree(site.path("source"))
+        assert not os.path.exists(on(site, "primary"))
+        if not is_fresh:
+            assert site.knarr("cat", "earlier") == "stays"
+            assert tree(on(site, "b1")) == tree(on(site, "smaller-disk")) == tree(site.path("source"))
+            await_ok(site)
+        site.stop()
+
+
+@pytest.mark.slow
 def test_uploads_that_are_under_way_take_their_space_only_once(site):
     """Each sync is slow, so the server reports its free space while it holds the bytes of unanswered uploads."""
     site.wrapper = ["strace", "-Dfo/dev/null", "--seccomp-bpf", "-etrace=fdatasync", "-einject=fdatasync:delay_enter=700ms"]
