@@ -39,15 +39,6 @@ run_check(struct recovery_run *self, enum outcome outcome, const struct report *
     return self->outcome == DONE;
 }
 
-bool
-drill_needs_catalog(const struct conf *conf, uint64_t key_copy)
-{
-    for (size_t b = 0; b < conf->backup_count; b++)
-        if (conf->backups[b].away_days > 0)
-            return true;
-    return key_copy != 0;
-}
-
 /* ---- jobs ---------------------------------------------------------------------------------- */
 
 static void
@@ -226,6 +217,8 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
         run_check(self, in_place_check(self, report), report);
     else if (self->destination)
         unseen_warn(self);
+    else
+        lacking_note(self);
     if (run_time(self) && !run_check(self, earlier_load(self, fiber, report), report))
         return;
     self->summary.planned = inventory_measure(self->inventory, &needed_bytes);
@@ -279,6 +272,7 @@ run_new(const struct recovery *recovery, const struct message_drill *m, struct v
     self->destination = recovery->args.destination;
     self->is_beside_server = recovery->args.is_beside_server;
     self->worker_failure = recovery->args.worker_failure;
+    self->stopped_catalog = recovery->args.stopped_catalog;
     self->key_copy = m->key;
     bytes_add(&self->disk_keys, disk_keys);
     self->stride = m->all ? STRIDE_ALL_FILES : STRIDE_UNSET;

@@ -15,7 +15,8 @@
  * accepts a copy only by its hash. Old versions merely supply content, unless the operator asks for
  * an earlier time (earlier.c).
  *
- * A drill is a recovery without a destination, and reads neither the primary nor the catalog.
+ * A drill is a recovery without a destination. It takes nothing from the primary or the catalog, but
+ * compares its result with the catalog, if there is one.
  *
  * A recovery keeps no record of its progress. If it is interrupted, the next run finds the finished
  * files on the primary and keeps them.
@@ -93,10 +94,8 @@ struct recovery_args {
     bool is_beside_server; /* the backups follow a journal, and change meanwhile */
     struct recovery_destination *destination; /* NULL: drills */
     const char *worker_failure;               /* why no worker can connect; or NULL */
+    struct catalog *stopped_catalog;          /* for a drill without a server; or NULL */
 };
-
-/* Return true if the DRILL needs its DISK_KEYs: to test a key, or to excuse a disk that is away. */
-bool drill_needs_catalog(const struct conf *, uint64_t key_copy);
 
 /* Return true if the last recovery in this .knarr has logged a fault, such as a missing file. */
 bool recovery_has_logged_faults(const char *directory);

@@ -3,11 +3,12 @@
  *
  *     recovery.c     the actor, and the order of the steps
  *     sources.c      reads markers, manifests, the catalog and the journal
- * unlisted.c     searches a backup for files that no manifest lists
+ *     unlisted.c     searches a backup for files that no manifest lists
  *     unseen.c       what a backup that does not answer means for the result
  *     segments.c     reads a manifest ahead
  *     authenticate.c checks MACs
  *     kits.c         for a drill: checks the recovery kits, and the operator's copy of the key
+ *     lacking.c      for a drill: the changes that only the catalog knows of
  *     history.c      which sources belong together, and which rows count
  *     earlier.c      the rows of an earlier time
  *     inventory.c    the rows and copies of all sources, by path
@@ -196,13 +197,14 @@ struct recovery_run {
     const struct conf *conf;
     struct recovery_destination *destination; /* NULL: a drill */
     bool is_beside_server;
-    const char *worker_failure; /* as in struct recovery_args */
-    uint64_t key_copy;          /* as in DRILL */
-    struct bytes disk_keys;     /* its body */
-    unsigned kit_count;         /* of the backups whose kit the key opens */
-    bool is_recheck;            /* the second pass of a drill beside a server */
-    uint64_t stride;            /* a drill reads one in so many files */
-    uint64_t turn;              /* counts the files, from a random start */
+    const char *worker_failure;      /* as in struct recovery_args */
+    uint64_t key_copy;               /* as in DRILL */
+    struct bytes disk_keys;          /* its body */
+    struct catalog *stopped_catalog; /* as in struct recovery_args */
+    unsigned kit_count;              /* of the backups whose kit the key opens */
+    bool is_recheck;                 /* the second pass of a drill beside a server */
+    uint64_t stride;                 /* a drill reads one in so many files */
+    uint64_t turn;                   /* counts the files, from a random start */
 
     struct recovery_source sources[SOURCE_BACKUPS + BACKUPS_MAX];
     unsigned source_count;
@@ -377,6 +379,9 @@ bool source_is_foreign(const struct walk *);
 void unseen_warn(struct recovery_run *);
 /* Refuse a promotion while any backup is unseen, unless the operator goes on without it. */
 enum outcome unseen_refuse(const struct recovery_run *, struct report *);
+
+/* lacking.c: fail a drill if the backups lack changes that no manifest lists. */
+void lacking_note(struct recovery_run *);
 
 /* segments.c: as manifest_open(). */
 enum outcome segments_read(const struct recovery_source *, struct fiber *, const char *index,

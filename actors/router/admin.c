@@ -5,7 +5,6 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/backup/backup.h"
-#include "actors/recovery/recovery.h"
 #include "actors/runtime/sender.h"
 #include "base/health/health.h"
 #include "base/health/remedy.h"
@@ -418,7 +417,5 @@ on_drill_request(void *arg, struct envelope *envelope)
     if (!r)
         return;
     message.drill.id = r->number;
-    host_post(self->host,
-        drill_needs_catalog(self->conf, message.drill.key) ? "journal" : "supervisor", &message,
-        NULL);
+    host_post(self->host, "journal", &message, NULL);
 }

@@ -40,9 +40,10 @@ struct offline_recovery {
     struct recovery_options *options;
     struct server server;
     struct report worker_failure;
-    uint64_t promoted_s;       /* of our fence; or 0 */
-    const struct conf *result; /* whose primary gets the files */
-    bool awaits_fence;         /* the run has ended early, and begins again */
+    uint64_t promoted_s;             /* of our fence; or 0 */
+    const struct conf *result;       /* whose primary gets the files */
+    struct catalog *drilled_catalog; /* read-only; a drill also works without one */
+    bool awaits_fence;               /* the run has ended early, and begins again */
 };
 
 void
@@ -446,19 +447,13 @@ take_summary(struct offline_recovery *self, struct envelope *envelope, char **af
     return m->more;
 }
 
-/* Read the DISK_KEYs if the drill needs them. A drill also works without a catalog. */
 static void
 read_disk_keys(const struct offline_recovery *self, struct body *body)
 {
     struct bytes packed = { NULL, 0, 0 };
-    struct catalog *catalog = NULL;
-    struct report ignored;
 
-    if (self->options->is_drill && drill_needs_catalog(self->server.conf, self->options->key_copy))
-        catalog_open_read_only(&catalog, self->server.workspace.directory, &ignored);
-    if (catalog)
-        journal_pack_disk_keys(catalog, self->server.conf, &packed);
-    catalog_close(&catalog);
+    if (self->drilled_catalog)
+        journal_pack_disk_keys(self->drilled_catalog, self->server.conf, &packed);
     body_take(body, &packed);
 }
 
@@ -467,6 +462,7 @@ run(struct offline_recovery *self, struct report *report)
 {
     const struct recovery_args args = { self->server.conf,
         .destination = self->options->is_drill ? NULL : &self->target,
+        .stopped_catalog = self->drilled_catalog,
         .worker_failure = self->worker_failure.text[0] ? self->worker_failure.text : NULL };
     enum outcome outcome = DONE;
     struct body disk_keys;
@@ -510,6 +506,7 @@ stop(struct offline_recovery *self)
     actor_stop(&s->renewer);
     bucket_lease_free(&s->lease);
     catalog_close(&self->target.catalog);
+    catalog_close(&self->drilled_catalog);
     workspace_close(&s->workspace);
     inbox_close(&s->inbox);
 }
@@ -542,6 +539,9 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         .begin = options->promoted ? begin_promotion : begin_changes };
     backend_args_of(result, &result->primary, &self->target.args);
     outcome = start(self, report);
+    if (outcome == DONE && options->is_drill)
+        catalog_open_read_only(&self->drilled_catalog, self->server.workspace.directory,
+            &(struct report){ .cause = CAUSE_NONE });
     if (outcome == DONE)
         outcome = run(self, report);
     if (self->awaits_fence && await_fence(self, report) == DONE)

@@ -4,6 +4,7 @@
  * A running server reads the backups for us, because it has them open. Otherwise we read them ourselves.
  */
 
+#include "base/health/assess.h"
 #include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
@@ -20,17 +21,32 @@
 
 struct drilled_backups {
     const char *only; /* the name of the one backup to read; or NULL */
+    uint64_t max_lag_ms;
     bool has_stuck,
         has_working; /* a disk that is away does not work, because the drill cannot read it */
 };
 
-/* Warn of a backup whose pending changes are stuck; the manifests cannot show such changes. */
+/* Return the lag that the status allows. Without the server's ov.conf, we assume the default. */
+static uint64_t
+read_max_lag_ms(void)
+{
+    struct conf *conf = options.config || !options.endpoint ? call_conf(false) : NULL;
+    const uint64_t max_lag_ms = conf ? conf->settings.max_lag_s * 1000 : 0;
+
+    conf_free(&conf);
+    return max_lag_ms > 0 ? max_lag_ms : DEFAULT_MAX_LAG_MS;
+}
+
+/* Warn of a backup whose pending changes are stuck or late; the manifests cannot show such changes. */
 static bool
 warn_if_stuck(void *context, const struct knarr_backup_status *status)
 {
     struct drilled_backups *backups = context;
+    /* A backup that is "filling" may only be comparing the files that it has. */
+    const bool is_late =
+        status->lag_ms > backups->max_lag_ms && strcmp(status->state, "filling") != 0;
     const bool is_stuck = status->pending > 0 &&
-        (strcmp(status->state, "paused") == 0 || strcmp(status->state, "down") == 0 ||
+        (is_late || strcmp(status->state, "paused") == 0 || strcmp(status->state, "down") == 0 ||
             lag_is_away(status));
 
     if (backups->only && strcmp(status->backup, backups->only) != 0)
@@ -112,6 +128,7 @@ run_drill(struct call *call)
         return drill_without_server(call);
     if (!read_key_copy(&key_id))
         return EXIT_FAILED;
+    backups.max_lag_ms = read_max_lag_ms();
     if (!call_connect(call))
         return call->status;
     flushed = watch_flush(call->knarr, NULL, 0);

@@ -420,6 +420,7 @@ struct disk_keys {
     const struct conf_backend *backup;
     bool may_be_away; /* as far as a running server knows */
     struct bytes *packed;
+    uint64_t recovery_seq; /* of the present disk, if the catalog may be out of date; else 0 */
 };
 
 static void
@@ -435,7 +436,8 @@ pack_disk_key(void *context, const struct catalog_backup *row)
                            .disk_key = { view_of(keys->backup->name), record.kit_key, is_other,
                                is_other && is_long_gone(&record),
                                keys->may_be_away && !is_other && is_filled &&
-                                   away_is_in_time(keys->backup, &record) } },
+                                   away_is_in_time(keys->backup, &record),
+                               MAX(record.recovery_seq, is_other ? 0 : keys->recovery_seq) } },
             keys->packed);
 }
 
@@ -456,7 +458,7 @@ journal_pack_disk_keys(struct catalog *catalog, const struct conf *conf, struct 
 {
     for (size_t b = 0; b < conf->backup_count; b++)
         catalog_backups(catalog, pack_disk_key,
-            &(struct disk_keys){ catalog, &conf->backups[b], true, packed });
+            &(struct disk_keys){ catalog, &conf->backups[b], true, packed, 0 });
 }
 
 void
@@ -473,7 +475,8 @@ on_drill_passing(void *arg, struct envelope *envelope)
         if (is_excused)
             save_record(self, b); /* the disk may have left since the last checkpoint */
         catalog_backups(self->catalog, pack_disk_key,
-            &(struct disk_keys){ self->catalog, &self->conf->backups[b], is_excused, &packed });
+            &(struct disk_keys){ self->catalog, &self->conf->backups[b], is_excused, &packed,
+                self->feeds->at[b].record.recovery_seq });
     }
     body_take(&body, &packed);
     host_post(self->host, "supervisor", message, &body);

@@ -212,7 +212,7 @@ def test_wait_and_drill_name_the_disk_and_succeed_if_other_backups_have_every_fi
     wait(site, code=1)
     site.refused("drill")
     assert site.stop() == 0
-    has(site.knarr("drill"), "away (1)")
+    has(site.knarr("drill", code=1), "away (1)", "newer (not copied before the server stopped)")
     site.start()
     site.knarr("backup", "resume", "home")
     plug_in(site)
@@ -267,6 +267,7 @@ def test_every_wait_for_all_backups_does_without_the_disk_but_a_number_stays(sit
     has(site.refused("write", "sync", "--content", "x"), "of 2 required")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["only a cache", "exclude", "redirect"])
 def test_a_write_that_waits_fails_if_no_other_durable_backup_gets_the_file(site, reason):
     others = {"only a cache": [], "exclude": [home(site, excludes=ZIP)], "redirect": [home(site)]}[reason]

@@ -7,6 +7,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import threading
 
 import msgpack
@@ -429,6 +430,70 @@ def test_a_backup_that_fills_or_pauses_passes_no_drill(site):
     site.knarr("backup", "pause", "b")
     site.write(ROOT + "late", "late")
     has(site.refused("drill"), "'b' is paused, and lacks the last changes of 1 path")
+
+
+def test_without_a_server_a_drill_names_the_files_that_a_backup_has_not_got(site):
+    site.configure([backup("b", site.path("b"), excludes=[extensions("zip")]), backup("c", site.path("c"))])
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.in_sync()
+    site.knarr("backup", "pause", "b")
+    site.write(ROOT + "only-for-c.zip", "x", "--acks", "1")
+    assert site.stop() == 0
+    site.knarr("drill", "b")
+    site.start()
+    for name in "a", "new":
+        site.write(ROOT + name, "second", "--acks", "1")
+    assert site.stop() == 0
+    has(site.knarr("drill", "b", code=1), "missing (1)", ROOT + "new (not copied before the server stopped)", "older (1)")
+    site.knarr("drill", "c")
+    site.knarr("drill")
+    site.start()
+    site.knarr("backup", "resume", "b")
+    site.write(ROOT + "last", "x")
+    site.in_sync()
+    site.stop(signal.SIGKILL)
+    site.knarr("drill", "b")
+
+
+def test_a_drill_fails_for_a_backup_that_was_rolled_back_unless_the_catalog_is_lost(site):
+    def roll_back():
+        subprocess.run(["rsync", "-aHX", "--delete", site.path("snapshot/"), site.path("b/")], check=True)
+
+    two(site)
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.in_sync()
+    assert site.stop() == 0
+    subprocess.run(["cp", "-a", site.path("b"), site.path("snapshot")], check=True)
+    site.start()
+    site.write(ROOT + "new", "second")
+    site.in_sync()
+    roll_back()
+    has(site.knarr("drill", "b", code=1), "'b' lacks changes that it once had", "knarr verify --repair")
+    site.knarr("verify", "--repair")
+    site.in_sync()
+    has(site.knarr("drill", "b"), "2 files")
+    assert site.stop() == 0
+    roll_back()
+    has(site.knarr("drill", "b", code=1), "'b' lacks changes that it once had")
+    site.knarr("drill")
+    for file in glob.glob(site.path("data/.knarr/catalog*")):
+        os.remove(file)
+    site.knarr("drill", "b")
+
+
+def test_a_drill_fails_for_a_backup_that_lags_by_more_than_is_allowed(site):
+    site.configure([backup("b", site.path("b"))])
+    site.start()
+    site.write(ROOT + "a", "first")
+    site.in_sync()
+    site.knarr("backup", "limit", "b", "100K")
+    site.knarr("put", "-", ROOT + "large", stdin=b"x" * (30 << 20))
+    site.knarr("drill", "b")
+    site.knarr("config", "set", "knarr.max_lag_s", "1")
+    until(lambda: "backup_lagging" in site.knarr("status"), "it lags")
+    has(site.refused("drill", "b"), "lacks the last changes of 1 path")
 
 
 def test_a_restored_file_stays_in_the_manifest_though_the_positions_begin_lower(site):
