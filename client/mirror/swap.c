@@ -226,7 +226,9 @@ swap_seal(struct swap *self, const struct knarr_entry *entry)
         return seal_link(self, entry->mtime_ns);
     local_keep_owner(self->fd, self->directory, local_name(self->target.below));
     futimens(self->fd, local_times(entry->mtime_ns, times));
-    return check(self, fchmod(self->fd, entry->mode & 0777) == 0 && fsync(self->fd) == 0);
+    /* A share with fixed modes may refuse any other, and the content matters more. */
+    return check(self,
+        (fchmod(self->fd, entry->mode & 0777) == 0 || errno == EPERM) && fsync(self->fd) == 0);
 }
 
 void

@@ -317,29 +317,41 @@ is_kept_by_backup(const struct job *self)
         rollback_keeps_content(&self->restore->rollback, self->path, content_hash_view(hash));
 }
 
+/* The content is right, so only the mode may have to go back. */
+static void
+restore_mode(struct job *self)
+{
+    const struct rollback *rollback = &self->restore->rollback;
+    const mode_t found = self->occupant.found.st_mode, wanted = self->wanted->mode & 0777;
+
+    if (!rollback->overwrites || S_ISLNK(found) || (found & 0777) == wanted)
+        report(self, ROLLBACK_UNCHANGED);
+    else if (rollback->is_dry || local_set_mode(self->local, wanted))
+        restore_report_mode(self->restore, self->path, found & 0777);
+    else
+        fail(self, "given its mode", errno);
+}
+
 /* Deal with a local entry that stays. False: we must replace it. */
 static bool
 leave_occupant(struct job *self)
 {
-    const struct rollback *rollback = &self->restore->rollback;
+    const bool overwrites = self->restore->rollback.overwrites;
     const bool has_grown = (uint64_t) self->occupant.found.st_size > self->wanted->size;
     const bool is_named = strcmp(self->path, self->restore->top) == 0;
 
     if (S_ISDIR(self->occupant.found.st_mode))
         report(self, ROLLBACK_KEEP_DIRECTORY);
-    else if (!rollback->overwrites && seems_unchanged(self))
+    else if (!overwrites && seems_unchanged(self))
         report(self, ROLLBACK_UNCHANGED);
-    else if ((has_grown && is_named) || !begins_with_wanted(self)) {
-        if (rollback->overwrites)
-            return false;
-        report(self, ROLLBACK_KEEP_CHANGED);
-    } else if (has_grown)
+    else if (!has_grown && begins_with_wanted(self))
+        restore_mode(self);
+    else if (has_grown && !is_named && begins_with_wanted(self))
         restore_report_growth(self->restore, self->path);
-    else if (rollback->overwrites && !rollback->is_dry &&
-        !local_set_mode(self->local, self->wanted->mode & 0777))
-        fail(self, "given its mode", errno);
+    else if (!overwrites)
+        report(self, ROLLBACK_KEEP_CHANGED);
     else
-        report(self, ROLLBACK_UNCHANGED);
+        return false;
     return true;
 }
 

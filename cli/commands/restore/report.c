@@ -6,6 +6,7 @@
 #include "cli/line/past.h"
 #include "cli/output/text.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -87,7 +88,8 @@ static struct line
 line_for(const struct restore *self, enum rollback_action action, const char *aside)
 {
     if (action == ROLLBACK_KEEP_DIRECTORY)
-        return (struct line){ "skipped", "", .after = " is a directory now, and stays" };
+        return (struct line){ "skipped", "",
+            .after = " is a directory now, and stays. Rename it, if you want the file back" };
     if (action < ROLLBACK_CREATE)
         return (struct line){ "skipped", "", .after = " has changed, and stays" };
     if (action == ROLLBACK_CREATE)
@@ -113,6 +115,7 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
     else
         print_line(self, path, line_for(self, action, aside));
     self->skipped += action > ROLLBACK_UNCHANGED && action < ROLLBACK_CREATE;
+    self->has_changed_files |= action == ROLLBACK_KEEP_CHANGED;
     self->restored += action >= ROLLBACK_CREATE;
     progress_add_file(&self->progress);
 }
@@ -122,6 +125,17 @@ restore_report_growth(struct restore *self, const char *path)
 {
     print_line(self, path, (struct line){ "grown", "", .after = " has only grown, and stays" });
     restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
+}
+
+void
+restore_report_mode(struct restore *self, const char *path, uint32_t replaced)
+{
+    char *after = memory_print(" its earlier mode, instead of %03" PRIo32, replaced);
+
+    print_line(self, path,
+        (struct line){ "mode", self->rollback.is_dry ? "would give " : "gave ", .after = after });
+    restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
+    free(after);
 }
 
 void
@@ -166,9 +180,7 @@ print_counts(const struct restore *self)
         puts(" from the primary");
     if (self->skipped + self->failed > 0)
         printf("%s not restored%s\n", text_count(self->skipped + self->failed, files),
-            self->rollback.overwrites || self->skipped == 0
-                ? ""
-                : ". To replace changed files, add --overwrite");
+            self->has_changed_files ? ". To replace changed files, add --overwrite" : "");
 }
 
 static void

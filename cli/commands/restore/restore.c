@@ -472,7 +472,7 @@ usage_mistake(const struct call *call)
         return "--from takes the name of a backup. To recover from a directory or a URL, use "
                "--location with recover; see " CMD "knarr recover --help" CMD_END;
     if (!has_one_target)
-        return "give either a PATH or --all. If the primary is lost, see " CMD
+        return "say what you want back: either a PATH or --all. If the primary is lost, see " CMD
                "knarr recover --help" CMD_END ". If it only has missing or damaged files, run " CMD
                "knarr verify --repair" CMD_END;
     if (!options.at && (options.all || overwrites || options.consistent))

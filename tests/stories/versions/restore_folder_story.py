@@ -198,6 +198,30 @@ def test_overwritten_files_come_back_with_encryption_and_a_redirect(site):
     undo_overwrites(site)
 
 
+@pytest.mark.slow
+def test_an_earlier_mode_is_named_and_a_directory_in_the_way_gets_no_useless_advice(site):
+    watching(site, {"diary": b"d", "was a file": b"f"})
+    before = moment(site)
+    os.chmod(source(site, "diary"), 0o600)
+    remove(site, "was a file")
+    make(site, {"was a file/inner": b"i"})
+    site.in_sync()
+    said = site.knarr("restore", source(site), "--at", before, code=1)
+    assert "Rename it" in said and "--overwrite" not in said, said
+    os.rename(source(site, "was a file"), source(site, "renamed"))
+    has(site.knarr("restore", source(site), "--at", before, "--overwrite"), "diary its earlier mode, instead of 600")
+    same((os.stat(source(site, "diary")).st_mode & 0o777, content_of(source(site, "was a file"))), (0o644, b"f"))
+
+
+@pytest.mark.slow
+def test_a_disk_that_refuses_modes_gets_its_files_back(site):
+    watching(site, {"a": b"a", "b": b"b"})
+    remove(site, "a")
+    site.in_sync()
+    restore = under_strace(site, "-e", "trace=fchmod", "-e", "inject=fchmod:error=EPERM", words=["restore", source(site, "a")])
+    same((restore.wait(), content_of(source(site, "a"))), (0, b"a"), restore.stdout.read())
+
+
 def test_work_that_no_backup_has_is_set_aside_and_earlier_work_stays(site):
     """The only backup is paused, as a travelling disk is. It has the first chapter of both texts."""
     watching(site, {"thesis": b"1", "letter": b"1", "taxes/a": b"a"})
