@@ -158,7 +158,7 @@ session_send_admit(struct hub *self, const struct body *peer, const struct sessi
                 .outcome = *reason ? REFUSED : DONE,
                 .reason = view_of(plain),
                 .nodes = bytes_view(&nodes),
-                .knows_marks = true },
+                .knows_marks = session != NULL },
         });
     free(plain);
     bytes_free(&nodes);

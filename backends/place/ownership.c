@@ -160,9 +160,10 @@ enum outcome
 ownership_refuse_replaced(const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-        "this server takes no changes: a new server has taken over '%.64s'. Use that "
-        "server. " ADVICE "If '%.64s' is still a backup there, you can return to this machine: "
-        "stop both servers, and run: " CMD "knarr recover --from %.100s" CMD_END
+        "this server takes no changes: a new server has taken over '%.64s'. "
+        "Use that server. " ADVICE
+        "If '%.64s' is still a backup there, you can return to this machine: stop both servers, "
+        "and run: " CMD "knarr recover --from %.100s" CMD_END
         ". To give up the new server's changes: " CMD "knarr backup accept %.100s" CMD_END,
         backup, backup, backup, backup);
 }

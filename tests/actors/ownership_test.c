@@ -2,6 +2,7 @@
 
 #include "backends/place/ownership.h"
 
+#include "base/health/remedy.h"
 #include "tests/check.h"
 
 #include <stdio.h>
@@ -91,6 +92,7 @@ the_marker_decides_whether_a_backup_may_use_a_place(void)
         strcpy(place.marker.used_by, *backups[i].workspace ? "db1:/data" : "");
         add_runs(&place.marker, backups[i].runs);
         verdict = ownership_of_backup(&known, 0, "/x", &place, backups[i].has_others, &report);
+        remedy_plain(report.text);
         if (verdict != backups[i].verdict || !strstr(report.text, backups[i].says))
             printf("row %zu: %d, %s\n", i, verdict, report.text);
         check(verdict == backups[i].verdict && strstr(report.text, backups[i].says));
@@ -172,6 +174,7 @@ the_primarys_marker_decides_how_the_server_starts(void)
         strcpy(place.marker.name, rows[i].name);
         add_runs(&place.marker, rows[i].runs);
         verdict = ownership_decide_start(&known, "/x", &place, &report);
+        remedy_plain(report.text);
         if (verdict != rows[i].verdict || !strstr(report.text, rows[i].says))
             printf("row %zu: %d, %s\n", i, verdict, report.text);
         check(verdict == rows[i].verdict && strstr(report.text, rows[i].says));
