@@ -90,7 +90,14 @@ folders_ask(struct knarr *knarr, const char *uri, enum folder_order order, struc
     struct knarr_result *result)
 {
     return ask(knarr,
-        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order } },
+        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order, false } },
+        folders, result);
+}
+
+enum knarr_outcome
+folders_ask_with_times(struct knarr *knarr, struct folders *folders, struct knarr_result *result)
+{
+    return ask(knarr, (struct message){ .tag = FOLDERS, .folders = { .wants_time = true } },
         folders, result);
 }
 

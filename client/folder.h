@@ -29,6 +29,8 @@ void folders_fini(struct folders *);
 /* Give the order to the folders that overlap the URI, and replace the list. NULL: all folders. */
 enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_order, struct folders *,
     struct knarr_result *);
+/* List all folders with `before_loss_ns`. A server of version 1.0 does not understand this. */
+enum knarr_outcome folders_ask_with_times(struct knarr *, struct folders *, struct knarr_result *);
 
 /* One word: "watching", "comparing", "alarm", "waiting", "failing", "starting" or "stopped". */
 const char *folder_state_name(const struct folder *);

@@ -8,6 +8,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
 #include "base/clock.h"
@@ -72,6 +73,7 @@ note_clean_stop(struct journal *self)
 
     assert(!self->ops); /* the catalog commits without a flush */
     feeds_save(self);
+    censuses_save(self, true);
     folders_note_stop(self);
     if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
         catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
@@ -119,6 +121,7 @@ complete(struct journal *self, struct report *report)
     assert(self->replay || self->pending_seq <= journal_done_seq(self)); /* all applied */
     extras_give_up_missing(self);
     feeds_save(self);
+    censuses_save(self, false);
     node_save(self);
     holders_save(self);
     config_apply_save(self);

@@ -7,6 +7,7 @@
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/journal/sessions.h"
 #include "base/memory.h"
@@ -195,6 +196,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     memcpy(self->backups, backups, sizeof self->backups);
     scans_renumber(self, old_index);
     folders_follow_conf(self);
+    censuses_load(self);
     changes_replan(self, old_index);
     waits_renumber(self, old_index);
     if (open_backups(self, actors, &report) != DONE)

@@ -255,7 +255,8 @@ on_folders(void *arg, struct envelope *envelope)
     else
         send_journal(r->router,
             &(struct message){ .tag = FOLDERS,
-                .folders = { r->number, view_of(r->path ? r->path : ""), m->order } },
+                .folders = { r->number, view_of(r->path ? r->path : ""), m->order,
+                    m->wants_time } },
             NULL);
     if (m->order != FOLDER_LIST)
         sessions_send_news(arg, NEWS_OF_FOLDERS);

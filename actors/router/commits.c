@@ -47,6 +47,22 @@ builds_on_file(const struct request *r)
     return r->tag == TRUNCATE ? r->result_size > 0 : r->how != REPLACE && r->how != CREATE;
 }
 
+/* Return true if a watcher makes a file longer. Only then does anybody need to know. */
+static bool
+may_have_grown(const struct request *r, enum change_kind kind)
+{
+    return kind == PUT && r->session && r->session->is_watcher && r->old.version != 0 &&
+        r->result_size > r->old.size && (r->how == REPLACE || r->how == APPEND);
+}
+
+/* `base` has the hash of the new content's start, even if the change does not build on the file. */
+static bool
+has_grown(const struct request *r, enum change_kind kind)
+{
+    return may_have_grown(r, kind) && fingerprint_is_known(&r->file.recorded) &&
+        memcmp(r->base.hash, r->file.recorded.hash, sizeof r->base.hash) == 0;
+}
+
 void
 change_commit(struct request *r, enum change_kind kind)
 {
@@ -57,6 +73,7 @@ change_commit(struct request *r, enum change_kind kind)
             .request = r->number,
             .kind = kind,
             .is_tail = r->is_tail,
+            .has_grown = has_grown(r, kind),
             .path = view_of(r->path),
             .to = view_of(r->to ? r->to : ""),
             .stage = view_of(r->is_staged ? r->stage : ""),
@@ -100,6 +117,8 @@ change_commit_small(struct request *r, enum change_kind kind)
     r->has_hash = true;
     r->result_size = bytes.length;
     r->has_content = true;
+    if (r->how == REPLACE && may_have_grown(r, kind))
+        content_hash_of((struct view){ bytes.at, (size_t) r->old.size }, r->base.hash);
     change_commit(r, kind);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/health/remedy.h"
+#include "base/names/moment.h"
 #include "base/names/shell.h"
 
 #include <inttypes.h>
@@ -444,9 +445,8 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
     char *take_remedy, const char *format, ...)
 {
     const struct health_kind *kind = &health_kinds[code];
-    char *remedy = take_remedy
-        ? take_remedy
-        : health_folder_remedy(code, folder->uri, folder->directory, folder->before_loss_ns);
+    char *remedy =
+        take_remedy ? take_remedy : health_folder_remedy(code, folder->uri, folder->directory);
     char text[TEXT_BYTES];
     va_list arguments;
 
@@ -526,6 +526,19 @@ assess_excludes(const struct folder_facts *folder, size_t index, struct health *
     }
 }
 
+static char *
+remedy_for_loss(const struct folder_facts *folder)
+{
+    char time[MOMENT_BYTES];
+
+    return memory_print("to undo the loss%s: " CMD "knarr restore %s --at %s%s" CMD_END
+                        ". The problem then clears by itself. If the loss is intended, give up "
+                        "these files: " CMD "knarr folder accept %s" CMD_END,
+        folder->is_external ? ", on the folder's machine" : "", shell_word(folder->directory).text,
+        shell_word(moment_print(folder->before_loss_ns, time)).text,
+        folder->has_overwrites ? " --overwrite" : "", shell_word(folder->uri).text);
+}
+
 static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
@@ -539,7 +552,7 @@ assess_folder(const struct folder_facts *folder, struct health *health)
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
     if (folder->lost > 0)
-        add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, NULL,
+        add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, remedy_for_loss(folder),
             "%" PRIu64 " files were removed or replaced in %.1000s", folder->lost, folder->lost_in);
     if (files)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),

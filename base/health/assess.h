@@ -85,6 +85,7 @@ struct folder_facts {
     uint64_t lost;         /* files of a large loss; or 0 */
     const char *lost_in;   /* their directories, as part of a sentence */
     uint64_t before_loss_ns;
+    bool has_overwrites;          /* the undo of that loss must replace files */
     const char *without_versions; /* a name or pattern of such files; or NULL */
     const char *backup;           /* that gets these files; or NULL */
     bool is_at_worker;

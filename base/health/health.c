@@ -2,7 +2,6 @@
 
 #include "base/bytes.h"
 #include "base/health/remedy.h"
-#include "base/names/moment.h"
 #include "base/names/shell.h"
 #include "base/names/utf8.h"
 
@@ -57,13 +56,10 @@ health_remedy(enum health_code code, const char *subject, const char *example)
 }
 
 char *
-health_folder_remedy(enum health_code code, const char *uri, const char *directory, uint64_t at_ns)
+health_folder_remedy(enum health_code code, const char *uri, const char *directory)
 {
-    char time[MOMENT_BYTES];
-
     return fill_remedy(code,
-        (struct fill[]){ { "@", uri }, { "DIRECTORY", directory },
-            { "TIME", moment_print(at_ns, time) }, { NULL, NULL } });
+        (struct fill[]){ { "@", uri }, { "DIRECTORY", directory }, { NULL, NULL } });
 }
 
 /* ---- the list ------------------------------------------------------------------------------ */

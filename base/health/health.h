@@ -66,9 +66,8 @@ extern const struct health_kind health_kinds[HEALTH_CODES];
 enum health_code health_code_find(struct view code);
 /* The remedy with the subject for '@', and the example, if any, for URI. The caller frees it. */
 char *health_remedy(enum health_code, const char *subject, const char *example);
-/* The same for a folder: also fills in DIRECTORY and TIME, and quotes the words for a shell. */
-char *health_folder_remedy(enum health_code, const char *uri, const char *directory,
-    uint64_t at_ns);
+/* The same for a folder: also fills in DIRECTORY, and quotes the words for a shell. */
+char *health_folder_remedy(enum health_code, const char *uri, const char *directory);
 
 /* A problem or a note. In a list, each text is a single line of valid UTF-8, apart from marks. */
 struct health_item {

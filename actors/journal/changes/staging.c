@@ -52,6 +52,7 @@ struct staging {
     struct content_hash *hash;
     struct content_hash *tail_hash; /* only in a cluster, for a tail; else NULL */
     uint8_t head_hash[CONTENT_HASH_BYTES];
+    uint64_t old_size; /* of the file that a stage without a base will replace; or 0 */
 
     uint64_t wanted_bytes; /* of space; 0: the job does not wait for space */
     struct space_wait space_wait;
@@ -212,12 +213,26 @@ grant_space(struct journal *journal)
 
 /* ---- the content ---------------------------------------------------------------------------- */
 
+/* On the way, take the hash that tells whether the file has only grown. */
+static void
+add_to_hash(struct staging *self, struct view bytes)
+{
+    if (self->size < self->old_size && self->old_size - self->size <= bytes.length) {
+        const size_t length = (size_t) (self->old_size - self->size);
+
+        content_hash_add(self->hash, bytes.at, length);
+        content_hash_result(self->hash, self->head_hash);
+        bytes = view_after(bytes, length);
+    }
+    content_hash_add(self->hash, bytes.at, bytes.length);
+}
+
 static void
 add(struct staging *self, struct body *take, bool is_written)
 {
     const struct view bytes = body_view(take);
 
-    content_hash_add(self->hash, bytes.at, bytes.length);
+    add_to_hash(self, bytes);
     if (self->tail_hash && is_written)
         content_hash_add(self->tail_hash, bytes.at, bytes.length);
     self->size += bytes.length;
@@ -517,6 +532,7 @@ on_stage(void *arg, struct envelope *envelope)
     const bool links = m->links;
     struct staging *self = memory_new(sizeof *self);
     struct journal *journal = arg;
+    struct catalog_row old;
 
     *self = (struct staging){ .journal = journal,
         .asked = *m,
@@ -539,6 +555,8 @@ on_stage(void *arg, struct envelope *envelope)
         .clone_fd = m->clone > 0 ? &self->clone_fd : NULL,
         .mode = (uint32_t) m->mode,
         .mtime_ns = links ? 0 : m->mtime_ns };
+    if (!self->base[0] && catalog_row_get(journal->catalog, self->owner, &old))
+        self->old_size = old.size;
     body_move(&self->parts, envelope_body(envelope));
     HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
     fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);

@@ -10,7 +10,7 @@
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the machine     on which the watcher last ran, so that `restore` writes on no other
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
- *     the census      the files of the day; see actors/journal/rows/census.h
+ *     the census      the files of the day, and the bursts that lost some; see rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
  *                     Meanwhile no version expires
  */
@@ -48,11 +48,10 @@
 /* This node's own text: the watcher, `flushes` and `accepts` at the last stop, if all was well. */
 #define AT_STOP "folder-at-stop:"
 
-enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
-enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no manifest */
-enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
-enum { BACK_PART = 10, BACK_FILES = 20 }; /* see are_files_back() */
-enum { MISSING_ROWS = 1024 };             /* examined for one report */
+enum { RESTART_MS = 8000 };   /* a watcher ends and starts again after a change of its settings */
+enum { LAG_MS = 60000 };      /* a shorter lag is ordinary work, and changes no manifest */
+enum { SETTLE_MS = 60000 };   /* so long, a busy watcher may still send the files that seem lost */
+enum { MISSING_ROWS = 1024 }; /* examined for one report */
 
 struct watched_folder {
     struct watched_folder *next;
@@ -198,32 +197,28 @@ set_alarm(struct journal *self, const struct watched_folder *folder, uint64_t lo
             limits_send(self, b);
 }
 
-/*
- * The day's ordinary edits and removals are losses, too, and nobody who fetches a directory from the
- * trash wants to undo them. So a few files may stay lost.
- */
-static bool
-are_files_back(struct census_count count, uint64_t alarm)
-{
-    return count.is_known && count.lost <= alarm / BACK_PART && count.lost < BACK_FILES;
-}
-
 /* A watcher may send a move as a removal and an upload, so a loss counts once its work has settled. */
 static void
 review_alarm(struct journal *self, struct watched_folder *folder, bool has_settled)
 {
     const struct census_count count = census_count(folder->census);
     const uint64_t alarm = alarm_of(self, folder);
+    struct bursts *bursts = census_bursts(folder->census);
 
+    if (self->conf->cluster.role == AS_STANDBY)
+        return;
     if (!count.is_large)
         folder->large_ms = 0;
     else if (folder->large_ms == 0)
         folder->large_ms = clock_ms();
     has_settled |= count.is_large && clock_ms() >= folder->large_ms + SETTLE_MS;
-    if (has_settled && count.is_large && count.lost > alarm)
+    if (has_settled && count.is_large && count.lost > alarm) {
+        bursts_date(bursts);
         set_alarm(self, folder, count.lost);
-    else if (alarm > 0 && are_files_back(count, alarm))
+    } else if (alarm > 0 && count.is_known && !count.is_large && bursts_are_undone(bursts, alarm)) {
+        bursts_end_alarm(bursts);
         set_alarm(self, folder, 0);
+    }
 }
 
 static void
@@ -405,7 +400,7 @@ free_bytes(const struct journal *self)
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
-/* `extra` has the fields that only a watcher gets. */
+/* `extra` has the fields that only some clients get. */
 static void
 pack_folder(struct journal *self, const struct watched_folder *folder, struct message_folder extra,
     struct bytes *packed)
@@ -443,7 +438,8 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .free_bytes = free_bytes(self),
                 .keeps_holes = conf_keeps_holes(&self->conf->primary),
                 .is_new = extra.is_new,
-                .machine = catalog_number(self->catalog, folder->machine_key) } },
+                .machine = catalog_number(self->catalog, folder->machine_key),
+                .before_loss_ns = extra.before_loss_ns } },
         packed);
     bytes_free(&excludes);
 }
@@ -551,7 +547,7 @@ follow_census(struct journal *self, struct watched_folder *folder,
 
     if (is_new) {
         set_known(self, folder, true);
-        if (!census_load(self, folder->census) && !has_alarm)
+        if (!census_begin(folder->census) && !has_alarm)
             census_renew(folder->census, true);
         return;
     }
@@ -647,6 +643,8 @@ on_folders_request(void *arg, struct envelope *envelope)
     struct bytes packed = { NULL, 0, 0 };
 
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
+        const uint64_t alarm = m->wants_time ? alarm_of(self, folder) : 0;
+
         if (m->uri.length > 0 && !path_overlaps(m->uri, view_of(folder->path)))
             continue;
         if (m->order == FOLDER_FLUSH)
@@ -657,7 +655,10 @@ on_folders_request(void *arg, struct envelope *envelope)
             confirm_excludes(self, folder);
         /* The answer names the accepted losses. */
         pack_folder(self, folder,
-            (struct message_folder){ .baseline = view_of(""), .missing = view_of("") }, &packed);
+            (struct message_folder){ .baseline = view_of(""),
+                .missing = view_of(""),
+                .before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0 },
+            &packed);
         page.count++;
         if (m->order == FOLDER_ACCEPT) {
             folder->accepted_hash = folder->held_hash;
@@ -677,19 +678,22 @@ describe_loss(struct watched_folder *folder)
 {
     enum { NAMED_MAX = 3 };
     char lines[FOLDER_LIST_BYTES], *rest = lines, *text = folder->lost_text;
+    bool has_more = census_count(folder->census).young > 0; /* we do not know where those are */
     size_t count = 0;
 
     census_list_losses(folder->census, lines, sizeof lines);
     for (const char *name; (name = strsep(&rest, "\n")) && *name; count++) {
-        const char *separator = count == 0 ? "" : rest && *rest ? ", " : " and ";
+        const char *separator = count == 0 ? "" : (rest && *rest) || has_more ? ", " : " and ";
 
         if (count == NAMED_MAX) {
-            strcpy(text, " and elsewhere");
+            has_more = true;
             break;
         }
         text += strcmp(name, ".") == 0 ? sprintf(text, "%sits top directory", separator)
                                        : sprintf(text, "%s'%.255s'", separator, name);
     }
+    if (has_more)
+        strcpy(text, " and elsewhere");
     return count > 0 ? folder->lost_text : "the folder";
 }
 
@@ -709,8 +713,11 @@ facts_of(struct journal *self, struct watched_folder *folder)
     review_alarm(self, folder, facts.is_silent);
     facts.lost = alarm_of(self, folder);
     if (facts.lost > 0) {
+        const struct undo undo = census_undo(self, folder->census, facts.lost);
+
         facts.lost_in = describe_loss(folder);
-        facts.before_loss_ns = census_time_before_loss(self, folder->census);
+        facts.before_loss_ns = undo.at_ns;
+        facts.has_overwrites = undo.overwrites;
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)

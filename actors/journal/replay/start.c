@@ -11,6 +11,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/rows/unverified.h"
 #include "backends/place/place.h"
@@ -191,7 +192,10 @@ open_rows(struct journal *self, struct report *report)
     const enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
-    return outcome == DONE ? journal_expect_scan(self->catalog, scan, report) : outcome;
+    if (outcome != DONE)
+        return outcome;
+    censuses_load(self);
+    return journal_expect_scan(self->catalog, scan, report);
 }
 
 /*

@@ -8,41 +8,55 @@
 
 #include "actors/journal/rows/census.h"
 
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/journal/rows/tallies.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <utlist.h>
 
 /*
- * Each prefix is followed by the path of the copy. The nodes of a cluster share the two numbers, but
- * not the census. So a node that leads again sees that its own census is outdated.
+ * Each prefix is followed by the path of the copy. The nodes of a cluster share the numbers, but not
+ * the census. So a node that leads again sees that its own census is outdated.
  */
 #define SAVED "census:"
 #define TAKEN "folder:census:"
-#define BEFORE_LOSS "folder:before-loss:" /* 0 while no file is lost */
 
-enum { LARGE_FROM_PART = 4, LARGE_FROM_FILES = 20, ALL_FROM_FILES = 5 };
+static const struct {
+    const char *prefix;
+    size_t offset; /* in struct bursts */
+} saved_numbers[] = {
+    { "folder:before-loss:", offsetof(struct bursts, before_loss_ns) },
+    { "folder:day-lost:", offsetof(struct bursts, lost) },
+    { "folder:day-removed:", offsetof(struct bursts, removed) },
+    { "folder:day-vacated:", offsetof(struct bursts, vacated) },
+    { "folder:dated:", offsetof(struct bursts, is_dated) },
+    { "folder:latest-has-grown:", offsetof(struct bursts, has_grown) },
+    { "folder:latest-start:", offsetof(struct bursts, latest.start_ns) },
+    { "folder:latest-end:", offsetof(struct bursts, latest.end_ns) },
+    { "folder:latest-lost:", offsetof(struct bursts, latest.lost) },
+    { "folder:latest-removed:", offsetof(struct bursts, latest.removed) },
+    { "folder:latest-overwritten:", offsetof(struct bursts, latest.overwritten) },
+    { "folder:latest-young:", offsetof(struct bursts, latest.young) },
+    { "folder:latest-young-at:", offsetof(struct bursts, latest.young_ns) },
+    { "folder:worst-start:", offsetof(struct bursts, worst.start_ns) },
+    { "folder:worst-end:", offsetof(struct bursts, worst.end_ns) },
+    { "folder:worst-lost:", offsetof(struct bursts, worst.lost) },
+    { "folder:worst-overwritten:", offsetof(struct bursts, worst.overwritten) },
+    { "folder:worst-young:", offsetof(struct bursts, worst.young) },
+    { "folder:worst-young-at:", offsetof(struct bursts, worst.young_ns) },
+};
+
+enum { LARGE_FROM_PART = 4, ALL_FROM_FILES = 5 };
+enum { UNSAVED_PART = 100 }; /* of the files may have grown before we write the census again */
 enum { SLICE_ROWS = 512 };
-static const uint64_t longest_pause_ns = UINT64_C(60) * 1000000000; /* within a run of removals */
 static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
-
-/* The files with one content. */
-struct tally {
-    uint64_t digest; /* the start of the hash */
-    int32_t files;
-    uint32_t directory; /* of one of these files: an offset in `directories` */
-};
-
-struct tallies {
-    struct bytes all;         /* sorted by digest, except during a scan */
-    struct bytes directories; /* at the top of the folder; each name ends with a NUL */
-    uint32_t last_directory;
-};
 
 struct head {
     uint64_t taken_ns, is_provisional, count;
@@ -54,14 +68,17 @@ struct census {
     const char *path;
     char *const *excludes;
     uint64_t excludes_digest;
+    bool is_loaded;
 
     struct head head; /* taken_ns 0: there is no census */
     struct tallies taken;
     int32_t *present; /* for each tally; NULL before the first scan */
     uint64_t files, lost;
-    uint64_t unhashed; /* rows of the last scan; each may be one of the lost files */
-    /* The run of removals that no other change has followed yet. Both are 0 if there is none. */
-    uint64_t first_removal_ns, last_removal_ns;
+    uint64_t present_files; /* young ones, too */
+    uint64_t unhashed;      /* rows of the last scan; each may be one of the lost files */
+    uint64_t unsaved_growths;
+    bool may_miss_copies; /* a file has grown since the last scan; see follow() */
+    struct bursts bursts, saved_bursts;
 
     struct census_scan {
         bool runs, renews, is_provisional;
@@ -70,84 +87,6 @@ struct census {
         uint64_t unhashed;
     } scan;
 };
-
-/* ---- tallies --------------------------------------------------------------------------------- */
-
-static struct tally *
-tallies_at(const struct tallies *self)
-{
-    return (void *) self->all.at;
-}
-
-static size_t
-tallies_count(const struct tallies *self)
-{
-    return self->all.length / sizeof(struct tally);
-}
-
-static void
-tallies_fini(struct tallies *self)
-{
-    bytes_free(&self->all);
-    bytes_free(&self->directories);
-}
-
-static int
-by_digest(const void *a, const void *b)
-{
-    const struct tally *one = a, *other = b;
-
-    return (one->digest > other->digest) - (one->digest < other->digest);
-}
-
-static const struct tally *
-tallies_find(const struct tallies *self, uint64_t digest)
-{
-    return self->all.length > 0 ? bsearch(&(struct tally){ .digest = digest }, self->all.at,
-                                      tallies_count(self), sizeof(struct tally), by_digest)
-                                : NULL;
-}
-
-/* Add a file. Those directly in the folder share the first name, ".". */
-static void
-tallies_add(struct tallies *self, struct tally tally, const char *below)
-{
-    const struct view name = { below, strcspn(below, "/") };
-    const bool is_in_directory = below[name.length] == '/';
-
-    if (self->directories.length == 0) {
-        bytes_add(&self->directories, (struct view){ ".", sizeof "." });
-        self->last_directory = 0;
-    }
-    if (is_in_directory && !view_is(name, self->directories.at + self->last_directory)) {
-        self->last_directory = (uint32_t) self->directories.length;
-        bytes_add(&self->directories, name);
-        bytes_add(&self->directories, (struct view){ "", 1 });
-    }
-    tally.directory = is_in_directory ? self->last_directory : 0;
-    bytes_add(&self->all, (struct view){ (const char *) &tally, sizeof tally });
-}
-
-/* Sort, add up the tallies of each content, and drop those without a file. */
-static void
-tallies_merge(struct tallies *self)
-{
-    struct tally *at = tallies_at(self);
-    const size_t count = tallies_count(self);
-    size_t kept = 0;
-
-    if (count > 0)
-        qsort(at, count, sizeof *at, by_digest);
-    for (size_t i = 0; i < count;) {
-        struct tally sum = at[i++];
-
-        while (i < count && at[i].digest == sum.digest)
-            sum.files += at[i++].files;
-        if (sum.files > 0)
-            at[kept++] = sum;
-    }
-    self->all.length = kept * sizeof *at;
-}
 
 /* ---- the saved form -------------------------------------------------------------------------- */
 
@@ -170,22 +109,63 @@ note_number(struct journal *journal, const struct census *self, const char *pref
     free(name);
 }
 
+static uint64_t *
+number_in(struct bursts *bursts, size_t index)
+{
+    return (void *) ((char *) bursts + saved_numbers[index].offset);
+}
+
 static void
-save(struct journal *journal, const struct census *self)
+save_bursts(struct journal *journal, struct census *self)
+{
+    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
+        if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
+            note_number(journal, self, saved_numbers[i].prefix, *number_in(&self->bursts, i));
+    self->saved_bursts = self->bursts;
+}
+
+static void
+load_bursts(struct journal *journal, struct census *self)
+{
+    struct bursts *bursts = &self->bursts;
+
+    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
+        *number_in(bursts, i) = number_of(journal, self, saved_numbers[i].prefix);
+    self->saved_bursts = *bursts;
+    /* Version 1.0 kept no count. With one that is too high, no burst gets the blame for its loss. */
+    if (bursts->lost == 0 && bursts->worst.start_ns == 0 &&
+        (bursts->before_loss_ns > 0 || number_of(journal, self, FOLDER_LOSSES) > 0))
+        bursts->lost = UINT32_MAX;
+}
+
+static void
+save(struct journal *journal, struct census *self)
 {
     char *name = memory_print(SAVED "%s", self->path);
     struct bytes saved = { NULL, 0, 0 };
 
+    self->unsaved_growths = 0;
+    self->head.count = tallies_count(&self->taken);
     if (self->head.taken_ns > 0)
         bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
     bytes_add(&saved, bytes_view(&self->taken.all));
     bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     note_number(journal, self, TAKEN, self->head.taken_ns);
-    note_number(journal, self, BEFORE_LOSS, 0);
-    journal_commit_soon(journal);
+    save_bursts(journal, self);
     bytes_free(&saved);
     free(name);
+}
+
+/* After a crash, the few files whose growth was not saved count as lost. That is far from an alarm. */
+void
+censuses_save(struct journal *journal, bool is_last)
+{
+    for (struct census *self = journal->censuses; self; self = self->next)
+        if (self->unsaved_growths > (is_last ? 0 : tallies_count(&self->taken) / UNSAVED_PART))
+            save(journal, self);
+        else
+            save_bursts(journal, self);
 }
 
 static void
@@ -211,20 +191,31 @@ is_usable(const struct census *self)
     return self->head.taken_ns > 0 && self->head.excludes == self->excludes_digest;
 }
 
-bool
-census_load(struct journal *journal, struct census *self)
+static void
+load(struct journal *journal, struct census *self)
 {
-    char *name;
-    struct bytes saved;
+    char *name = memory_print(SAVED "%s", self->path);
+    struct bytes saved = catalog_secret(journal->catalog, name);
 
-    if (self->head.taken_ns > 0)
-        return is_usable(self);
-    name = memory_print(SAVED "%s", self->path);
-    saved = catalog_secret(journal->catalog, name);
     parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
-    self->scan.runs |= self->head.taken_ns > 0;
+    load_bursts(journal, self);
+    self->is_loaded = true;
     bytes_free(&saved);
     free(name);
+}
+
+void
+censuses_load(struct journal *journal)
+{
+    for (struct census *self = journal->censuses; self; self = self->next)
+        if (!self->is_loaded && journal->conf->cluster.role != AS_STANDBY)
+            load(journal, self);
+}
+
+bool
+census_begin(struct census *self)
+{
+    self->scan.runs |= self->head.taken_ns > 0 && !self->present;
     return is_usable(self);
 }
 
@@ -247,7 +238,8 @@ clear(struct census *self)
     tallies_fini(&self->scan.found);
     free(self->present);
     *self = (struct census){ self->next, self->path, .excludes = self->excludes,
-        .excludes_digest = self->excludes_digest };
+        .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
+        .saved_bursts = self->saved_bursts };
 }
 
 void
@@ -269,18 +261,40 @@ census_set_excludes(struct census *self, char *const *excludes)
 void
 census_forget(struct journal *journal, struct census *self)
 {
+    if (!self->is_loaded)
+        load_bursts(journal, self); /* only the numbers that differ are written */
     clear(self);
     save(journal, self);
+    journal_commit_soon(journal);
+}
+
+static uint64_t
+count_lost(const struct census *self)
+{
+    return self->lost - MIN(self->lost, self->unhashed);
+}
+
+static bool
+is_large_part(uint64_t lost, uint64_t files)
+{
+    return lost >= BURST_LARGE_FILES && lost * LARGE_FROM_PART >= files;
 }
 
 struct census_count
 census_count(const struct census *self)
 {
-    const uint64_t lost = self->lost - MIN(self->lost, self->unhashed);
+    const uint64_t lost = count_lost(self), young = self->present ? self->bursts.worst.young : 0;
 
-    return (struct census_count){ self->present != NULL, self->files, lost,
-        .is_large = (lost >= LARGE_FROM_FILES && lost * LARGE_FROM_PART >= self->files) ||
+    return (struct census_count){ self->present || self->head.taken_ns == 0, lost + young, young,
+        .is_large = is_large_part(lost, self->files) ||
+            is_large_part(lost + young, MAX(self->files, self->present_files)) ||
             (lost >= ALL_FROM_FILES && lost == self->files) };
+}
+
+struct bursts *
+census_bursts(struct census *self)
+{
+    return &self->bursts;
 }
 
 void
@@ -297,12 +311,14 @@ census_renew(struct census *self, bool is_provisional)
     self->scan.is_provisional = is_provisional;
 }
 
-uint64_t
-census_time_before_loss(struct journal *journal, const struct census *self)
+struct undo
+census_undo(struct journal *journal, const struct census *self, uint64_t alarm)
 {
-    const uint64_t before_ns = number_of(journal, self, BEFORE_LOSS);
+    struct undo undo = bursts_undo(&self->bursts, alarm);
 
-    return before_ns > 0 ? before_ns : number_of(journal, self, TAKEN);
+    if (undo.at_ns == 0)
+        undo.at_ns = number_of(journal, self, TAKEN);
+    return undo;
 }
 
 void
@@ -366,7 +382,9 @@ recount(struct census *self, const struct tallies *found)
     const size_t count = tallies_count(&self->taken);
 
     self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
-    self->files = self->lost = 0;
+    self->files = self->lost = self->present_files = 0;
+    for (size_t i = 0; i < tallies_count(found); i++)
+        self->present_files += (uint64_t) tallies_at(found)[i].files;
     for (size_t i = 0; i < count; i++) {
         const struct tally *taken = &tallies_at(&self->taken)[i];
         const struct tally *present = tallies_find(found, taken->digest);
@@ -385,6 +403,7 @@ end_scan(struct journal *journal, struct census *self)
     tallies_merge(&scan->found);
     recount(self, &scan->found);
     self->unhashed = scan->unhashed;
+    self->may_miss_copies = false;
     if (scan->renews && !census_count(self).is_large) {
         tallies_fini(&self->taken);
         self->taken = scan->found;
@@ -392,9 +411,12 @@ end_scan(struct journal *journal, struct census *self)
             tallies_count(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
+        bursts_begin_day(&self->bursts, self->head.taken_ns);
         save(journal, self);
+        journal_commit_soon(journal);
     } else {
         tallies_fini(&scan->found);
+        bursts_count(&self->bursts, count_lost(self), false);
     }
     *scan = (struct census_scan){ .runs = false };
 }
@@ -421,88 +443,247 @@ censuses_work(struct journal *journal)
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
+/* Return the number of present files with a content of the census. Before the first scan, guess. */
+static int32_t
+present_of(const struct census *self, const struct tally *taken)
+{
+    return self->present ? self->present[taken - tallies_at(&self->taken)] : taken->files;
+}
+
+static bool
+is_lost(const struct census *self, uint64_t digest)
+{
+    const struct tally *taken = tallies_find(&self->taken, digest);
+
+    return taken && present_of(self, taken) <= 0;
+}
+
+/* Change the numbers of a content's files: in the census, and at present. */
+static void
+adjust(struct census *self, struct tally *taken, int32_t files, int32_t present)
+{
+    self->lost -= present_of(self, taken) <= 0 ? (uint64_t) taken->files : 0;
+    taken->files += files;
+    if (self->present)
+        self->present[taken - tallies_at(&self->taken)] = MAX(present_of(self, taken) + present, 0);
+    self->lost += present_of(self, taken) <= 0 ? (uint64_t) taken->files : 0;
+}
+
 /* Count a file that comes (+1) or goes (-1). */
 static void
 note_file(struct census *self, const char *path, const uint8_t *hash, int32_t change)
 {
-    const struct tally *taken = self->present ? tallies_find(&self->taken, digest_of(hash)) : NULL;
-    const bool is_scanned = digest_of(hash) != 0 && strcmp(path, self->scan.after) <= 0;
-    const char *below = taken || is_scanned ? counted_part(self, path) : NULL;
-    int32_t *present;
+    const char *below = digest_of(hash) != 0 ? counted_part(self, path) : NULL;
+    struct tally *taken = below ? tallies_find(&self->taken, digest_of(hash)) : NULL;
 
-    if (below && is_scanned)
+    if (below && strcmp(path, self->scan.after) <= 0)
         tallies_add(&self->scan.found, (struct tally){ digest_of(hash), .files = change }, below);
-    if (!below || !taken)
-        return;
-    present = &self->present[taken - tallies_at(&self->taken)];
-    self->lost -= *present <= 0 ? (uint64_t) taken->files : 0;
-    *present = MAX(*present + change, 0);
-    self->lost += *present <= 0 ? (uint64_t) taken->files : 0;
+    if (below && (change > 0 || self->present_files > 0))
+        self->present_files += (uint64_t) change;
+    if (taken)
+        adjust(self, taken, 0, change);
 }
 
-struct departure {
+/* Add a tally without files, in its place. */
+static struct tally *
+insert_tally(struct census *self, uint64_t digest, uint32_t directory)
+{
+    const struct tally tally = { digest, 0, directory };
+    const size_t count = tallies_count(&self->taken), at = tallies_place_of(&self->taken, digest);
+    struct tally *all;
+
+    bytes_add(&self->taken.all, (struct view){ (const char *) &tally, sizeof tally });
+    all = tallies_at(&self->taken);
+    memmove(all + at + 1, all + at, (count - at) * sizeof *all);
+    all[at] = tally;
+    if (self->present) {
+        self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
+        memmove(self->present + at + 1, self->present + at, (count - at) * sizeof *self->present);
+        self->present[at] = 0;
+    }
+    return &all[at];
+}
+
+static void
+remove_tally(struct census *self, struct tally *tally)
+{
+    const size_t at = (size_t) (tally - tallies_at(&self->taken));
+    const size_t later = tallies_count(&self->taken) - at - 1;
+
+    memmove(tally, tally + 1, later * sizeof *tally);
+    self->taken.all.length -= sizeof *tally;
+    if (self->present)
+        memmove(self->present + at, self->present + at + 1, later * sizeof *self->present);
+}
+
+/* Let a grown file of the census count with its new content. A young copy of such a file stays young. */
+static void
+note_growth(struct census *self, uint64_t old_digest, uint64_t new_digest)
+{
+    struct tally *old = tallies_find(&self->taken, old_digest), *grown;
+    uint32_t directory;
+
+    if (!old || present_of(self, old) > old->files)
+        return;
+    directory = old->directory;
+    adjust(self, old, -1, 0);
+    if (old->files == 0)
+        remove_tally(self, old);
+    grown = tallies_find(&self->taken, new_digest);
+    adjust(self, grown ? grown : insert_tally(self, new_digest, directory), +1, 0);
+    self->unsaved_growths++;
+    self->may_miss_copies = true;
+    self->bursts.has_grown = true;
+}
+
+/* A change of one folder, while we follow it. */
+struct change_walk {
+    struct journal *journal;
     struct census *census;
-    const char *from, *to; /* `to` is NULL unless the files move */
+    const struct op *op;
+    uint64_t at_ns;
 };
 
+static uint64_t
+alarm_of(const struct change_walk *walk)
+{
+    return number_of(walk->journal, walk->census, FOLDER_LOSSES);
+}
+
+/*
+ * Return true if a write seems to undo the loss of a file whose content we do not know: it puts a
+ * file with an earlier modification time in the place of one that has changed since the loss.
+ * `row` is NULL if the path has no file.
+ */
+static bool
+seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
+{
+    const struct bursts *bursts = &walk->census->bursts;
+    const uint64_t alarm = walk->op->kind == PUT ? alarm_of(walk) : 0;
+    const uint64_t since_ns =
+        alarm > 0 ? census_undo(walk->journal, walk->census, alarm).at_ns : bursts->worst.start_ns;
+
+    if (!row)
+        return alarm > 0 && walk->op->mtime_ns < since_ns;
+    return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
+        (alarm > 0 ? row->changed_ns >= since_ns : bursts_worst_covers(bursts, row->changed_ns));
+}
+
+/* Note that a change removes or overwrites a file. */
+static void
+note_damage(const struct change_walk *walk, const struct catalog_row *row, bool is_overwrite)
+{
+    struct census *self = walk->census;
+    const struct tally *taken = tallies_find(&self->taken, digest_of(row->hash));
+    const bool is_last_copy = taken && present_of(self, taken) <= 1;
+
+    if (self->head.taken_ns == 0 || !counted_part(self, row->path) ||
+        (row->size == 0 && !is_last_copy))
+        return;
+    bursts_note_damage(&self->bursts,
+        (struct damage){ walk->at_ns, is_last_copy || row->kind == CHMOD ? 0 : row->changed_ns,
+            .renamed_ns = row->kind == RENAME && walk->op->kind == PUT ? row->changed_ns : 0,
+            .is_overwrite = is_overwrite, .is_young = !taken });
+}
+
+/* Note that the change puts other content in the place of a file. Lost content is welcome. */
+static void
+note_replaced(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)
+{
+    struct census *self = walk->census;
+    const bool has_new_content = new_digest != digest_of(row->hash);
+
+    if (!row_is_file(row) || !counted_part(self, row->path))
+        return;
+    if (has_new_content && !tallies_find(&self->taken, new_digest) && seems_to_undo(walk, row))
+        bursts_note_young_back(&self->bursts, false);
+    else if (walk->op->has_grown)
+        note_growth(self, digest_of(row->hash), new_digest);
+    else if (has_new_content && !is_lost(self, new_digest))
+        note_damage(walk, row, true);
+    note_file(self, row->path, row->hash, -1);
+}
+
+/* Note that a file is removed or moved. */
 static void
 note_departure(void *context, const struct catalog_row *row)
 {
-    const struct departure *departure = context;
+    const struct change_walk *walk = context;
+    struct census *self = walk->census;
     char *moved;
 
     if (!row_is_file(row))
         return;
-    note_file(departure->census, row->path, row->hash, -1);
-    if (!departure->to)
+    if (row->previous_seq != 0)
+        bursts_note_departure(&self->bursts, row->changed_ns);
+    if (!walk->op->to)
+        note_damage(walk, row, false);
+    note_file(self, row->path, row->hash, -1);
+    if (!walk->op->to)
         return;
-    moved = memory_print("%s%s", departure->to, row->path + strlen(departure->from));
-    note_file(departure->census, moved, row->hash, +1);
+    moved = memory_print("%s%s", walk->op->to, row->path + strlen(walk->op->path));
+    note_file(self, moved, row->hash, +1);
     free(moved);
 }
 
-/* Note that the files at and below `from` go. */
 static void
-note_tree(struct journal *journal, struct census *self, const char *from, const char *to)
+note_new_file(const struct change_walk *walk, const struct catalog_row *tombstone)
 {
-    catalog_rows(journal->catalog, from, "", SIZE_MAX, note_departure,
-        &(struct departure){ self, from, to });
+    if (seems_to_undo(walk, NULL))
+        bursts_note_young_back(&walk->census->bursts, true);
+    else
+        bursts_note_new_file(&walk->census->bursts, walk->at_ns, tombstone->changed_ns);
+}
+
+/* Note the file that the change writes or renames, and the one that it replaces. */
+static void
+note_arrival(const struct change_walk *walk)
+{
+    const struct op *op = walk->op;
+    const char *path = op->to ? op->to : op->path;
+    struct catalog *catalog = walk->journal->catalog;
+    struct census *self = walk->census;
+    struct catalog_row row;
+    const uint64_t digest =
+        digest_of(op->to && catalog_row_get(catalog, op->path, &row) ? row.hash : op->hash);
+
+    if (catalog_row_get(catalog, path, &row))
+        note_replaced(walk, &row, digest);
+    else if (op->kind == PUT && counted_part(self, path) && !is_lost(self, digest))
+        note_new_file(walk, &row);
+    if (op->kind == PUT)
+        note_file(self, path, op->hash, +1);
 }
 
 /*
- * Return the time from which a loss by this change counts. For a removal, that is the start of its
- * run, because `rm -r` may take files that are younger than the census first, and the command that
- * undoes the loss must bring them back too. Any other change ends the run, so it is never undone.
+ * We do not know whether a grown file's new content had a young copy already. If that copy goes, the
+ * content seems lost, so count again before a loss becomes an alarm.
  */
-static uint64_t
-date_change(struct census *self, const struct op *op)
+static void
+follow(struct change_walk *walk)
 {
-    const uint64_t changed_ns = op_changed_ns(op);
+    const struct op *op = walk->op;
+    struct census *self = walk->census;
+    const uint64_t lost = self->lost;
 
-    if (op->kind == PUT || op->kind == RENAME) {
-        self->first_removal_ns = self->last_removal_ns = 0;
-        return changed_ns;
-    }
-    if (changed_ns > self->last_removal_ns + longest_pause_ns ||
-        changed_ns < self->first_removal_ns)
-        self->first_removal_ns = changed_ns;
-    self->last_removal_ns = changed_ns;
-    return self->first_removal_ns;
+    if (op->kind == PUT || op->kind == RENAME)
+        note_arrival(walk);
+    if (op->kind != PUT)
+        catalog_rows(walk->journal->catalog, op->path, "", SIZE_MAX, note_departure, walk);
+    if (self->present)
+        bursts_count(&self->bursts, count_lost(self), op->kind != PUT && op->kind != RENAME);
+    self->scan.runs |= self->may_miss_copies && self->lost > lost && census_count(self).is_large;
 }
 
+/* After a failover, the new leader has the alarm, but not the census. */
 static void
-follow(struct journal *journal, struct census *self, const struct op *op)
+follow_without_census(const struct change_walk *walk)
 {
-    const bool had_loss = self->lost > 0;
-    const uint64_t began_ns = date_change(self, op);
+    struct catalog_row row;
+    const bool replaces = catalog_row_get(walk->journal->catalog, walk->op->path, &row);
 
-    if (op->to)
-        note_tree(journal, self, op->to, NULL);
-    note_tree(journal, self, op->path, op->to);
-    if (op->kind == PUT)
-        note_file(self, op->path, op->hash, +1);
-    if (had_loss != (self->lost > 0))
-        note_number(journal, self, BEFORE_LOSS, had_loss ? 0 : began_ns - 1);
+    if (walk->op->kind == PUT && alarm_of(walk) > 0 && seems_to_undo(walk, replaces ? &row : NULL))
+        bursts_note_any_back(&walk->census->bursts);
 }
 
 void
@@ -511,8 +692,14 @@ censuses_follow(struct journal *journal, const struct op *op)
     const bool changes_files = op->kind == PUT || op->kind == RENAME || op->kind == REMOVE ||
         (op->kind == REMOVE_TREE && !op->only_if_empty);
 
-    for (struct census *self = journal->censuses; self && changes_files; self = self->next)
-        if ((self->present || self->scan.runs) &&
-            path_overlaps(view_of(op->path), view_of(self->path)))
-            follow(journal, self, op);
+    for (struct census *self = journal->censuses; self && changes_files; self = self->next) {
+        struct change_walk walk = { journal, self, op, .at_ns = op_changed_ns(op) };
+
+        if (op->stamp.is_from_leader || !path_overlaps(view_of(op->path), view_of(self->path)))
+            continue;
+        if (self->head.taken_ns > 0 || self->scan.runs)
+            follow(&walk);
+        else
+            follow_without_census(&walk);
+    }
 }

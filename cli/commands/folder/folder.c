@@ -303,8 +303,9 @@ print_losses(const struct folder *folder)
     if (state->lost > 0) {
         text_line(stdout,
             "%" PRIu64 " files of %s were removed or replaced. If you accept that, their versions "
-            "can expire. They were in these directories:",
-            state->lost, folder->directory);
+            "can expire.%s",
+            state->lost, folder->directory,
+            *folder->lost_in ? " They were in these directories:" : "");
         print_lines(folder->lost_in);
     }
 }
@@ -356,6 +357,12 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
     if (!is_confirmed) {
         print(folder);
         fflush(stdout);
+        if (folder->state.held ==
+            0) /* the server has followed the loss, so it has nothing to save */
+            return call_failed("nothing was accepted. The status shows how to undo the loss: " CMD
+                               "knarr status" CMD_END ". To give these files up: " CMD
+                               "knarr folder accept %s --yes" CMD_END,
+                folder->uri);
         return call_failed("nothing was accepted. To save the server's files first: " CMD
                            "knarr get -r %s NEW_DIRECTORY" CMD_END ". To give these files up: " CMD
                            "knarr folder accept %s --yes" CMD_END,

@@ -5,6 +5,7 @@
 #include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
+#include "cli/commands/recover/recover_internal.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "client/backups/earlier.h"
@@ -133,6 +134,14 @@ print_versions(const struct promote *self, const struct conf_backend *backup)
         estimate_reach(self, &reach);
     if (backup->keep_days > 0 && !reach.has_others)
         puts("No other backup has versions from before now.");
+    if (backup->keep_days > 0 && !self->old_name && self->conf->folder_count > 0)
+        text_advice(stdout,
+            "Warning: if a watched folder has lost files, to ransomware or by accident, the "
+            "versions "
+            "on '%s' may be their last good copies. To keep them, run instead: " CMD
+            "knarr recover%s%s" CMD_END,
+            self->name, self->new_machine ? " --location " : "",
+            self->new_machine ? shell_word(self->new_machine->location).text : "");
 }
 
 /* ---- before and after ------------------------------------------------------------------------ */

@@ -10,6 +10,7 @@
 #include "base/names/path.h"
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/local_source.h"
 #include "client/mirror/overwrite.h"
 #include "client/mirror/watch/watcher.h"
 
@@ -128,6 +129,26 @@ next_event(const struct inotify_event *event)
     return (const void *) (event->name + event->len);
 }
 
+/*
+ * Return true if the local file begins with the server's shorter one. The server sees that a file has
+ * only grown when it gets the new bytes, but not when a rename replaces the file.
+ */
+static bool
+has_grown(struct watcher *self, const struct copy_item *local, const struct copy_item *stored)
+{
+    enum { READ_BYTES_MAX = 64 << 20 }; /* this thread must not be silent for long */
+    const struct tree_file file = { self->plan.top_fd, local->path, local->path };
+    struct local_source source;
+    bool begins_with;
+
+    if (stored->size >= local->size || stored->size > READ_BYTES_MAX ||
+        !source_open_in_tree(&source, file))
+        return false;
+    begins_with = source_starts_with(&source, stored->size, stored->hash);
+    source_close(&source);
+    return begins_with;
+}
+
 /* Return true if the server may repeat the local rename of a file. */
 static bool
 may_move_file(struct watcher *self, char *from, char *to)
@@ -149,6 +170,10 @@ may_move_file(struct watcher *self, char *from, char *to)
     action = overwrite_for_rename(facts);
     is_free = action != RENAME_SKIP && !copy_stat_remote(plan, &target);
     may_move = action == RENAME_AND_REPLACE || is_free;
+    if (may_move && !is_free && has_grown(self, &here, &target)) {
+        job_add(&self->paths[URGENT], from); /* it goes before the new bytes arrive */
+        may_move = false;
+    }
     free(source.hash);
     free(target.hash);
     return may_move;

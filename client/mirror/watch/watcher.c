@@ -254,8 +254,7 @@ static void
 log_state(struct watcher *self, enum health_code code, const char *trouble)
 {
     const bool is_healthy = !self->plan.is_aborted && !*trouble;
-    char *remedy = *trouble ? health_folder_remedy(code, self->plan.uri, self->top, 0) : NULL,
-         *state;
+    char *remedy = *trouble ? health_folder_remedy(code, self->plan.uri, self->top) : NULL, *state;
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->plan.error.text);

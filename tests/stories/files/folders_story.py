@@ -491,8 +491,8 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
     site.in_sync()
     with stopped(site):
         site.knarr("key", "rotate", "--key-only")
-    site.knarr(*shlex.split(re.search(r"knarr (get -r .*?) ; ", check(site))[1]))
-    assert tree(top) == before
+    site.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", check(site))[1]))
+    assert {name: content for name, content in tree(top).items() if not name.startswith(b".knarr")} == before
     until(lambda: "removed or replaced" not in check(site), "the alarm ends")
 
 

@@ -200,12 +200,12 @@ class Rig(Cluster):
             return {entry.inode(): entry.stat().st_size for entry in os.scandir(self.path(name, "data/viking/.knarr-partial"))}
         return {}
 
-    def start_worker(self):
+    def start_worker(self, **settings):
         """Start the worker for the configuration of with_worker()."""
         os.makedirs(self.path("out"), exist_ok=True)
         replace(self.path("out/worker.conf"), json.dumps({
             "server": ",".join("ipc://" + self.path(name, "workers.sock") for name in NAMES),
-            "backup": backup("far", self.path("far"))}))
+            "backup": backup("far", self.path("far"), **settings)}))
         self.spawn("out", [os.path.join(self.programs, "knarr-worker"), "--config", self.path("out/worker.conf")])
 
     def files(self, name):

@@ -1,0 +1,258 @@
+#include "actors/journal/rows/bursts.h"
+
+#include <sys/param.h>
+
+static const uint64_t pause_ns = UINT64_C(60) * 1000000000;         /* ends a burst */
+static const uint64_t same_attack_ns = UINT64_C(3600) * 1000000000; /* between two large bursts */
+
+enum { FEW_PART = 10 };     /* see is_few() */
+enum { IMPORT_FILES = 10 }; /* see goes_on() */
+enum { EDITS_MAX = 3 };     /* the files that a person may save while an accident happens */
+
+static void
+subtract(uint64_t *count, uint64_t files)
+{
+    *count -= MIN(*count, files);
+}
+
+static uint64_t
+size_of(const struct burst *burst)
+{
+    return burst->lost + burst->young;
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/*
+ * Return true if a change at this time continues the latest burst. An import after a few edits ends
+ * it like a pause, because an undo from before those edits could not bring the new files back. After
+ * removals, the new files may be ransomware's encrypted copies.
+ */
+static bool
+goes_on(const struct bursts *self, uint64_t at_ns)
+{
+    const struct burst *latest = &self->latest;
+    const bool has_import =
+        latest->removed <= EDITS_MAX && self->created > latest->overwritten + IMPORT_FILES;
+
+    return at_ns >= latest->start_ns && at_ns <= latest->end_ns + pause_ns && !has_import;
+}
+
+/*
+ * Return true if this is the first removal of an old file, and the burst so far was ordinary work. If
+ * a log has grown since, an undo from before that work would lack the last lines.
+ */
+static bool
+begins_after_growth(const struct bursts *self, const struct damage *damage)
+{
+    const struct burst *latest = &self->latest;
+
+    return self->has_grown && !damage->is_overwrite && !damage->is_young &&
+        latest->lost <= latest->overwritten && latest->removed + latest->overwritten <= EDITS_MAX;
+}
+
+static bool
+worst_includes_latest(const struct bursts *self)
+{
+    return self->worst.start_ns > 0 && self->worst.end_ns == self->latest.end_ns;
+}
+
+/* Return true if the latest burst is more of the same accident, after a pause. */
+static bool
+latest_joins_worst(const struct bursts *self)
+{
+    if (self->is_dated)
+        return size_of(&self->latest) >= BURST_LARGE_FILES;
+    return MIN(self->worst.lost, self->latest.lost) >= BURST_LARGE_FILES &&
+        self->latest.start_ns <= self->worst.end_ns + same_attack_ns;
+}
+
+/* Young files are not added up, because a program may overwrite the same ones in every burst. */
+static void
+add(struct burst *self, const struct burst *more)
+{
+    self->start_ns = MIN(self->start_ns, more->start_ns);
+    self->end_ns = more->end_ns;
+    self->lost += more->lost;
+    self->removed += more->removed;
+    self->overwritten += more->overwritten;
+    if (more->young > self->young) {
+        self->young = more->young;
+        self->young_ns = more->young_ns;
+    }
+}
+
+static void
+extend_latest(struct bursts *self, const struct burst *more)
+{
+    const bool is_included = worst_includes_latest(self);
+
+    add(&self->latest, more);
+    if (is_included)
+        add(&self->worst, more);
+    else if (latest_joins_worst(self))
+        add(&self->worst, &self->latest);
+    else if (!self->is_dated && size_of(&self->latest) > size_of(&self->worst))
+        self->worst = self->latest;
+}
+
+/*
+ * Only content from before a burst counts for it and keeps it going. Otherwise a file that is saved
+ * twice a minute would make one burst of the whole day.
+ *
+ * Ransomware that renames a file and then overwrites it has in effect removed the file, and has done
+ * so at the time of the rename.
+ */
+void
+bursts_note_damage(struct bursts *self, struct damage damage)
+{
+    const bool was_renamed = damage.is_overwrite && damage.at_ns <= damage.renamed_ns + pause_ns;
+    const uint64_t start_ns = was_renamed ? damage.renamed_ns : damage.at_ns;
+    const bool overwrites = damage.is_overwrite && !was_renamed;
+
+    if (!goes_on(self, damage.at_ns) || begins_after_growth(self, &damage))
+        self->latest = (struct burst){ .start_ns = start_ns };
+    else if (damage.written_ns >= self->latest.start_ns && !was_renamed)
+        return;
+    self->created = self->has_grown = 0;
+    self->vacated += was_renamed;
+    extend_latest(self,
+        &(struct burst){ start_ns, damage.at_ns, .removed = !overwrites, .overwritten = overwrites,
+            .young = self->latest.young + (damage.is_overwrite && damage.is_young),
+            .young_ns = MIN(start_ns, self->latest.start_ns) - 1 });
+}
+
+/* If the burst has removed the path's earlier file, the undo must now overwrite this one. */
+void
+bursts_note_new_file(struct bursts *self, uint64_t at_ns, uint64_t removed_ns)
+{
+    const struct burst *latest = &self->latest;
+
+    if (goes_on(self, at_ns) && removed_ns >= latest->start_ns && self->removed > 0) {
+        self->removed--;
+        extend_latest(self, &(struct burst){ latest->start_ns, latest->end_ns, .overwritten = 1 });
+    }
+    self->created++;
+}
+
+void
+bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
+{
+    const struct burst *latest = &self->latest;
+
+    if (lost < self->lost) {
+        subtract(&self->latest.lost, self->lost - lost);
+        subtract(&self->worst.lost, self->lost - lost);
+        subtract(&self->removed, self->lost - lost);
+    } else if (lost > self->lost && latest->start_ns > 0) {
+        extend_latest(self,
+            &(struct burst){ latest->start_ns, latest->end_ns, .lost = lost - self->lost });
+        self->removed += is_removal ? lost - self->lost : 0;
+        if (self->lost == 0)
+            self->before_loss_ns = latest->start_ns - 1;
+    }
+    if (lost == 0)
+        self->before_loss_ns = 0;
+    self->lost = lost;
+}
+
+void
+bursts_note_departure(struct bursts *self, uint64_t overwritten_ns)
+{
+    self->vacated += bursts_worst_covers(self, overwritten_ns);
+}
+
+/* Without a vacated path, a new file with an old time is only an import. */
+void
+bursts_note_young_back(struct bursts *self, bool is_new_path)
+{
+    if (is_new_path && self->vacated == 0)
+        return;
+    self->vacated -= is_new_path;
+    if (worst_includes_latest(self))
+        subtract(&self->latest.young, 1);
+    subtract(&self->worst.young, 1);
+}
+
+void
+bursts_note_any_back(struct bursts *self)
+{
+    if (self->worst.young > 0)
+        bursts_note_young_back(self, false);
+    else if (self->lost > 0)
+        bursts_count(self, self->lost - 1, false);
+}
+
+bool
+bursts_worst_covers(const struct bursts *self, uint64_t at_ns)
+{
+    const uint64_t slack_ns = 1000000000; /* a row gets its time just after we hear of the change */
+
+    return at_ns >= self->worst.start_ns && at_ns <= self->worst.end_ns + slack_ns;
+}
+
+/* A burst that is under way goes on, so that its undo also covers what it did before the census. */
+void
+bursts_begin_day(struct bursts *self, uint64_t now_ns)
+{
+    struct burst going = goes_on(self, now_ns) ? self->latest : (struct burst){ 0 };
+
+    going.lost = 0;
+    *self = (struct bursts){ .latest = going, .worst = going };
+}
+
+/* ---- the alarm ------------------------------------------------------------------------------- */
+
+void
+bursts_date(struct bursts *self)
+{
+    self->is_dated |= 2 * size_of(&self->worst) > self->lost + self->worst.young;
+}
+
+/* Ordinary edits are losses, too, and nobody wants to undo them. So a few files may stay lost. */
+static bool
+is_few(uint64_t files, uint64_t alarm)
+{
+    return files <= alarm / FEW_PART && files < BURST_LARGE_FILES;
+}
+
+/* Return the files of the census that the alarm waits for. */
+static uint64_t
+awaited(const struct bursts *self)
+{
+    return self->is_dated ? self->worst.lost : self->lost;
+}
+
+bool
+bursts_are_undone(const struct bursts *self, uint64_t alarm)
+{
+    return is_few(awaited(self) + self->worst.young, alarm);
+}
+
+/*
+ * One time may not bring everything back: young files may be younger than the first of several
+ * bursts, and the census may show a large loss even without the burst. These get their turn once the
+ * burst's old files are back.
+ */
+struct undo
+bursts_undo(const struct bursts *self, uint64_t alarm)
+{
+    const struct burst *worst = &self->worst;
+    const bool is_burst = self->is_dated && !bursts_are_undone(self, alarm);
+    const uint64_t overwritten =
+        is_burst ? worst->overwritten : self->lost - MIN(self->lost, self->removed) + worst->young;
+
+    if (worst->young > 0 && is_few(awaited(self), alarm) && !bursts_are_undone(self, alarm))
+        return (struct undo){ worst->young_ns, .overwrites = true };
+    return (struct undo){ is_burst ? worst->start_ns - 1 : self->before_loss_ns,
+        .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm) };
+}
+
+/* The times of the worst burst stay, because the undo may still be replacing its files. */
+void
+bursts_end_alarm(struct bursts *self)
+{
+    self->worst = (struct burst){ .start_ns = self->worst.start_ns, .end_ns = self->worst.end_ns };
+    self->latest = (struct burst){ 0 };
+    self->is_dated = self->vacated = 0;
+}

@@ -1,0 +1,85 @@
+#ifndef ACTORS_JOURNAL_ROWS_BURSTS_H
+#define ACTORS_JOURNAL_ROWS_BURSTS_H
+
+/*
+ * bursts - tells an accident in a watched folder from the day's ordinary work.
+ *
+ * The census (census.h) knows how many files are lost, but every edit loses a file, too. An accident
+ * is a *burst*: a run of removals and overwrites without a long pause.
+ *
+ *     census      edit     import    edit              ransomware     edit
+ *     ──┬──────────┬────────┬┬┬┬──────┬─────────────────┬┬┬┬┬┬┬┬┬──────┬───▶
+ *                 ▲                                    ▲
+ *                 before the day's first loss          before the burst
+ *
+ * The undo goes back to just before the burst that holds most of the loss, so it keeps the earlier
+ * edits, and can bring back the imported files. If there is no such burst, the attack was slow, and
+ * the undo goes back to before the day's first loss.
+ *
+ * A file is *young* if the census lacks its content. Removing it is no loss, because files come and
+ * go all day. But the young files that a burst has overwritten count, until they are put back.
+ *
+ * All of this is a handful of numbers for each folder. No function here does any I/O.
+ */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { BURST_LARGE_FILES = 20 }; /* so many are no ordinary work */
+
+struct burst {
+    uint64_t start_ns, end_ns;     /* its first and last change */
+    uint64_t lost;                 /* files of the census that are not back yet */
+    uint64_t removed, overwritten; /* files, old or young */
+    uint64_t young;                /* overwritten young files that are not back yet */
+    uint64_t young_ns;             /* when these were last all right */
+};
+
+struct bursts {
+    struct burst latest;
+    struct burst worst; /* may include `latest`, and others that came soon after itself */
+    uint64_t is_dated;  /* an alarm has taken its time from `worst`, which therefore stays */
+    uint64_t lost,
+        removed; /* files of the census: all that are lost, and those not by overwriting */
+    uint64_t before_loss_ns; /* 0 while none is lost */
+    uint64_t vacated;        /* paths that `worst` has overwritten, and that have no file now */
+    uint64_t has_grown;      /* a file of the census, since the last change of `latest` */
+    uint64_t created;        /* new files since the last change of `latest` */
+};
+
+/* A change that removes or overwrites one file. */
+struct damage {
+    uint64_t at_ns;
+    uint64_t written_ns; /* since when the file has had this content; 0: for a long time */
+    uint64_t renamed_ns; /* when the file got its name, if that was its last change; else 0 */
+    bool is_overwrite, is_young;
+};
+
+/* How to undo a loss. */
+struct undo {
+    uint64_t at_ns; /* 0: the time of the census */
+    bool overwrites;
+};
+
+void bursts_note_damage(struct bursts *, struct damage);
+/* `removed_ns`: when the path has lost an earlier file; or 0. */
+void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
+/* Take the census's count of lost files, after the damage that has changed it. */
+void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
+/* A file goes or gets another name. It has replaced an earlier one at that time. */
+void bursts_note_departure(struct bursts *, uint64_t overwritten_ns);
+/* A write seems to bring an overwritten young file back. */
+void bursts_note_young_back(struct bursts *, bool is_new_path);
+/* The same for any file of the loss, if there is no census that could tell which. */
+void bursts_note_any_back(struct bursts *);
+bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
+
+/* An alarm begins or grows. Date it from the worst burst, if that holds most of the loss. */
+void bursts_date(struct bursts *);
+/* Here and below, `alarm` is the largest number of lost files since the alarm began. */
+bool bursts_are_undone(const struct bursts *, uint64_t alarm);
+struct undo bursts_undo(const struct bursts *, uint64_t alarm);
+void bursts_end_alarm(struct bursts *);
+void bursts_begin_day(struct bursts *, uint64_t now_ns); /* with a new census */
+
+#endif

@@ -1,0 +1,436 @@
+"""The alarm of a watched folder: it matches the accident, and ends after the command that it prints.
+
+The server's clock starts in the morning, and each story moves it towards the present.
+"""
+
+import os
+import re
+import shlex
+import shutil
+import signal
+import sqlite3
+
+import pytest
+
+from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, until
+from support.buckets import primary_in_bucket
+from support.cluster import in_cluster, with_worker
+from support.encryption import configure as encrypt
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, watching
+from support.health import ends_ok, expect, problems
+from support.redirects import extensions, rule
+from support.trees import URI, make, serve
+
+NOTES = {"notes/%d" % number: b"note %d" % number for number in range(8)}
+OLD = {"old/%d.jpg" % number: b"old photo %d" % number for number in range(40)}
+NEW = {"new/%d.jpg" % number: b"new photo %d" % number for number in range(30)}
+
+
+def at(site, minutes_ago):
+    site.in_sync()
+    clocks.set_clock(site, "-%dm" % minutes_ago if minutes_ago else "+0")
+
+
+def morning(site):
+    if AT_WORKERS or not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime, and a backup in the server")
+    make(site, {**NOTES, **OLD})
+    site.configure([keeping(site)], knarr=folder(site))
+    clocks.start(site, "-600m")
+    site.in_sync()
+    await_ok(site)
+
+
+def edit(site, *names):
+    make(site, {name: os.urandom(8) for name in names})
+    site.in_sync()
+
+
+def working_day(site):
+    """Edits, an editor that saves by renaming, a temporary file, and an import. Returns the folder's files."""
+    morning(site)
+    at(site, 500)
+    edit(site, "notes/0", "notes/1", "notes/2", "notes/3", "notes/4")
+    at(site, 400)
+    edit(site, "notes/5.tmp", "lock")
+    rename(site, "notes/5.tmp", "notes/5")
+    remove(site, "lock")
+    at(site, 300)
+    make(site, NEW)
+    at(site, 100)
+    edit(site, "notes/0")
+    at(site, 0)
+    return files(site)
+
+
+def files(site):
+    top = site.path("source")
+    return {os.path.relpath(os.path.join(parent, name), top): content_of(os.path.join(parent, name))
+            for parent, _, names in os.walk(top) if ".knarr" not in parent for name in names}
+
+
+def encrypt_in_place(site, names):
+    make(site, {name: b"pay for " + name.encode() for name in names})
+    site.in_sync()
+
+
+def encrypt_beside(site, names):
+    for name in names:
+        make(site, {name + ".locked": b"pay for " + name.encode()})
+        remove(site, name)
+    site.in_sync()
+
+
+def rename_and_encrypt(site, names):
+    for name in names:
+        rename(site, name, name + ".locked")
+    site.in_sync()
+    encrypt_in_place(site, [name + ".locked" for name in names])
+
+
+def encrypt_and_rename(site, names):
+    encrypt_in_place(site, names)
+    for name in names:
+        rename(site, name, name + ".locked")
+    site.in_sync()
+
+
+def remove_and_create(site, names):
+    remove(site, *names)
+    site.in_sync()
+    encrypt_in_place(site, names)
+
+
+def truncate(site, names):
+    make(site, dict.fromkeys(names, b""))
+    site.in_sync()
+
+
+def printed(site):
+    """Wait for the alarm, and return the words of its first command."""
+    site.in_sync()
+    await_finding(site, "were removed or replaced")
+    return shlex.split(re.search(r"knarr (restore .*?) ; ", check(site))[1])
+
+
+def undo(site, expected, overwrites):
+    words = printed(site)
+    assert ("--overwrite" in words) == overwrites, words
+    said = site.run(*words)
+    assert said.returncode == 0 or b"has changed, and stays" in said.stdout, said
+    assert {name: content for name, content in files(site).items() if name in expected} == expected
+    stays_ok(site)
+
+
+def stays_ok(site):
+    site.in_sync()
+    await_ok(site)
+    site.in_sync()
+    has(site.knarr("status", "--check"), "OK")
+
+
+def restart(site, how=signal.SIGTERM):
+    site.stop(how)
+    site.start()
+
+
+def test_the_undo_of_a_removal_keeps_the_work_before_and_after_it(site):
+    before = working_day(site)
+    edit(site, "notes/6")
+    before.update(files(site))
+    remove(site, "new", "old")
+    words = printed(site)
+    clocks.set_clock(site, "+5m")
+    edit(site, "notes/6", "notes/7", *("notes/%d" % number for number in range(4)))
+    assert printed(site) == words
+    undo(site, {**before, **files(site)}, overwrites=False)
+
+
+@pytest.mark.parametrize("attack, overwrites", [
+    (encrypt_in_place, True),
+    *(pytest.param(*row, marks=pytest.mark.slow) for row in
+      [(encrypt_beside, False), (rename_and_encrypt, False), (encrypt_and_rename, True), (remove_and_create, True), (truncate, True)])])
+def test_the_undo_of_an_attack_that_begins_with_todays_files_keeps_the_days_work(site, attack, overwrites):
+    before = working_day(site)
+    attack(site, NEW)
+    attack(site, OLD)
+    undo(site, before, overwrites)
+
+
+@pytest.mark.slow
+def test_the_alarm_stays_while_todays_files_are_overwritten(site):
+    before = working_day(site)
+    encrypt_in_place(site, OLD)
+    encrypt_in_place(site, NEW)
+    words = printed(site)
+    has(check(site), "in 'old', 'notes' and elsewhere")
+    site.knarr(words[0], site.path("source/old"), *words[2:])
+    site.in_sync()
+    restart(site)
+    make(site, {"import/" + name: b"an old scan of " + name.encode() for name in NEW}, "outside")
+    for name in NEW:
+        os.utime(site.path("outside/import", name), (1, 1))
+    os.rename(site.path("outside/import"), site.path("source/import"))
+    assert printed(site) == words
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("attack", [encrypt_in_place, rename_and_encrypt, encrypt_and_rename])
+def test_an_attack_on_only_todays_files_is_a_loss_but_their_removal_is_not(site, attack):
+    before = working_day(site)
+    attack(site, NEW)
+    undo(site, before, overwrites=True)
+    clocks.set_clock(site, "+5m")
+    remove(site, "new")
+    stays_ok(site)
+
+
+@pytest.mark.slow
+def test_an_import_just_before_the_attack_comes_back(site):
+    morning(site)
+    at(site, 0)
+    edit(site, "notes/0")
+    make(site, NEW)
+    site.in_sync()
+    before = files(site)
+    encrypt_in_place(site, {**OLD, **NEW})
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_a_file_that_is_saved_all_the_time_does_not_make_the_day_one_burst(site):
+    morning(site)
+    for step in range(12, 0, -1):
+        clocks.set_clock(site, "-%d" % (40 * step))
+        edit(site, "notes/0", "day/%d" % step)
+    before = {name: content for name, content in files(site).items() if name not in ("notes/0", "day/1", "day/2")}
+    at(site, 0)
+    encrypt_in_place(site, before)
+    edit(site, "notes/0")
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("attack, overwrites", [(encrypt_in_place, True), (encrypt_beside, False)])
+def test_a_slow_attack_is_undone_from_before_the_days_first_loss(site, attack, overwrites):
+    morning(site)
+    for step in range(8):
+        at(site, 400 - 10 * step)
+        attack(site, list(OLD)[5 * step:5 * step + 5])
+    at(site, 0)
+    undo(site, {**NOTES, **OLD}, overwrites)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_an_attack_goes_on_across_a_restart_and_while_nobody_watches(site, how):
+    before = working_day(site)
+    encrypt_in_place(site, list(NEW)[:6] + list(OLD)[:6])
+    site.stop(how)
+    make(site, {name: b"pay for " + name.encode() for name in {**NEW, **OLD}})
+    site.start()
+    words = printed(site)
+    restart(site, how)
+    assert printed(site) == words
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_attack_that_pauses_before_the_alarm_is_undone_from_its_start(site):
+    photos = {"%d.jpg" % number: b"%d" % number for number in range(150)}
+    make(site, photos)
+    morning(site)
+    at(site, 10)
+    encrypt_in_place(site, list(photos)[:25])
+    stays_ok(site)
+    at(site, 0)
+    encrypt_in_place(site, list(photos)[25:])
+    undo(site, photos, overwrites=True)
+
+
+@pytest.mark.slow
+def test_a_second_accident_during_the_alarm_gets_its_own_undo(site):
+    morning(site)
+    at(site, 500)
+    remove(site, "old")
+    printed(site)
+    at(site, 300)
+    make(site, NEW)
+    at(site, 0)
+    encrypt_in_place(site, NEW)
+    first = printed(site)
+    site.knarr(*first)
+    until(lambda: printed(site) != first, "the command for the second accident")
+    undo(site, {**NOTES, **OLD, **NEW}, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_alarm_of_version_1_0_keeps_its_time_and_ends(site):
+    watching(site, OLD)
+    encrypt_in_place(site, OLD)
+    words = printed(site)
+    site.stop()
+    with sqlite3.connect(site.path("data/.knarr/catalog.db")) as catalog:
+        assert catalog.execute("DELETE FROM number WHERE name GLOB 'folder:day-*' OR name GLOB 'folder:dated:*' OR "
+                               "name GLOB 'folder:latest-*' OR name GLOB 'folder:worst-*'").rowcount > 0
+    catalog.close()
+    site.start()
+    assert printed(site) == words
+    undo(site, OLD, overwrites=True)
+
+
+def with_folder(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"].update(folder(rig.site, external=True), checkpoint_interval_ms=100)
+
+
+@pytest.mark.slow
+@in_cluster(with_worker, with_folder)
+def test_the_alarm_outlives_a_failover_and_ends_after_the_undo(rig):
+    site = rig.site
+    make(site, OLD)
+    rig.start_worker(keep_days=30)
+    rig.await_complete()
+    with rig.net.inside("out"):
+        site.start_client("folder", "watch", "source")
+    until(lambda: not problems(rig), "the folder is watched")
+    rig.knarr("wait")
+    remove(site, *list(OLD)[:20])
+    make(site, {name: b"pay for " + name.encode() for name in list(OLD)[20:]})
+    remedy = expect(rig, "folder_lost_files", URI, "40 files")
+    has(remedy, "on the folder's machine")
+    rig.knarr("wait")
+    leader = rig.leader()
+    rig.stop(leader, how=signal.SIGKILL)
+    until(lambda: rig.leader() not in (None, leader), "the failover")
+    rig.start_node(leader)
+    until(lambda: rig.run("write", "probe", "--content", "x", "--wait").returncode == 0, "the worker is back")
+    until(lambda: problems(rig) == ["folder_lost_files"], "only the alarm is left")
+    assert expect(rig, "folder_lost_files", URI) == remedy
+    rig.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", remedy)[1]))
+    assert files(site) == OLD
+    ends_ok(rig)
+
+
+# ---- files that grow
+
+
+def grow_and_lose(site, size=10):
+    """Five logs grow in three ways, before and after a crash and a stop. Then they are removed."""
+    logs = {"%d.log" % number: os.urandom(size) for number in range(5)}
+
+    def grow(save):
+        for name in logs:
+            logs[name] += os.urandom(10)
+            save(name)
+        site.in_sync()
+        has(site.knarr("status", "--check"), "OK")
+
+    def append(name):
+        with open(site.path("source", name), "ab") as file:
+            file.write(logs[name][-10:])
+
+    def save_by_rename(name):
+        make(site, {"next": logs[name]})
+        site.in_sync()
+        rename(site, "next", name)
+        site.in_sync()
+
+    def leave_a_hole(name):
+        os.truncate(site.path("source", name), size + MIB)
+        logs[name] = content_of(site.path("source", name))
+
+    make(site, logs)
+    site.start()
+    stays_ok(site)
+    grow(append)
+    restart(site, signal.SIGKILL)
+    stays_ok(site)
+    grow(save_by_rename)
+    grow(leave_a_hole)
+    restart(site)
+    stays_ok(site)
+    remove(site, *logs)
+    undo(site, logs, overwrites=False)
+
+
+def test_growing_logs_are_no_loss_until_they_are_removed(site):
+    site.configure([keeping(site)], knarr=folder(site))
+    grow_and_lose(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [0, 2 * MIB])
+def test_growing_logs_with_encryption(site, size):
+    encrypt(site, keeping(site), knarr=folder(site))
+    grow_and_lose(site, size)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [10, 2 * MIB])
+def test_growing_logs_with_a_redirect(site, size):
+    site.configure([keeping(site), keeping(site, "b2")], knarr=folder(site), agfs={"redirects": [rule(extensions("log"), "b2")]})
+    grow_and_lose(site, size)
+
+
+@pytest.mark.slow
+def test_growing_logs_with_a_primary_in_a_bucket(site):
+    with primary_in_bucket(site):
+        site.configure([keeping(site)], knarr=folder(site))
+        grow_and_lose(site, 100000)
+
+
+@pytest.mark.slow
+def test_the_removal_of_a_grown_logs_copy_is_no_loss(site):
+    logs = {"%d.log" % number: b"%d" % number for number in range(5)}
+    watching(site, logs)
+    for suffix in ".copy", "":
+        make(site, {name + suffix: content + b" and more" for name, content in logs.items()})
+        site.in_sync()
+    remove(site, *(name + ".copy" for name in logs))
+    stays_ok(site)
+
+
+def test_longer_files_with_another_start_are_lost(site):
+    logs = {"%d.log" % number: os.urandom(100000 * number + 10) for number in range(5)}
+    watching(site, logs)
+    make(site, {name: b"!" + content for name, content in logs.items()})
+    undo(site, logs, overwrites=True)
+
+
+# ---- promotions
+
+
+@pytest.mark.slow
+def test_a_promotion_spares_the_last_versions_from_before_the_loss(site):
+    if AT_WORKERS:
+        raise LeftOut("a worker's backup cannot be promoted")
+    picky = {**keeping(site, "picky"), "excludes": [extensions("jpg")]}
+    make(site, {**NOTES, **OLD})
+    serve(site, keeping(site), picky, backup("plain", site.path("plain")), knarr=folder(site))
+    stays_ok(site)
+    encrypt_in_place(site, OLD)
+    words = printed(site)
+    site.knarr("backup", "add", "late", site.path("late"), "--keep-days", "30")
+    site.in_sync()
+    has(site.refused("promote", "b1", "--yes"), "'b1' would lose them", "knarr status", "knarr folder accept " + URI)
+    has(site.refused("promote", "plain"), "add --yes")
+    site.knarr("promote", "late", "--yes")
+    assert printed(site) == words
+    undo(site, OLD, overwrites=True)
+    has(site.refused("promote", "b1", "--old-name", "other"), "add --yes")
+
+
+@pytest.mark.slow
+def test_a_promotion_goes_on_if_another_backup_has_the_versions_and_warns_after_a_loss(site):
+    if AT_WORKERS:
+        raise LeftOut("a worker's backup cannot be promoted")
+    make(site, OLD)
+    serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site))
+    stays_ok(site)
+    encrypt_in_place(site, OLD)
+    printed(site)
+    has(site.refused("promote", "b1"), "add --yes")
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    has(site.run("promote", "b1").stdout.decode(), "may be their last good copies", "knarr recover")
