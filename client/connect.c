@@ -188,6 +188,8 @@ greet(struct knarr *self, struct report *report)
             .is_watcher = self->is_watcher,
             .is_monitor = self->is_monitor,
             .knows_marks = result_keeps_marks || self->is_monitor,
+            .revision = 1,
+            .machine = self->machine,
         },
     };
     struct envelope *envelope = NULL;

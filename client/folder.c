@@ -90,14 +90,7 @@ folders_ask(struct knarr *knarr, const char *uri, enum folder_order order, struc
     struct knarr_result *result)
 {
     return ask(knarr,
-        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order, false } },
-        folders, result);
-}
-
-enum knarr_outcome
-folders_ask_with_times(struct knarr *knarr, struct folders *folders, struct knarr_result *result)
-{
-    return ask(knarr, (struct message){ .tag = FOLDERS, .folders = { .wants_time = true } },
+        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order, 0 } },
         folders, result);
 }
 
@@ -140,6 +133,7 @@ void
 folder_become_watcher(struct knarr *knarr)
 {
     knarr->is_watcher = true;
+    knarr->machine = folder_this_machine();
     session_close(knarr); /* the next request greets again */
 }
 

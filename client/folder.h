@@ -29,8 +29,6 @@ void folders_fini(struct folders *);
 /* Give the order to the folders that overlap the URI, and replace the list. NULL: all folders. */
 enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_order, struct folders *,
     struct knarr_result *);
-/* List all folders with `before_loss_ns`. A server of version 1.0 does not understand this. */
-enum knarr_outcome folders_ask_with_times(struct knarr *, struct folders *, struct knarr_result *);
 
 /* One word: "watching", "comparing", "alarm", "waiting", "failing", "starting" or "stopped". */
 const char *folder_state_name(const struct folder *);
@@ -41,7 +39,7 @@ const char *folder_state_name(const struct folder *);
  */
 char *folder_local_path(const struct folder *, const char *top, const char *path);
 
-/* Return the digest of this machine's id and name for FOLDER_REPORT. Never 0. */
+/* Return the digest of this machine's id and name for GREET. Never 0. */
 uint64_t folder_this_machine(void);
 
 /* From now on, the connection may change the copies of watched folders. */

@@ -33,6 +33,7 @@ enum {
 struct knarr {
     bool is_confined;          /* client/confine.h */
     bool is_watcher;           /* client/folder.h */
+    uint64_t machine;          /* of a watcher, as in GREET */
     bool is_monitor, has_news; /* client/news.h */
     bool server_knows_marks;   /* as in the WELCOME */
     char *endpoint, *account, *user, *client;

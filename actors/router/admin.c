@@ -256,7 +256,7 @@ on_folders(void *arg, struct envelope *envelope)
         send_journal(r->router,
             &(struct message){ .tag = FOLDERS,
                 .folders = { r->number, view_of(r->path ? r->path : ""), m->order,
-                    m->wants_time } },
+                    r->session->revision } },
             NULL);
     if (m->order != FOLDER_LIST)
         sessions_send_news(arg, NEWS_OF_FOLDERS);
@@ -278,6 +278,7 @@ on_watcher_report(void *arg, struct envelope *envelope)
         return;
     session_subscribe(r->router, r->session, NEWS_OF_FOLDERS);
     m.id = r->number;
+    m.machine = r->session->machine;
     m.uri = view_of(r->path);
     m.code = health_code_find(m.code) < HEALTH_CODES ? m.code : view_of("");
     m.trouble = head_of(m.trouble, FOLDER_TROUBLE_BYTES);

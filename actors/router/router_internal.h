@@ -51,6 +51,7 @@ struct session {
     struct request *requests;    /* by the client's id */
     char *account, *user;
     bool is_watcher, is_monitor, knows_marks; /* as in GREET */
+    uint64_t revision, machine;               /* the same */
     bool awaits_news[NEWS_TOPICS];
     uint64_t active_ms;
     struct tcp_meter meter;

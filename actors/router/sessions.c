@@ -221,6 +221,8 @@ on_greet(void *arg, struct envelope *envelope)
     session->is_watcher = m->is_watcher;
     session->is_monitor = m->is_monitor;
     session->knows_marks = m->knows_marks;
+    session->revision = m->revision;
+    session->machine = m->machine;
     session_send(self, session,
         &(struct message){
             .tag = WELCOME,

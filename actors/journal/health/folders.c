@@ -438,7 +438,7 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .free_bytes = free_bytes(self),
                 .keeps_holes = conf_keeps_holes(&self->conf->primary),
                 .is_new = extra.is_new,
-                .machine = catalog_number(self->catalog, folder->machine_key),
+                .machine = extra.machine,
                 .before_loss_ns = extra.before_loss_ns } },
         packed);
     bytes_free(&excludes);
@@ -634,6 +634,20 @@ on_folder_report(void *arg, struct envelope *envelope)
 
 /* ---- operators --------------------------------------------------------------------------------- */
 
+static void
+pack_for_operator(struct journal *self, const struct watched_folder *folder, uint64_t revision,
+    struct bytes *packed)
+{
+    struct message_folder extra = { .baseline = view_of(""), .missing = view_of("") };
+    const uint64_t alarm = alarm_of(self, folder);
+
+    if (revision >= 1) {
+        extra.machine = catalog_number(self->catalog, folder->machine_key);
+        extra.before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0;
+    }
+    pack_folder(self, folder, extra, packed);
+}
+
 void
 on_folders_request(void *arg, struct envelope *envelope)
 {
@@ -643,8 +657,6 @@ on_folders_request(void *arg, struct envelope *envelope)
     struct bytes packed = { NULL, 0, 0 };
 
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
-        const uint64_t alarm = m->wants_time ? alarm_of(self, folder) : 0;
-
         if (m->uri.length > 0 && !path_overlaps(m->uri, view_of(folder->path)))
             continue;
         if (m->order == FOLDER_FLUSH)
@@ -654,11 +666,7 @@ on_folders_request(void *arg, struct envelope *envelope)
         if (m->order == FOLDER_CONFIRM_EXCLUDES)
             confirm_excludes(self, folder);
         /* The answer names the accepted losses. */
-        pack_folder(self, folder,
-            (struct message_folder){ .baseline = view_of(""),
-                .missing = view_of(""),
-                .before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0 },
-            &packed);
+        pack_for_operator(self, folder, m->revision, &packed);
         page.count++;
         if (m->order == FOLDER_ACCEPT) {
             folder->accepted_hash = folder->held_hash;

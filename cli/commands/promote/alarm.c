@@ -56,7 +56,8 @@ is_needed(const struct promote *self, const char *path, uint64_t before_ns)
     const struct conf *conf = self->conf;
     uint64_t own, other;
 
-    if (!count_files(self, path, (struct earlier_time){ before_ns, .backup = self->name }, &own))
+    if (before_ns == 0 || /* from a server of version 1.0 */
+        !count_files(self, path, (struct earlier_time){ before_ns, .backup = self->name }, &own))
         return conf_find_backup(conf, self->name)->keep_days > 0;
     for (size_t b = 0; b < conf->backup_count && own > 0; b++) {
         const struct earlier_time time = { before_ns, .backup = conf->backups[b].name };
@@ -86,15 +87,6 @@ folder_allows(const struct promote *self, const struct folder *folder)
     return true;
 }
 
-static bool
-has_alarm(const struct folders *folders)
-{
-    for (size_t i = 0; i < folders->count; i++)
-        if (folders->at[i].state.lost > 0)
-            return true;
-    return false;
-}
-
 bool
 alarm_allows_promotion(const struct promote *self)
 {
@@ -102,9 +94,7 @@ alarm_allows_promotion(const struct promote *self)
     struct knarr_result result;
     bool allows;
 
-    if (folders_ask(self->call->knarr, NULL, FOLDER_LIST, &folders, &result) == KNARR_DONE &&
-        has_alarm(&folders))
-        folders_ask_with_times(self->call->knarr, &folders, &result);
+    folders_ask(self->call->knarr, NULL, FOLDER_LIST, &folders, &result);
     allows = call_end(&result) == EXIT_DONE;
     for (size_t i = 0; i < folders.count && allows; i++)
         allows = folder_allows(self, &folders.at[i]);

@@ -354,8 +354,7 @@ report(struct watcher *self, bool ends)
         .flushed = self->flushed,
         .accepted = self->accepts,
         .confirmed = self->are_excludes_confirmed ? patterns_digest(self->plan.excludes) : 0,
-        .baseline = view_of(baseline ? baseline : ""),
-        .machine = self->machine };
+        .baseline = view_of(baseline ? baseline : "") };
     struct folders answer = { NULL, 0 };
     struct knarr_result result;
     enum health_code code;
@@ -562,7 +561,6 @@ watcher_init(struct watcher *self, const struct watch_args *args)
     plan->uri = folder->uri;
     plan->excludes = args->local->excludes;
     read_secrets(self);
-    self->machine = folder_this_machine();
     self->mount_table = fopen("/proc/self/mounts", "re");
     self->wakeup = self->mount_table ? wakeup_new() : NULL;
     if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)

@@ -107,7 +107,7 @@ struct watcher {
     const struct watch_args *args;
 
     /* watcher.c */
-    uint64_t number, machine;       /* as in FOLDER_REPORT */
+    uint64_t number;                /* as in FOLDER_REPORT */
     struct report unusable;         /* why the work has stopped; or "" */
     uint64_t identity;              /* of the open top; 0: begin again */
     uint64_t report_ms, compare_ms; /* when these are due; a comparison at 0: events were lost */

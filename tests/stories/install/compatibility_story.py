@@ -14,10 +14,13 @@ import shutil
 import signal
 import subprocess
 
+import msgpack
 import pytest
 
-from support import ROOT, backup, content_of, document, has, replace
+from support import ROOT, backup, content_of, damage, document, has, replace
+from support.folders import watching
 from support.gateway import ask, await_gateway
+from support.trees import URI
 
 RELEASES = pathlib.Path(__file__).parent / "releases"
 FILES = {"kept.txt": "second", "moved/größe.txt": "renamed", "far.pdf": "redirected"}
@@ -89,6 +92,16 @@ def test_messages_only_gain_optional_fields(release):
     for tag, *fields in map(str.split, (RELEASES / release / "messages").read_text().splitlines()):
         assert now[tag][:len(fields)] == fields, tag
         assert [field for field in now[tag][len(fields):] if not field.endswith("?")] == [], tag
+
+
+def test_a_client_of_1_0_gets_no_later_field(site):
+    """It would take the message for malformed."""
+    watching(site, {"a": b"a"})
+    with open(RELEASES / "1.0/messages") as record:
+        known = {line.split()[0]: len(line.split()) for line in record}
+    for request in ("STAT", URI + "/a", 1), ("FOLDERS", "", 0):
+        answer = msgpack.unpackb(damage.ask(site, *request)[1][0])
+        assert len(answer) <= known[answer[0]], answer
 
 
 def check_files_and_go_on(site):
