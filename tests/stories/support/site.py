@@ -84,6 +84,7 @@ class Site:
         self.clients = []
         self.workers = Workers(self)
         self.server_environment = {}
+        self.shared_environment = {}  # of the server and of all commands
         self.as_user = {}  # arguments of Popen; see run_as_nobody()
         self.wrapper = []  # a command that runs the server
         self.disks = []
@@ -98,7 +99,7 @@ class Site:
 
     def environment(self):
         return dict({name: value for name, value in os.environ.items() if name != "SUDO_UID"}, OPENVIKING_CONFIG_FILE=self.conf, HOME=self.directory, XDG_CACHE_HOME="",
-                    PATH=self.programs + os.pathsep + os.environ["PATH"])
+                    PATH=self.programs + os.pathsep + os.environ["PATH"], **self.shared_environment)
 
     def endpoint(self):
         return "ipc://" + self.path("data/.knarr/knarr.sock")

@@ -30,6 +30,7 @@ def put(life, path, content):
     """The file appears at once, so the watcher sees no other state."""
     with open(local(life, "next"), "wb") as file:
         file.write(content)
+    os.utime(local(life, "next"), ns=2 * (life.real.now_ns(),))
     os.makedirs(os.path.dirname(local(life, path)), exist_ok=True)
     os.rename(local(life, "next"), local(life, path))
 
@@ -67,6 +68,20 @@ def settle(life, may_be_held=False):
     others = {path: content for path, content in life.model.files.items() if not is_within(path, TOP)}
     life.model.files = Files({**others, **{TOP + "/" + path: content for path, content in files_below(local(life)).items()}})
     life.recent.append(Files(life.model.files))
+
+
+def settle_content(life, top):
+    """Also waits for the changes below `top` that keep a file's size and time."""
+    def stored(client, path):
+        with client.open(top + "/" + path) as file:
+            return file.read()
+
+    def has_content():
+        with life.real.client() as client:
+            return all(stored(client, path) == content for path, content in files_below(local(life, top)).items())
+
+    settle(life)
+    poll(has_content, "the primary has the folder's content")
 
 
 def await_watcher(life):

@@ -20,7 +20,7 @@ import upload
 from bucket import BUCKETS, KEEP_DAYS, Bucket
 from disks import Directory, Disk
 from model import ROOT, Files
-from support import TIMEOUT_SECONDS, Site, backup, content_of, replace, same, suspended, tree, until
+from support import TIMEOUT_SECONDS, Site, backup, clocks, content_of, replace, same, suspended, tree, until
 
 import knarr
 
@@ -65,6 +65,7 @@ class Installation:
         self.log_start = 0  # where the log of the running server begins
         self.has_replaced_worker = False  # the worker's backup has become a disk of the server
         self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
+        self.minutes_ahead = 0  # the clock of all programs
 
     def close(self):
         for place in [*self.buckets.values(), *self.disks.values(), *self.given_up, self.workspace]:
@@ -190,6 +191,32 @@ class Installation:
 
     def frozen(self):
         return suspended(self.processes())
+
+    # ---- the clock -------------------------------------------------------------------------
+
+    def now_ns(self):
+        return time.time_ns() + self.minutes_ahead * 60 * 10**9
+
+    def now(self):
+        """Returns the time for --at."""
+        seconds, nanoseconds = divmod(self.now_ns(), 10**9)
+        return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + ".%09dZ" % nanoseconds
+
+    def pass_time(self, minutes):
+        self.minutes_ahead += minutes
+        clocks.set_clock(self.site, "+%dm" % self.minutes_ahead)
+
+    def pass_night(self):
+        """The machines are off for 24 hours. From then on, all programs run on a false clock."""
+        had_worker = bool(self.worker)
+        self.stop()
+        if had_worker:
+            self.kill_worker()
+        self.site.shared_environment = clocks.fake_clock_environment(self.site)
+        self.pass_time(24 * 60)
+        self.start()
+        if had_worker:
+            self.start_worker()
 
     # ---- clients ---------------------------------------------------------------------------
 
@@ -324,6 +351,7 @@ class Installation:
         agfs["knarr"].pop("primary_dir", None)
         shutil.copytree(self.site.path("keys"), os.path.join(directory, "keys"))
         with contextlib.ExitStack() as buckets, contextlib.closing(Site(self.site.programs, directory)) as site:
+            site.shared_environment = self.site.shared_environment
             with self.frozen():
                 for item in agfs["backups"]["items"]:
                     name = item["name"]

@@ -10,6 +10,7 @@
 import re
 import shutil
 
+import day
 import folder
 import race
 from installation import files_below, modes_below
@@ -37,7 +38,9 @@ def may_change(step, path):
 def count_changes(steps, path):
     """Returns how often these steps may have changed the path."""
     races = sum(step[0] in ("overwrite", "fill_primary") or "racing" in step for step in steps)
-    return sum(may_change(step, path) for step in steps) + races * race.WRITES * is_within(path, race.TOP)
+    days = sum(step[0] == "bad_day" for step in steps)
+    return (sum(may_change(step, path) for step in steps) + races * race.WRITES * is_within(path, race.TOP)
+            + days * 2 * is_within(path, day.HOME))
 
 
 def has_only_fair_doubts(life, mark, text):

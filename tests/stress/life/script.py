@@ -6,6 +6,7 @@ The script depends only on the seed and on the table of steps, never on the answ
 import os
 import random
 
+from day import ACCIDENTS
 from model import MIB, RULES, Files
 from steps import IMAGE_THEMES, STEPS
 from upload import STYLES
@@ -22,9 +23,9 @@ BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
 SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
 FIRST_WRITES = 5
-UPLOADS_MAX = 2  # each one makes every later check read 5 MiB more
+STEPS_MAX = {"begin_upload": 2, "bad_day": 2}  # each one gives every later check much more to read
 
-# Two lives that have every step between them, so that a short run does not depend on luck.
+# Three lives that have every step between them, so that a short run does not depend on luck.
 TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
@@ -35,6 +36,7 @@ TOUR = """
     take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; recover files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
+TOUR_OF_A_DAY = "begin a plain; bad_day overwrite young connected calm 29"
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
     cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
@@ -116,6 +118,10 @@ def draw_values(chance, backups, files, saved):
         "style": chance.choice(STYLES),
         "number": chance.randrange(10),
         "server": chance.choice(["running", "killed"]),
+        "accident": chance.choice(list(ACCIDENTS)),
+        "first": chance.choice(["old", "young"]),
+        "outage": chance.choice(["connected", "connected", "one_away", "paused", "behind", "away"]),
+        "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched"]),
     }
 
 
@@ -139,7 +145,7 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     def add_from(theme):
         rows = [row for row in STEPS if row.theme == theme]
         row, = chance.choices(rows, [row.weight for row in rows])
-        if theme == "uploads" and sum(line.startswith("begin_upload") for line in script) >= UPLOADS_MAX:
+        if sum(line.split()[0] == row.step.__name__ for line in script) == STEPS_MAX.get(row.step.__name__):
             return
         values = draw_values(chance, backups, files, saved)
         add(row.step.__name__ + " " + row.words.format(**values))
@@ -153,6 +159,8 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
     if "full_disks" in themes and not has_buckets and chance.random() < 0.3:
         backups = "z"  # no other backup can hide what a full one loses
+    elif "accidents" in themes:
+        backups = backups.replace("z", "b")  # a folder needs versions
     script, later, files, saved = [], [], Files(), Files()
     extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
     add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))

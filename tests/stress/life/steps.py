@@ -8,7 +8,6 @@ TOUR (script.py).
 import concurrent.futures
 import contextlib
 import dataclasses
-import datetime
 import errno
 import itertools
 import json
@@ -20,6 +19,7 @@ import shutil
 import stat
 
 import checks
+import day
 import folder
 import past
 import healing
@@ -27,7 +27,8 @@ from installation import CACHE, NO_VERSIONS, poll
 from model import RULES, Files, Mark, is_within
 from race import Race, Write
 from healing import heal, heal_and_apply_config, restart
-from support import content_of, until
+from rescue import Rescue
+from support import clocks, content_of, until
 from upload import Upload
 
 import knarr
@@ -287,6 +288,58 @@ def delete(life, path):
     folder.settle(life)
 
 
+# ---- a bad day -------------------------------------------------------------------------------
+
+
+def begin_day(life, seed):
+    """Services that check the time of a request would refuse the false clock."""
+    require(clocks.LIBRARIES and not life.real.service and "s3_api" not in life.real.conf())
+    heal(life)
+    watch(life)
+    today = day.Day(life, random.Random("%s %d" % (seed, len(life.done))))
+    today.add_old_files()
+    today.settle()
+    heal(life)
+    life.real.pass_night()
+    heal(life)
+    today.pause()
+    return today
+
+
+def begin_outage(life, backups):
+    """All backups are "paused", "behind" or "away"; or "one_away"; or all stay "connected"."""
+    names = sorted(life.model.backups)
+    for name in {"connected": [], "one_away": names[:1]}.get(backups, names):
+        (detach if "away" in backups else pause)(life, name)
+
+
+def bad_day(life, accident, first, backups, twist, seed):
+    """An ordinary day with an outage from noon on, an accident, perhaps more work, and the undo that the status prints.
+    The accident may be "slow" or "unwatched", and the undo may meet "restore_killed" or "server_killed"."""
+    today = begin_day(life, seed)
+    rescue = Rescue(today, twist)
+    today.work(today.chance.randint(1, 3))
+    rescue.note_backups()
+    begin_outage(life, backups)
+    today.work(today.chance.randint(1, 3))
+    rescue.note_backups()
+    rescue.expect_no_alarm()
+    if twist == "unwatched":
+        life.real.kill()
+    rescue.victims = day.strike(today, accident, first, twist == "slow")
+    if twist == "unwatched":
+        life.real.start()
+    else:
+        today.pause()
+        today.work(today.chance.randint(0, 2))
+    if backups == "behind":
+        healing.end_outages(life)
+    rescue.follow_advice()
+    rescue.check()
+    day.clean_up(today)
+    heal(life)
+
+
 # ---- operators -------------------------------------------------------------------------------
 
 
@@ -425,8 +478,7 @@ def prune(life, name):
 def mark_at_once(life, witnesses=()):
     """Notes the time and the files, for --at. The backups may never see this state."""
     modes = life.real.modes()
-    now = datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    life.marks.append(Mark(now, len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}, dict(life.missing)))
+    life.marks.append(Mark(life.real.now(), len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}, dict(life.missing)))
 
 
 def mark(life):
@@ -816,6 +868,7 @@ STEPS = [
     Row("folders", 1, dump, "dump-{number}.sql {server}"),
     Row("folders", 1, mount_excluded, "{saved} {size}"),
     Row("folders", 1, mount_disk),
+    Row("accidents", 1, bad_day, "{accident} {first} {outage} {twist} {number}"),
     Row("checks", 3, mark),
     Row("checks", 2, mark_at_once),
     Row("checks", 3, check),

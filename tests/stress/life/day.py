@@ -1,0 +1,211 @@
+"""day - a working day in the watched folder, and the accidents that may end it.
+
+The files lie in HOME, and match no rule. The day passes on the installation's false clock. It moves only after the primary has
+the folder's state, so each change has the time at which it was made.
+"""
+
+import itertools
+import os
+import shutil
+
+import folder
+from installation import files_below
+from model import is_within
+
+HOME = folder.TOP + "/home"
+PICTURES, TEXTS, LOGS = HOME + "/pictures", HOME + "/texts", HOME + "/logs"
+OLD_FILES = {PICTURES: 40, TEXTS: 12, LOGS: 5}  # the pictures alone are enough for an alarm
+IMPORTS = [3, 12, 30]
+SIZES = [20, 300, 5000, 70000]
+PAUSE_MINUTES = [2, 5, 30, 90]
+SLOW_FILES = 8  # between two pauses of a slow attack
+LOCKED = ".locked"
+
+
+class Day:
+    def __init__(self, life, chance):
+        self.life, self.chance = life, chance
+        self.states = []  # the files at each pause
+        self.numbers = itertools.count()
+        self.spared = set()  # the user no longer works on these files
+
+    def files(self):
+        return {folder.TOP + "/" + path: content for path, content in files_below(self.local(folder.TOP)).items()}
+
+    def paths(self, top):
+        return sorted(path for path in self.files() if is_within(path, top) and path not in self.spared and not path.endswith(LOCKED))
+
+    def local(self, path):
+        return folder.local(self.life, path)
+
+    def write(self, path, content=None, mode="wb", mtime_ns=None):
+        """Writes in place. The default is content that no other file has."""
+        os.makedirs(os.path.dirname(self.local(path)), exist_ok=True)
+        with open(self.local(path), mode) as file:
+            file.write(self.chance.randbytes(self.chance.choice(SIZES)) if content is None else content)
+            file.flush()
+            os.utime(file.fileno(), ns=2 * (mtime_ns or self.life.real.now_ns(),))
+
+    def rename(self, source, target):
+        os.rename(self.local(source), self.local(target))
+
+    def remove(self, path):
+        os.unlink(self.local(path))
+
+    def new_path(self, directory):
+        return "%s/%d-%d" % (directory, len(self.life.done), next(self.numbers))
+
+    def settle(self):
+        folder.settle_content(self.life, HOME)
+
+    def pause(self):
+        self.settle()
+        self.states.append(self.files())
+        self.life.real.pass_time(self.chance.choice(PAUSE_MINUTES))
+
+    def add_old_files(self):
+        for directory, count in OLD_FILES.items():
+            for _ in range(count - len(self.paths(directory))):
+                self.write(self.new_path(directory))
+
+    def work(self, sessions):
+        """Each session is a few changes, and then a pause."""
+        for _ in range(sessions):
+            for change in self.chance.sample(WORK, self.chance.randint(1, 3)):
+                self.life.transcript.append("    %s: %s" % (change.__name__, change(self)))
+            self.pause()
+
+    def some_text(self):
+        return self.chance.choice(self.paths(TEXTS) or [create(self)])
+
+
+# ---- ordinary work: each function returns what it has changed --------------------------------
+
+
+def create(day):
+    path = day.new_path(TEXTS)
+    day.write(path)
+    return path
+
+
+def edit_in_place(day):
+    path = day.some_text()
+    day.write(path)
+    return path
+
+
+def edit_by_rename(day):
+    path = day.some_text()
+    day.write(path + "~")
+    day.rename(path + "~", path)
+    return path
+
+
+def edit_with_backup_file(day):
+    path = day.some_text()
+    day.rename(path, path + "~")
+    day.write(path)
+    day.remove(path + "~")
+    return path
+
+
+def use_temporary_files(day):
+    paths = [day.new_path(HOME) for _ in range(day.chance.choice(IMPORTS))]
+    for path in paths:
+        day.write(path)
+    day.settle()
+    for path in paths:
+        day.remove(path)
+    return len(paths)
+
+
+def import_pictures(day):
+    count = day.chance.choice(IMPORTS)
+    for _ in range(count):
+        day.write(day.new_path(PICTURES + "/imported"))
+    return count
+
+
+def grow_logs(day):
+    for path in day.paths(LOGS):
+        day.write(path, mode="ab")
+    return LOGS
+
+
+def delete(day):
+    path = day.some_text()
+    day.remove(path)
+    return path
+
+
+def move(day):
+    source, target = day.some_text(), day.new_path(TEXTS)
+    day.rename(source, target)
+    return source + " " + target
+
+
+WORK = [create, edit_in_place, edit_by_rename, edit_with_backup_file, use_temporary_files, import_pictures, grow_logs, delete, move]
+
+
+# ---- accidents: each function destroys one file ----------------------------------------------
+
+
+def remove_tree(day, path):
+    day.remove(path)
+
+
+def truncate(day, path):
+    day.write(path, b"")
+
+
+def overwrite(day, path):
+    day.write(path)
+
+
+def overwrite_unseen(day, path):
+    """The file keeps its size and its time."""
+    found = os.stat(day.local(path))
+    day.write(path, day.chance.randbytes(found.st_size), "r+b", found.st_mtime_ns)
+
+
+def lock_beside(day, path):
+    day.write(path + LOCKED)
+    day.remove(path)
+
+
+def lock_then_rename(day, path):
+    day.write(path)
+    day.rename(path, path + LOCKED)
+
+
+def rename_then_lock(day, path):
+    day.rename(path, path + LOCKED)
+    day.write(path + LOCKED)
+
+
+ACCIDENTS = {accident.__name__: accident
+             for accident in [remove_tree, truncate, overwrite, overwrite_unseen, lock_beside, lock_then_rename, rename_then_lock]}
+
+
+def strike(day, accident, first, is_slow):
+    """An attack takes the pictures, or all files. It begins with the "old" ones, or with the "young" ones."""
+    top = PICTURES if accident == "remove_tree" else day.chance.choice([PICTURES, HOME])
+    victims = sorted(day.paths(top), key=lambda path: os.stat(day.local(path)).st_mtime_ns, reverse=first == "young")
+    day.life.transcript.append("    %s: %d files in %s" % (accident, len(victims), top))
+    for number, path in enumerate(victims, 1):
+        ACCIDENTS[accident](day, path)
+        if is_slow and number % SLOW_FILES == 0:
+            day.pause()
+    if accident == "remove_tree":
+        shutil.rmtree(day.local(top))
+    day.spared.update(victims)
+    return set(victims)
+
+
+def clean_up(day):
+    """The user deletes what the attacker has left, and what the undo has set aside."""
+    shutil.rmtree(day.local(folder.TOP + "/.knarr"), ignore_errors=True)
+    for path in day.files():
+        if path.endswith(LOCKED):
+            day.remove(path)
+    day.settle()

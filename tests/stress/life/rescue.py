@@ -1,0 +1,155 @@
+"""rescue - follow the advice after an accident in the watched folder (day.py), and judge the result by the folder's bytes.
+
+    the lost files are back    each as it was just before the accident. If no backup had caught up with a file, the command says so,
+                               and gives the content that a backup has. Only then may the user have to give files up
+    earlier work stays         a file that the accident has spared is as before, and no deleted file returns
+    later work stays           unless the command has --overwrite, and names the file. Logs and new files always stay
+    no content is gone         whatever the folder held before the undo is still there, set aside, or a version on a backup
+
+knarr cannot tell a slow attack from the day's work. So any earlier time of that day will do, and all work counts as later work.
+"""
+
+import json
+import os
+import shlex
+import shutil
+import time
+
+import folder
+import healing
+import past
+from day import HOME, LOGS
+from installation import files_below, poll
+from model import ROOT, is_within
+from support import TIMEOUT_SECONDS, content_of
+
+ALARMS = {"folder_lost_files", "folder_differs"}
+ROUNDS_MAX = 3
+
+
+class Rescue:
+    def __init__(self, day, twist):
+        self.day, self.life, self.real, self.twist = day, day.life, day.life.real, twist
+        self.caught_up = 0  # the last pause at which a backup had caught up
+        self.states = []  # the files at each pause to which the undo may go back
+        self.before = {}  # the last of these
+        self.victims = set()
+        self.damaged, self.damaged_at = {}, None  # the files just before the undo
+        self.outputs = []  # of the commands
+        self.may_overwrite = False
+
+    # ---- before the undo -------------------------------------------------------------------
+
+    def note_backups(self):
+        if self.life.available():
+            poll(lambda: all(self.real.states()[name] == "idle" for name in self.life.available()), "the available backups catch up")
+            self.caught_up = len(self.day.states) - 1
+        self.states = self.day.states[0 if self.twist == "slow" else self.caught_up:]
+        self.before = self.states[-1]
+
+    def alarm(self):
+        """Returns the commands of the folder's problem, or None."""
+        items = json.loads(self.real.site.run("status", "--check", "--json").stdout)["items"]
+        return next((item["commands"] for item in items if item["code"] in ALARMS), None)
+
+    def expect_no_alarm(self):
+        if self.alarm():
+            self.life.fail("false alarm", self.real.run("status", "--check")[1])
+
+    # ---- the undo --------------------------------------------------------------------------
+
+    def run(self, words):
+        self.may_overwrite |= "--overwrite" in words
+        code, text = self.real.run(*words)
+        self.outputs.append(text)
+        return code
+
+    def run_and_kill(self, words):
+        """Kills the command or the server as soon as a certain file is back."""
+        path = self.day.local(self.day.chance.choice(sorted(self.victims)))
+
+        def inode():
+            return os.path.exists(path) and os.stat(path).st_ino
+
+        damaged, client = inode(), self.real.site.start_client(*words)
+        while inode() == damaged and client.poll() is None:
+            time.sleep(0.001)
+        if self.twist == "restore_killed":
+            client.kill()
+        else:
+            self.real.kill()
+            self.real.start()
+        text = b"".join(client.communicate(timeout=TIMEOUT_SECONDS)).decode()
+        self.life.transcript.append("\n        ".join(["    knarr %s: %s" % (" ".join(words), self.twist), *text.splitlines()]))
+        self.outputs.append(text)
+
+    def follow_advice(self):
+        """The user repeats a command that was interrupted, or that lacked the backups. Then she asks the status again."""
+        words = shlex.split(poll(self.alarm, "the alarm")[0])[1:]
+        self.damaged, self.damaged_at = self.day.files(), self.real.now()
+        if self.twist.endswith("killed"):
+            self.run_and_kill(words)
+        if self.run(words) != 0 and self.real.detached == self.life.model.backups:
+            healing.end_outages(self.life)
+            poll(lambda: "down" not in self.real.states().values(), "the backups are back")
+            self.run(words)
+        healing.end_outages(self.life)
+        for _ in range(ROUNDS_MAX):
+            self.day.settle()
+            self.real.site.in_sync()
+            commands = self.alarm()
+            if not commands:
+                return
+            self.run(shlex.split(commands[0])[1:])
+        if all(map(self.is_backed_up, self.victims)):
+            self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
+        self.real.knarr(*shlex.split(commands[-1])[1:], "--yes")
+
+    # ---- the judgement ---------------------------------------------------------------------
+
+    def is_backed_up(self, path):
+        return self.day.states[self.caught_up].get(path) == self.before.get(path)
+
+    def has_said(self, text):
+        return any(text in output for output in self.outputs)
+
+    def is_doubted(self, path):
+        is_announced = self.has_said(path + " may have had") or past.UNCOVERED.search(self.outputs[-1])
+        return is_announced and not self.is_backed_up(path)
+
+    def check_victim(self, path, found):
+        if found == self.before[path]:
+            return
+        if self.twist != "slow" and not self.is_doubted(path):
+            self.life.fail("a lost file is not back", path)
+        if path in self.states[0] and found not in [files[path] for files in self.states if path in files]:
+            self.life.fail("not even an earlier version is back", path)
+
+    def check_work(self, path, found):
+        before, damaged = self.before.get(path), self.damaged.get(path)
+        if found == damaged:
+            return
+        if damaged == before and self.twist != "slow" and not (before is None and self.is_doubted(path)):
+            self.life.fail("earlier work is taken back", path)
+        is_named = self.has_said(path + "; what it held") or self.twist == "restore_killed"  # perhaps just before that line
+        must_stay = before is None or is_within(path, LOGS) or not self.may_overwrite
+        if damaged is not None and (must_stay or not is_named):
+            self.life.fail("later work is taken back", path)
+
+    def versions(self):
+        """Returns the contents that the backups give for the time just before the undo."""
+        target = self.real.site.path("past")
+        self.real.run("get", "-r", ROOT + "/" + HOME, target, "--at", self.damaged_at)
+        found = files_below(target).values()
+        shutil.rmtree(target, ignore_errors=True)
+        return found
+
+    def check(self):
+        found = self.day.files()
+        for path in sorted({*self.before, *self.damaged, *found}):
+            (self.check_victim if path in self.victims else self.check_work)(path, found.get(path))
+        kept = {b"", *self.versions(), *(content_of(os.path.join(parent, name))
+                                         for parent, _, names in os.walk(folder.local(self.life)) for name in names)}
+        for path, content in self.damaged.items():
+            if content not in kept:
+                self.life.fail("content is gone", path)
