@@ -550,10 +550,20 @@ alarm_of(const struct change_walk *walk)
     return number_of(walk->journal, walk->census, FOLDER_LOSSES);
 }
 
+/* Return true for a small burst. One that was undone has no files left, whatever its size was. */
+static bool
+is_ordinary(const struct burst *burst)
+{
+    return burst->lost + burst->young > 0 && burst->overwritten < BURST_LARGE_FILES;
+}
+
 /*
  * Return true if a write seems to undo the loss of a file whose content we do not know: it puts a
  * file with an earlier modification time in the place of one that has changed since the loss.
  * `row` is NULL if the path has no file.
+ *
+ * Ransomware may keep a file's time, and so does its undo. Such a write undoes only a large burst.
+ * Otherwise an attack on the files of the day's ordinary edits would count as their undo.
  */
 static bool
 seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
@@ -565,6 +575,8 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
 
     if (!row)
         return alarm > 0 && walk->op->mtime_ns < since_ns;
+    if (alarm == 0 && walk->op->mtime_ns == row->mtime_ns && is_ordinary(&bursts->worst))
+        return false;
     return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
         (alarm > 0 ? row->changed_ns >= since_ns : bursts_worst_covers(bursts, row->changed_ns));
 }

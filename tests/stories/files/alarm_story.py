@@ -434,3 +434,24 @@ def test_a_promotion_goes_on_if_another_backup_has_the_versions_and_warns_after_
     site.stop()
     shutil.rmtree(site.path("data"))
     has(site.run("promote", "b1").stdout.decode(), "may be their last good copies", "knarr recover")
+
+
+@pytest.mark.slow
+def test_an_attack_that_keeps_the_times_of_todays_files_is_not_taken_for_an_undo(site):
+    """The pictures have their camera's time, and arrive during the day's only edit."""
+    def write_with_old_time(contents):
+        for name, content in contents.items():
+            make(site, {"next": content}, top="camera")
+            os.utime(site.path("camera/next"), (1e9, 1e9))
+            os.renames(site.path("camera/next"), site.path("source", name))
+        site.in_sync()
+
+    morning(site)
+    at(site, 500)
+    edit(site, "notes/0")
+    write_with_old_time(dict(list(NEW.items())[:3]))
+    at(site, 0)
+    before = files(site)
+    write_with_old_time({name: b"pay for " + name.encode() for name in list(NEW)[:3]})
+    encrypt_in_place(site, OLD)
+    undo(site, before, overwrites=True)
