@@ -455,3 +455,17 @@ def test_an_attack_that_keeps_the_times_of_todays_files_is_not_taken_for_an_undo
     write_with_old_time({name: b"pay for " + name.encode() for name in list(NEW)[:3]})
     encrypt_in_place(site, OLD)
     undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_encrypted_census_survives_a_restart(site):
+    make(site, {**NOTES, **OLD})
+    encrypt(site, keeping(site), knarr=folder(site))
+    site.start()
+    site.in_sync()
+    await_ok(site)
+    before = files(site)
+    encrypt_in_place(site, list(OLD)[:15])
+    restart(site)
+    encrypt_in_place(site, list(OLD)[15:30])
+    undo(site, before, overwrites=True)
