@@ -450,12 +450,13 @@ present_of(const struct census *self, const struct tally *taken)
     return self->present ? self->present[taken - tallies_at(&self->taken)] : taken->files;
 }
 
+/* Before the first scan, any content of the census may be lost. A replayed undo is then no attack. */
 static bool
 is_lost(const struct census *self, uint64_t digest)
 {
     const struct tally *taken = tallies_find(&self->taken, digest);
 
-    return taken && present_of(self, taken) <= 0;
+    return taken && (!self->present || present_of(self, taken) <= 0);
 }
 
 /* Change the numbers of a content's files: in the census, and at present. */

@@ -469,3 +469,18 @@ def test_an_encrypted_census_survives_a_restart(site):
     restart(site)
     encrypt_in_place(site, list(OLD)[15:30])
     undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_undo_that_is_replayed_after_a_crash_is_no_attack(site):
+    before = working_day(site)
+    encrypt_in_place(site, OLD)
+    words = printed(site)
+    clocks.set_clock(site, "+5m")
+    restart(site)
+    site.in_sync()
+    site.knarr(*words)
+    until(lambda: all(content_of(site.path("data/viking/default/resources/copy", name)) == OLD[name] for name in OLD), "the undo arrives")
+    restart(site, signal.SIGKILL)
+    stays_ok(site)
+    assert files(site) == before
