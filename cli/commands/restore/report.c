@@ -115,7 +115,7 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
     else
         print_line(self, path, line_for(self, action, aside));
     self->skipped += action > ROLLBACK_UNCHANGED && action < ROLLBACK_CREATE;
-    self->has_changed_files |= action == ROLLBACK_KEEP_CHANGED;
+    self->changed += action == ROLLBACK_KEEP_CHANGED;
     self->restored += action >= ROLLBACK_CREATE;
     progress_add_file(&self->progress);
 }
@@ -166,6 +166,17 @@ end_json(struct restore *self)
     json_end(&self->json);
 }
 
+/*
+ * Return true if we have mostly brought deleted files back, and have only left a few changed ones. In a
+ * folder, those are the user's work since the accident, so we must not urge her to overwrite them.
+ */
+static bool
+has_left_only_edits(const struct restore *self)
+{
+    return self->folder.settings && self->failed == 0 && self->skipped == self->changed &&
+        self->changed < self->restored;
+}
+
 static void
 print_counts(const struct restore *self)
 {
@@ -178,9 +189,9 @@ print_counts(const struct restore *self)
             text_count(self->unchanged, same));
     else
         puts(" from the primary");
-    if (self->skipped + self->failed > 0)
+    if (self->skipped + self->failed > 0 && !has_left_only_edits(self))
         printf("%s not restored%s\n", text_count(self->skipped + self->failed, files),
-            self->has_changed_files ? ". To replace changed files, add --overwrite" : "");
+            self->changed > 0 ? ". To replace changed files, add --overwrite" : "");
 }
 
 static void
@@ -227,5 +238,7 @@ restore_end_report(struct restore *self, bool lists_removals)
     /* We have not looked at the watched folders below the path, whose commands follow. */
     if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
-    return has_missed || self->failed + self->skipped > 0 ? EXIT_FAILED : EXIT_DONE;
+    if (has_missed || (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
+        return EXIT_FAILED;
+    return EXIT_DONE;
 }

@@ -45,7 +45,7 @@ struct restore {
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
     bool skipped_access; /* the account with the keys and the bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
-    bool has_changed_files; /* among the skipped ones; --overwrite would replace them */
+    uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
 };

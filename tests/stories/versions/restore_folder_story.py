@@ -182,6 +182,16 @@ def undo_overwrites(site):
     same([content_of(source(site, name)) for name in ("log", "photo.jpg")], [b"monday", b"RANSOM"])
 
 
+def test_after_a_removal_nobody_is_urged_to_take_back_her_later_work(site):
+    watching(site, {"d/a": b"a", "d/b": b"b", "thesis": b"first"})
+    before = moment(site)
+    remove(site, "d")
+    make(site, {"thesis": b"later"})
+    site.in_sync()
+    said = site.knarr("restore", source(site), "--at", before)
+    assert "thesis has changed, and stays" in said and "--overwrite" not in said, said
+
+
 SOME = {"photo.jpg": b"photo!", "log": b"monday", "d/a": b"a"}
 
 
@@ -259,7 +269,7 @@ def test_work_that_only_the_primary_has_is_not_overwritten_through_the_watcher(s
         remove(site, "d0", "d1", "d2")
     await_finding(site, "the folder lacks")
     words = ["restore", source(site), "--at", before, *["--overwrite"] * overwrites, "--json"]
-    preview, done = [json.loads(site.knarr(*words, *more, code=0 if overwrites else 1)) for more in (["--dry-run"], [])]
+    preview, done = [json.loads(site.knarr(*words, *more)) for more in (["--dry-run"], [])]
     for answer in preview, done:
         same((answer["restored"], answer["skipped"]), (31, 0) if overwrites else (30, 1))
     same(content_of(source(site, "d0/thesis")), b"1" if overwrites else b"2")
