@@ -32,6 +32,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* One path, with the version that it should get. */
@@ -489,6 +490,43 @@ rescue_only_copy(struct job job, const struct knarr_entry *present, struct knarr
         strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
 }
 
+/* Note when the first and the last version began, since the path was last absent. */
+static bool
+note_version(void *context, const struct earlier_entry *found)
+{
+    struct period *versions = context;
+    const bool is_file = found->exists && !found->entry.is_directory;
+
+    if (is_file)
+        *versions = (struct period){ found->since_ns, MAX(versions->last_ns, found->since_ns) };
+    return is_file;
+}
+
+/*
+ * Name a file that came after the time, and has been replaced since. After a slow attack, it may be
+ * as damaged as the others, but it has no state at that time to go back to. What happened in
+ * its first minute does not count, because ransomware may rename a file and then overwrite it.
+ */
+static void
+name_if_replaced_since(const struct job *self)
+{
+    struct restore *restore = self->restore;
+    const uint64_t minute_ns = UINT64_C(60) * 1000000000;
+    struct period versions = { 0, 0 };
+    struct knarr_result result;
+
+    if (!restore->rollback.overwrites || !restore->asks_backups ||
+        restore_folder_lacks(restore, self->path))
+        return;
+    earlier_list(restore->rollback.reader,
+        &(struct earlier_listing){ { .at_ns = restore->rollback.began_ns }, self->path, SCOPE_PATH,
+            note_version, .context = &versions, .rows = ROWS_ALL },
+        &result);
+    knarr_result_clear(&result);
+    if (versions.last_ns > versions.first_ns + minute_ns)
+        restore_report_younger(restore, self->path);
+}
+
 /* Return the job for a path. The caller frees `local.path`. */
 static struct job
 job_for(struct restore *restore, const char *path, char uri[URI_BYTES_MAX + 1])
@@ -543,6 +581,8 @@ restore_into_folder(struct restore *self, const char *path, const struct earlier
         restore_version(job, &earlier->entry, earlier, &result);
     else if (earlier && !earlier->exists && !is_from_primary)
         restore_report_doubt(self, earlier, false);
+    else if (!earlier && !is_from_primary && present.entry.uri && !present.entry.is_directory)
+        name_if_replaced_since(&job);
     if (!restore_check(self, &result))
         restore_report_failure(self, path);
     free((char *) job.local.path);

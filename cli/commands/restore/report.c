@@ -1,7 +1,9 @@
 /* report - the lines and the JSON of a restore. Every file that is replaced or left gets a line. */
 #include "cli/commands/restore/restore.h"
 
+#include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/output/text.h"
@@ -128,6 +130,14 @@ restore_report_growth(struct restore *self, const char *path)
 }
 
 void
+restore_report_younger(struct restore *self, const char *path)
+{
+    self->younger++;
+    print_line(self, path,
+        (struct line){ "younger", "", .after = " came after that time, and stays as it is now" });
+}
+
+void
 restore_report_mode(struct restore *self, const char *path, uint32_t replaced)
 {
     char *after = memory_print(" its earlier mode, instead of %03" PRIo32, replaced);
@@ -194,6 +204,25 @@ print_counts(const struct restore *self)
             self->changed > 0 ? ". To replace changed files, add --overwrite" : "");
 }
 
+/* Return true if more younger files have changed than a person's work would explain. */
+static bool
+warn_of_younger_files(const struct restore *self)
+{
+    enum { MANY_FILES = 20 };
+    char *name, count[TEXT_FIELD_BYTES], time[MOMENT_BYTES];
+
+    if (self->younger < MANY_FILES)
+        return false;
+    name = restore_name(self, self->top);
+    call_failed("%s files came after that time and have been replaced since, so they may still be "
+                "damaged. Restore them with a later time. To find one: " CMD
+                "knarr versions -r %s --since %s" CMD_END,
+        text_count(self->younger, count), shell_word(name).text,
+        moment_print(self->rollback.time.at_ns, time));
+    free(name);
+    return true;
+}
+
 static void
 explain_empty_result(const struct restore *self, bool has_removals)
 {
@@ -238,7 +267,8 @@ restore_end_report(struct restore *self, bool lists_removals)
     /* We have not looked at the watched folders below the path, whose commands follow. */
     if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
-    if (has_missed || (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
+    if (warn_of_younger_files(self) || has_missed ||
+        (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;
     return EXIT_DONE;
 }

@@ -45,6 +45,7 @@ struct restore {
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
     bool skipped_access; /* the account with the keys and the bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
+    uint64_t younger; /* files that came after the time, and have changed since */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
@@ -82,6 +83,7 @@ void restore_report_failure(struct restore *, const char *path);
 /* `aside` is where the replaced content went, unless a backup keeps it; or NULL. */
 void restore_report_file(struct restore *, const char *path, enum rollback_action,
     const char *aside);
+void restore_report_younger(struct restore *, const char *path);
 void restore_report_growth(struct restore *, const char *path);
 void restore_report_mode(struct restore *, const char *path, uint32_t replaced);
 /* Name the path if the backups' answer may be wrong. Without a gap, only if we have used it. */

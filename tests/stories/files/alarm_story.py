@@ -223,6 +223,19 @@ def test_a_slow_attack_is_undone_from_before_the_days_first_loss(site, attack, o
 
 
 @pytest.mark.slow
+def test_the_undo_of_a_slow_attack_names_the_younger_files_and_fails(site):
+    working_day(site)
+    victims = [*OLD, *NEW]
+    for step in range(7):
+        at(site, 80 - 10 * step)
+        encrypt_in_place(site, victims[step::7])
+    at(site, 0)
+    done = site.run(*printed(site))
+    assert done.returncode == 1 and all(name.encode() + b" came after that time" in done.stdout for name in NEW), done
+    has(done.stderr.decode(), "may still be damaged", "knarr versions -r")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_an_attack_goes_on_across_a_restart_and_while_nobody_watches(site, how):
     before = working_day(site)
@@ -260,7 +273,7 @@ def test_a_second_accident_during_the_alarm_gets_its_own_undo(site):
     at(site, 0)
     encrypt_in_place(site, NEW)
     first = printed(site)
-    site.knarr(*first)
+    site.run(*first)
     until(lambda: printed(site) != first, "the command for the second accident")
     undo(site, {**NOTES, **OLD, **NEW}, overwrites=True)
 
