@@ -583,7 +583,8 @@ restore_into_folder(struct restore *self, const char *path, const struct earlier
         restore_report_doubt(self, earlier, false);
     else if (!earlier && !is_from_primary && present.entry.uri && !present.entry.is_directory)
         name_if_replaced_since(&job);
-    if (!restore_check(self, &result))
+    if (!(needs_earlier && restore_older_version(self, earlier, &result)) &&
+        !restore_check(self, &result))
         restore_report_failure(self, path);
     free((char *) job.local.path);
 }

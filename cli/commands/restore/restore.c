@@ -127,6 +127,8 @@ restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
         else
             action = rollback_file(rollback, earlier, &result);
     }
+    if (restore_older_version(self, earlier, &result))
+        return;
     if (!restore_check(self, &result))
         restore_report_failure(self, earlier->path);
     else if (earlier->entry.is_directory)
@@ -136,6 +138,65 @@ restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
             action == ROLLBACK_SET_ASIDE && !rollback->is_dry ? rollback->aside.reason : NULL);
     if (!is_needless)
         restore_report_doubt(self, earlier, action >= ROLLBACK_CREATE);
+}
+
+struct fallback {
+    struct restore *restore;
+    uint64_t since_ns; /* of the version that we could not read */
+    bool is_contentless, has_restored;
+};
+
+/* The changes of the path arrive from the newest one on. */
+static bool
+try_version(void *context, const struct earlier_entry *found)
+{
+    struct fallback *self = context;
+    struct restore *restore = self->restore;
+    const struct earlier_time time = restore->rollback.time;
+    struct earlier_entry older = *found;
+
+    if (found->since_ns >= self->since_ns) {
+        self->is_contentless = found->exists && !*found->backups;
+        return true;
+    }
+    if (!self->is_contentless || !found->exists || found->entry.is_directory)
+        return false;
+    if (!*found->backups)
+        return true;
+    older.has_gap = true;
+    restore->rollback.time.at_ns = found->since_ns;
+    if (restore->folder.settings)
+        restore_into_folder(restore, older.path, &older);
+    else
+        restore_on_primary(restore, &older);
+    restore->rollback.time = time;
+    self->has_restored = true;
+    return false;
+}
+
+/*
+ * A backup hears of a version before it gets the content. Without this second attempt:
+ *
+ *     1. The user saves a file, and the backup records the change.
+ *     2. She pulls the disk before the content has arrived, and later loses the file.
+ *     3. We know of the last version, fail to read it, and give her nothing.
+ */
+bool
+restore_older_version(struct restore *self, const struct earlier_entry *wanted,
+    struct knarr_result *failure)
+{
+    struct fallback fallback = { self, .since_ns = wanted->since_ns };
+    struct earlier_listing listing = { { self->rollback.began_ns, .backup = options.from },
+        wanted->path, SCOPE_PATH, try_version, .context = &fallback, .rows = ROWS_ALL };
+    struct knarr_result result;
+
+    if (failure->outcome == KNARR_DONE || options.consistent)
+        return false;
+    earlier_list(self->reader.knarr, &listing, &result);
+    knarr_result_clear(&result);
+    if (fallback.has_restored)
+        knarr_result_clear(failure);
+    return fallback.has_restored;
 }
 
 struct seen_path {

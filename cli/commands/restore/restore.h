@@ -56,6 +56,12 @@ bool restore_is_within(const char *path, const char *top); /* or equal */
 /* Return true if the path is in a watched folder other than the one that we write to. */
 bool restore_skips(const struct restore *, const char *path);
 bool restore_lacks(struct restore *, const char *path); /* the folder, or else the primary */
+/*
+ * After a failure: if no backup has the content of the wanted version, restore the newest one before it,
+ * and name the path. True: that has happened, and the failure is cleared.
+ */
+bool restore_older_version(struct restore *, const struct earlier_entry *wanted,
+    struct knarr_result *failure);
 /* In a watched folder: restore the missing directories above a path. */
 void restore_parents(struct restore *, const char *path);
 /* Return the words after "knarr restore" for a path; `time` may be NULL. The caller frees them. */

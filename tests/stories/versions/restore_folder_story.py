@@ -324,6 +324,25 @@ def test_while_the_only_backup_is_away_the_primary_still_helps(site):
 
 
 @pytest.mark.slow
+def test_a_version_whose_content_never_arrived_gives_way_to_the_one_before(site):
+    """The backup is full, so it has the row of the second version, but not its bytes."""
+    with Mounted(site, "b1", 8 * MIB):
+        watching(site, {"inside": b"first", "stays": b"s"})
+        site.write("outside", "first", "--wait")
+        large = os.urandom(9 * MIB)
+        make(site, {"inside": large})
+        site.knarr("put", "-", "outside", stdin=large)
+        for path in source(site, "inside"), "outside":
+            until(lambda: "no backup has the content" in site.run("versions", path).stdout.decode(), "the backup has the row")
+        remove(site, "inside")
+        site.knarr("rm", "outside")
+        site.in_sync()
+        for path in source(site, "inside"), "outside":
+            has(site.refused("restore", path), path + " may have had a version")
+        same((content_of(source(site, "inside")), site.knarr("cat", "outside")), (b"first", "first"))
+
+
+@pytest.mark.slow
 def test_a_damaged_copy_is_no_version(site):
     watching(site, {"a": b"first"})
     before = moment(site)

@@ -13,6 +13,8 @@ from installation import files_below, poll
 from model import ROOT, Files, is_within
 from support import tree
 
+import knarr
+
 TOP = "folder"
 EXCLUDED = ".cache"
 PHOTOS = 24  # enough for an alarm
@@ -73,8 +75,9 @@ def settle(life, may_be_held=False):
 def settle_content(life, top):
     """Also waits for the changes below `top` that keep a file's size and time."""
     def stored(client, path):
-        with client.open(top + "/" + path) as file:
+        with contextlib.suppress(knarr.Error), client.open(top + "/" + path) as file:  # the watcher may be replacing it
             return file.read()
+        return None
 
     def has_content():
         with life.real.client() as client:

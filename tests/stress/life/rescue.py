@@ -114,7 +114,7 @@ class Rescue:
         return any(text in output for output in self.outputs)
 
     def is_doubted(self, path):
-        is_announced = self.has_said(path + " may have had") or past.UNCOVERED.search(self.outputs[-1])
+        is_announced = self.has_said(path + " may have had") or self.has_said(path + " is not restored") or past.UNCOVERED.search(self.outputs[-1])
         return is_announced and not self.is_backed_up(path)
 
     def check_victim(self, path, found):
