@@ -872,7 +872,7 @@ def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site
     with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
         os.truncate(site.path("source/image"), size)
         early, late = churn(12), churn(18)
-        assert early >= 1 and late < 2.5, (early, late)
+        assert early >= 1 and late < early, (early, late)  # at a steady pace, it would be half as much again
         has(check(site), "image changed while it was read")
         waiting = site.start_client("wait")
         is_done = lambda: waiting.poll() is not None
