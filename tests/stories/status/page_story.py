@@ -217,7 +217,7 @@ def test_a_watched_folder_has_no_buttons_that_the_server_refuses_and_shows_its_a
         lists(tab, "Rome", "a")
         assert buttons() == ["Show deleted", "Restore: Rome", "Share: a", "Versions: a"]
         click(tab, "[aria-label='Restore: Rome']")
-        shows(tab, "dialog", "knarr get -r")
+        shows(tab, "dialog", "knarr restore '%s/Rome'" % photos)
         subprocess.run(text(tab, "dialog code"), shell=True, check=True, env=site.environment(), stdout=site.log)
         assert len(os.listdir(photos + "/Rome")) == 25
 
