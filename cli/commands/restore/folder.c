@@ -60,16 +60,17 @@ has_unit_here(const struct folder *folder)
 
 /*
  * Another machine may well have a directory with the same path, so the watcher tells us its machine.
- * We have to guess if it is of version 1.0, or has not reported since a recovery.
+ * Its unit is even better proof, because its sandbox keeps the host's name from the time of the start.
+ * We have to guess if the watcher is of version 1.0, or has not reported since a recovery.
  */
 static bool
 is_on_this_machine(const struct folder *folder)
 {
-    if (!folder->state.is_external && !call_is_given(options.endpoint))
+    if ((!folder->state.is_external && !call_is_given(options.endpoint)) || has_unit_here(folder))
         return true;
     if (folder->state.machine != 0)
         return folder->state.machine == folder_this_machine();
-    return has_unit_here(folder) || local_is_directory(folder->directory);
+    return local_is_directory(folder->directory);
 }
 
 /* Return true if we may write to the folder. Otherwise print the command that may. */
