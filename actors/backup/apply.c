@@ -154,8 +154,8 @@ remove_path(struct job *job, enum removal removal, struct report *report)
     if (job->item.row.kind != PUT || job->item.row.excluded)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
-        "%s: the directory %s is in the way of a file. " ADVICE
-        "Move the directory away, or see " CMD "knarr backup prune %s" CMD_END,
+        "%s: the directory %s is in the way of a file. " ADVICE "To list its files: " CMD
+        "knarr verify" CMD_END ". Then move it away, or run " CMD "knarr backup prune %s" CMD_END,
         name, path_excerpt(job->item.path).text, name);
 }
 

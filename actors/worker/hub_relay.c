@@ -221,7 +221,7 @@ restrict_and_pass_on(struct hub *self, const struct session *session, struct env
 {
     char accept[REASON_BYTES], prune[REASON_BYTES], recover[REASON_BYTES];
     const char *const trusted[] = { accept, prune, recover, "knarr recover", "knarr status",
-        "knarr verify --repair", "knarr key encrypt", NULL };
+        "knarr verify", "knarr verify --repair", "knarr key encrypt", NULL };
     const struct message *message = envelope_message(envelope);
     struct body *body = envelope_body(envelope);
     struct envelope *copy;

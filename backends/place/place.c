@@ -418,7 +418,7 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: some files in %.200s are encrypted, and some are not%s", args->name, args->place,
-            wanted == SHAPE_PLAIN ? "" : ": " PLAIN_FILES_REMEDY);
+            wanted == SHAPE_PLAIN ? "" : "; " ADVICE PLAIN_FILES_REMEDY);
     if (wanted == SHAPE_PLAIN)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: the files in %.200s are encrypted, but encryption is off in the configuration: "
@@ -432,6 +432,6 @@ place_refuse_plain(const struct backend_args *args, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "%s: the files in %.200s are not encrypted, but encryption is on in the "
-        "configuration: " PLAIN_FILES_REMEDY,
+        "configuration; " ADVICE PLAIN_FILES_REMEDY,
         args->name, args->place);
 }

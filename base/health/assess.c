@@ -28,7 +28,8 @@ static bool
 has_many_causes(enum health_code code)
 {
     return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
-        code == HEALTH_BACKUP_DOWN || code == HEALTH_FOLDER_UNREADABLE;
+        code == HEALTH_BACKUP_DOWN || code == HEALTH_COPIES_FAILING ||
+        code == HEALTH_FOLDER_UNREADABLE;
 }
 
 /* Advice at the end of the text knows the cause better than the table does, so it is the remedy. */

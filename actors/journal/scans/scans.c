@@ -428,6 +428,19 @@ learn_etag(struct journal *self, const char *path, const struct message_seen *m)
     }
 }
 
+/* Return true if a parent is a file on the primary, so that the path is in the way of its copy. */
+static bool
+is_below_file(struct journal *self, const char *path)
+{
+    char *parent = view_dup(path_parent(view_of(path)));
+    struct catalog_row row;
+
+    while (!catalog_row_get(self->catalog, parent, &row) && parent[1])
+        parent[path_parent(view_of(parent)).length] = '\0';
+    free(parent);
+    return row.kind == PUT;
+}
+
 /*
  * Turn one entry of a report into a finding. A difference counts only if the row is still the same.
  */
@@ -456,7 +469,8 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     } else if (m->is_special) {
         finding_note(self, place, path, FINDING_SPECIAL, 0);
     } else if (kind == FINDING_UNKNOWN && place > 0) {
-        if (!self->has_unknown_maps && (!m->is_directory || scan->ends_fill))
+        if (!self->has_unknown_maps &&
+            (!m->is_directory || scan->ends_fill || is_below_file(self, path)))
             extras_found(self, place - 1, path, m->size,
                 m->is_directory       ? EXTRA_DIRECTORY
                     : m->is_explained ? EXTRA_EXPLAINED_FILE

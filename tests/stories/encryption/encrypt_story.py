@@ -18,6 +18,7 @@ import knarr
 from support import ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, hammer, has, needs_root, replace, s3_api, until
 from support.buckets import store
 from support.encryption import SECRET, finds_nothing, follow_advice
+from support.health import expect
 from support.redirect_target import in_bucket
 from support.redirects import await_released, extensions, rule
 from support.vault_server import VaultServer
@@ -370,7 +371,7 @@ def test_force_finishes_without_a_disk_and_the_command_converts_that_disk_later(
     site.knarr("key", "encrypt", code=1)
     assert settings(site) == (True, "refuse")
     os.rename(site.path("drawer"), site.path("b1"))
-    until(lambda: "run knarr key encrypt" in site.status()["reason"], "the status names the command")
+    assert expect(site, "backup_down", "b1", "are not encrypted") == "run knarr key encrypt"
     has(site.knarr("key", "encrypt"), DONE)
     is_encrypted(site, "b1")
 
@@ -384,7 +385,7 @@ def test_force_closes_no_backup_that_a_prune_has_to_reach(site):
     site.knarr("backup", "pause", "b1")
     site.knarr("key", "encrypt", "--force")
     site.knarr("backup", "resume", "b1")
-    until(lambda: "run knarr key encrypt" in site.status()["reason"], "the server refuses the half-converted backup")
+    assert expect(site, "backup_down", "b1", "and some are not") == "run knarr key encrypt"
     has(site.refused("backup", "prune", "b1", "--yes"), "run knarr key encrypt")
     follow_advice(site, site.knarr("key", "encrypt", "--force", code=1))
     has(site.knarr("key", "encrypt"), DONE)

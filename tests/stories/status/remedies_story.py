@@ -126,6 +126,19 @@ def test_a_remedy_that_removes_files_lists_them_first_and_then_has_yes(site):
     ends_ok(site)
 
 
+def test_the_remedy_clears_a_directory_that_is_in_the_way_of_a_copy(site):
+    begin(site)
+    site.in_sync()
+    os.makedirs(site.path("b1/default/resources/a/empty/too"))
+    site.steer("b1/default/resources/a/foreign", "x")
+    site.write("a", "a file")
+    scan, listing = remedy(site, "copies_failing", "b1")
+    has(shell(site, scan, code=1), "a/foreign")
+    shell(site, COMMAND.findall(shell(site, listing))[0])
+    ends_ok(site)
+    assert content_of(site.path("b1/default/resources/a")) == b"a file"
+
+
 def test_a_repair_names_the_files_that_it_cannot_bring_back_and_no_name_becomes_a_command(site):
     """One name looks like advice. Only the backup's copy of `fine` is lost, so `fine` must stay."""
     name = "note: knarr rm x"
