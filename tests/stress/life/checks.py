@@ -22,6 +22,14 @@ def clients_see_the_model(life):
     compare(life, "present differs", life.model.files, life.real.files())
 
 
+def adopt_late_recoveries(life):
+    """A recovery that the status has advised may bring back files that an earlier one had lost. It may change nothing else."""
+    if life.late_recoveries:
+        life.model.files.update((path, content) for path, content in life.real.files().items()
+                                if path not in life.model.files and (path, content) in life.lost)
+    life.late_recoveries = []
+
+
 def is_recent_state(life, path, found):
     return any(files.get(path) == found.get(path) for files in life.recent)
 

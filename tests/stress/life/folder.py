@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 
+import user
 from support import image
 from installation import files_below, poll
 from model import ROOT, Files, is_within
@@ -17,7 +18,8 @@ import knarr
 
 TOP = "folder"
 EXCLUDED = ".cache"
-PHOTOS = 24  # enough for an alarm
+ALARM_FILES = 20  # fewer removals raise no alarm
+PHOTOS = 24
 
 
 def local(life, path=TOP):
@@ -94,7 +96,16 @@ def await_watcher(life):
 
 def remove(life, path):
     await_watcher(life)
+    life.removed += len(life.model.files.within(path))
     (shutil.rmtree if os.path.isdir(local(life, path)) else os.unlink)(local(life, path))
+
+
+def confirm_removals(life, problems):
+    """The alarm cannot know that the user has removed the files herself. Its last command is for that case."""
+    for problem in problems:
+        if problem["code"] == "folder_lost_files" and life.removed >= ALARM_FILES:
+            user.follow(life, *user.commands_of(problem)[-1])
+            life.removed = 0
 
 
 def photos(life):

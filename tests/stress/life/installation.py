@@ -220,14 +220,17 @@ class Installation:
 
     # ---- clients ---------------------------------------------------------------------------
 
-    def run(self, *words):
-        """Runs a command that may fail. Returns the exit status, and the text of both outputs."""
-        done = self.site.run(*words)
-        text = (done.stdout + done.stderr).decode(errors="replace")
-        entry = "\n        ".join(["    knarr %s: %d" % (" ".join(words), done.returncode), *text.splitlines()])
+    def note(self, title, lines):
+        entry = "\n        ".join(["    " + title, *lines]).replace(" --config " + self.site.conf, "")
         if entry not in self.transcript[-1:]:
             self.transcript.append(entry)
-        assert done.returncode in (0, 1), entry
+
+    def run(self, *words, **more):
+        """Runs a command that may fail. Returns the exit status, and the text of both outputs."""
+        done = self.site.run(*words, **more)
+        text = (done.stdout + done.stderr).decode(errors="replace")
+        self.note("knarr %s: %d" % (" ".join(words), done.returncode), text.splitlines())
+        assert done.returncode in (0, 1), self.transcript[-1]
         return done.returncode, text
 
     def succeeds(self, *words):

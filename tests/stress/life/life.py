@@ -7,20 +7,25 @@ from model import Files, Model
 
 
 class Life:
-    def __init__(self, site, service, allows_images):
+    def __init__(self, site, service, allows_images, transcript=None):
         self.allows_images = allows_images
-        self.transcript = []
+        self.transcript = transcript or []
         self.real = Installation(site, self.transcript, service)
         self.model = Model()
         self.done = []  # the words of each step so far, without skipped steps
         self.marks = []
         self.recent = []  # each state of the files since all backups were last complete
         self.earlier = set()  # each path with each content that it had before that
+        self.lost = set()  # each path with each content that a recovery did not bring back
         self.paused = set()
         self.full = set()  # backups
         self.uncompared = set()  # backups that may still have files which a recovery has given up
         self.uploads = {}  # the open uploads in parts, by path
-        self.remedies = set()  # the words of each command that a fault justifies; see healing.py
+        self.expected = set()  # the code and the subject of each problem that a fault justifies; see user.py
+        self.advice = []  # the commands that the user has run because knarr printed them
+        self.late_recoveries = []  # the output of each `recover` among them that the model has yet to follow
+        self.removed = 0  # files that the user has removed from the watched folder, and not confirmed
+        self.dropped = None  # the disk of a former primary that may return; see returns.py
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.missing = {}  # the contents that each path with a hidden row may have; see past.py
@@ -45,6 +50,10 @@ class Life:
 
     def has_promoted(self):
         return self.has_done("promote") or self.has_done("promote_after_loss")
+
+    def expect(self, codes, names=(None,)):
+        """Announces problems of these backups, or of any place."""
+        self.expected.update((code, name) for code in codes.split() for name in names)
 
     def note_acknowledged(self, path):
         """A backup has the file's present content, so no loss may bring an earlier one back."""

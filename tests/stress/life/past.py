@@ -28,17 +28,21 @@ def doubted_paths(text):
     return re.findall(r"/resources/(\S+) may have had", text) + re.findall(r"/resources/(\S+)", text.partition("uncertain (")[2])
 
 
-def may_change(step, path):
+def may_write(step, path):
     name, *words = step
     if name in ("write", "append", "move", "copy", "remove", "mkdir", "chmod", "save", "rename", "delete", "finish_upload"):
         return any(is_within(path, word) or is_within(word, path) for word in words)
-    return name == "undo" or "lagging" in words or "racing" in words or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
+    return name == "undo" or (path == "note" and name in ("replace_disk", "lose_in_outage", "end"))
+
+
+def may_change(step, path):
+    return may_write(step, path) or "lagging" in step or "racing" in step
 
 
 def count_changes(steps, path):
     """Returns how often these steps may have changed the path."""
     races = sum(step[0] in ("overwrite", "fill_primary") or "racing" in step for step in steps)
-    days = sum(step[0] == "bad_day" for step in steps)
+    days = sum(step[0] in ("bad_day", "clear_out") for step in steps)
     return (sum(may_change(step, path) for step in steps) + races * race.WRITES * is_within(path, race.TOP)
             + days * 2 * is_within(path, day.HOME))
 

@@ -8,7 +8,7 @@ import random
 
 from day import ACCIDENTS
 from model import MIB, RULES, Files
-from steps import IMAGE_THEMES, STEPS
+from table import IMAGE_THEMES, STEPS
 from upload import STYLES
 
 DIRECTORIES = ["home", "mail", "work", "home/x", "mail/x"]
@@ -23,7 +23,8 @@ BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
 SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
 FIRST_WRITES = 5
-STEPS_MAX = {"begin_upload": 2, "bad_day": 2}  # each one gives every later check much more to read
+STEPS_MAX = {"begin_upload": 2, "bad_day": 2, "clear_out": 1, "drop_primary": 1, "return_fresher": 2, "burn_after_move": 1,
+             "burn_while_away": 2}  # these are costly, or give every later check much more to read
 
 # Three lives that have every step between them, so that a short run does not depend on luck.
 TOUR = """
@@ -36,7 +37,7 @@ TOUR = """
     take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; recover files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
-TOUR_OF_A_DAY = "begin a plain; bad_day overwrite young connected calm 29"
+TOUR_OF_A_DAY = "begin a plain; bad_day overwrite young connected calm 29; clear_out"
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
     cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
@@ -114,6 +115,8 @@ def draw_values(chance, backups, files, saved):
         "place": chance.choice(["primary", chance.choice(backups)]),
         "rule": chance.choice(["none", *RULES]),
         "timing": chance.choice(["settled", "lagging"]),
+        "part": chance.choice(["all", "files"]),
+        "way": chance.choice(["recover", "promote"]),
         "blocks": chance.choice(FREE_BLOCKS),
         "style": chance.choice(STYLES),
         "number": chance.randrange(10),
@@ -171,4 +174,4 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
             add(later.pop(chance.randrange(len(later))))
         else:
             add_from(chance.choice(themes) if source in ("later", "themes") else source)
-    return script + [line for line in later if line.startswith("finish_upload")]
+    return script + [line for line in later if line.startswith(("finish_upload", "return_primary"))]

@@ -1,13 +1,12 @@
 """steps - what clients, operators and faults do to an installation and its model.
 
 A step is a function of the life and of some words. A step that makes no sense in the present state is skipped, so any
-part of a script is a script, too. To add a step, write the function, add a row to STEPS at the end, and use the step in
+part of a script is a script, too. To add a step, write the function, add a row to table.py, and use the step in
 TOUR (script.py).
 """
 
 import concurrent.futures
 import contextlib
-import dataclasses
 import errno
 import itertools
 import json
@@ -23,6 +22,7 @@ import day
 import folder
 import past
 import healing
+import user
 from installation import CACHE, NO_VERSIONS, poll
 from model import RULES, Files, Mark, is_within
 from race import Race, Write
@@ -34,6 +34,7 @@ from upload import Upload
 import knarr
 
 CHECKED_MARKS = 5
+LOST_FILES = "files_lost files_unknown"  # they become unknown when the user gives them up
 
 
 class Skipped(Exception):
@@ -301,6 +302,7 @@ def begin_day(life, seed):
     today.settle()
     heal(life)
     life.real.pass_night()
+    life.removed = 0
     heal(life)
     today.pause()
     return today
@@ -337,6 +339,13 @@ def bad_day(life, accident, first, backups, twist, seed):
     rescue.follow_advice()
     rescue.check()
     day.clean_up(today)
+    heal(life)
+
+
+def clear_out(life):
+    """The user deletes her old pictures on purpose, so she confirms the alarm instead of running its undo."""
+    begin_day(life, "0")
+    delete(life, day.PICTURES)
     heal(life)
 
 
@@ -382,15 +391,14 @@ def has_missed_encryption(life, name):
 
 
 def finish_encryption(life):
-    words = "key", "encrypt", *(["--force"] if life.has_done("replace_disk") else [])
-    code, text = life.real.run(*words)
-    if code != 0:  # a promotion leaves versions on the primary, and a recovery or a repair may set files aside
-        places = set(re.findall(r"knarr backup prune (\S+) --yes", text))
-        is_justified = life.has_had_loss() or life.has_done("damage") or (life.has_promoted() and places == {"primary"})
-        assert places and is_justified, life.real.transcript[-1]
-        for place in sorted(places):
-            prune(life, place)
-        life.real.knarr(*words)
+    """A promotion leaves versions on the primary, and a recovery or a repair may set files aside."""
+    def is_expected(advice):
+        return advice[:2] == ("backup", "prune") and (
+            life.has_had_loss() or life.has_done("damage") or (life.has_promoted() and advice[2] == "primary"))
+
+    answer = user.insist(life, "key", "encrypt", *["--force"] * life.has_done("replace_disk"), is_expected=is_expected)
+    if answer.code != 0:
+        life.fail("encryption fails", answer.text)
 
 
 def add_backup(life, name):
@@ -413,8 +421,9 @@ def add_backup(life, name):
         kill_worker(life)
     life.model.backups.add(name)
     if has_missed_encryption(life, name):
+        life.expect("backup_down", [name])
         healing.end_outages(life)
-        finish_encryption(life)
+        healing.await_ok(life)
         life.marks = []  # at those times, the backup's rows had no MAC
 
 
@@ -597,10 +606,8 @@ def replace_disk(life, name):
         real.disks[name].replace()
     healing.attach(life, name)
     write(life, "note", "6")
-    poll(lambda: real.states()[name] == "down", "the server notices the empty disk")
-    code, text = real.run("backup", "accept", name)
-    if code != 0:
-        life.fail("new disk is refused", text)
+    problem = poll(lambda: next(filter(user.asks_for_disk, user.problems(life)), None), "the server notices the empty disk")
+    user.follow(life, *user.commands_of(problem)[0])
     life.forget_past_of(name)
     life.is_reconfigured = True
 
@@ -627,10 +634,9 @@ def damage(life, place, path, how):
     else:
         life.real.remove_copy(place, path)
     life.has_damage = True
-    life.remedies.add(("verify", "--repair"))
+    life.expect("files_missing files_damaged files_different versions_damaged copies_failing")
     holders = life.model.holders(path)
     if place in holders and holders <= {place, NO_VERSIONS}:  # after the next change, this version has no other copy
-        life.remedies.add(("backup", "prune", place))
         life.endangered.append(life.model.files[path])
 
 
@@ -647,7 +653,7 @@ def erase(life, part):
     """Only the catalog knows which backups the last recovery has read. If one of them was removed before its comparison, it
     still has the files that the recovery gave up. Without the catalog, it must report them as lost when it returns."""
     life.real.erase(part)
-    life.remedies.update(("backup", "accept", name) for name in life.uncompared - life.model.backups)
+    life.expect(LOST_FILES, life.uncompared - life.model.backups)
 
 
 def lose(life, part, timing, command, is_consistent=False, fenced=None):
@@ -669,7 +675,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     if is_lagging:
         life.uncompared |= life.model.backups
     if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
-        life.remedies.update(("backup", "accept", name) for name in life.model.backups)
+        life.expect(LOST_FILES, life.model.backups)
     real.start()
     for name in sorted(set(life.model.backups) - {fenced}) if fenced else ():
         real.knarr("backup", "resume", name)
@@ -683,6 +689,7 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     life.done.extend(("undone_removal", path) for path in sorted(undone))
     if race and is_consistent:
         race.check_recovery_point(found)
+    life.lost.update(item for files in life.recent for item in files.items() if item[0] not in found)
     life.model.files, life.is_reconfigured = found, True
     folder.settle(life, may_be_held=is_lagging or bool(undone))
 
@@ -747,11 +754,8 @@ def lose_in_outage(life, name, part):
     _, text = real.run("recover")
     real.start()
     write(life, "note", "7")
-    if re.search(r"^missing \(", text, re.M):  # only the detached backup has these files, so the operator repeats the command
-        healing.end_outages(life)
-        real.stop()
-        real.run("recover")
-        real.start()
+    if re.search(r"^missing \(", text, re.M):  # only the detached backup has these files, so the status asks for another recovery
+        life.expect("backup_down files_lost", [name])
     heal(life)
 
 
@@ -784,8 +788,7 @@ def promote(life, name, timing):
     before, words = real.conf(), ("promote", name, "--old-name", name, "--yes")
     code, text = run_beside_races(life, *words) if timing == "racing" else real.run(*words)
     if code != 0 and life.has_had_loss() and "a recovery has set aside" in text:
-        prune(life, name)
-        code, text = real.run(*words)
+        code, text, _ = user.insist(life, *words)
     real.note_restart()
     if code != 0:
         if not may_refuse_promotion(life, name) or real.conf() != before:
@@ -798,6 +801,15 @@ def promote(life, name, timing):
     life.is_reconfigured = True
 
 
+def note_takeover(life, name):
+    life.real.swap_roles(name)
+    life.real.give_up(name)
+    life.model.backups.remove(name)
+    life.model.excludes.pop(name, None)
+    life.paused.discard(name)
+    life.forget_past_of(name)
+
+
 def promote_after_loss(life, name, part, timing, *flags):
     """A new disk or bucket takes the backup's name. If the command refuses, it names the recovery."""
     def command():
@@ -808,12 +820,7 @@ def promote_after_loss(life, name, part, timing, *flags):
                 life.fail("promotion fails", result[1])
             life.done.append(("refused_promotion",))
             return real.run("recover", *flags)
-        real.swap_roles(name)
-        real.give_up(name)
-        life.model.backups.remove(name)
-        life.model.excludes.pop(name, None)
-        life.paused.discard(name)
-        life.forget_past_of(name)
+        note_takeover(life, name)
         return result
 
     real = life.real
@@ -823,104 +830,3 @@ def promote_after_loss(life, name, part, timing, *flags):
     lose(life, part, timing, command, is_consistent=bool(flags))
     if name not in life.model.backups:
         add_backup(life, name)
-
-
-# ---- the table -------------------------------------------------------------------------------
-
-
-@dataclasses.dataclass
-class Row:
-    theme: str  # every life has "clients" and "checks", and a few other themes
-    weight: int  # within the theme; 0: only after another step, or in a fixed life
-    step: object
-    words: str = ""  # script.py draws a value for each {name}
-    later: str = ""  # a step that may follow at some time, with the same values
-
-
-STEPS = [
-    Row("clients", 3, write, "{path} {size}"),
-    Row("clients", 1, write, "{file} {size}"),
-    Row("clients", 2, append, "{file} {size}"),
-    Row("clients", 2, move, "{file} {path}"),
-    Row("clients", 2, move, "{parent} {directory}"),
-    Row("clients", 1, copy, "{file} {path}"),
-    Row("clients", 1, copy, "{parent} {directory}"),
-    Row("clients", 1, remove, "{file}"),
-    Row("clients", 1, remove, "{parent}"),
-    Row("clients", 1, mkdir, "{directory}/empty", later="remove {directory}/empty"),
-    Row("clients", 1, chmod, "{file} {mode}"),
-    Row("clients", 1, chmod, "{parent} {mode}"),
-    Row("races", 1, overwrite),
-    Row("races", 1, kill_server, "racing"),
-    Row("races", 1, recover, "all racing"),
-    Row("races", 1, recover_consistent, "racing"),
-    Row("uploads", 1, begin_upload, "{path} {style}", later="finish_upload {path}"),
-    Row("uploads", 0, finish_upload),
-    Row("folders", 3, save, "{watched} {size}"),
-    Row("folders", 2, save, "{saved} {size}"),
-    Row("folders", 1, save, "{saved} {size} killed"),
-    Row("folders", 1, rename, "{saved} {watched}"),
-    Row("folders", 1, rename, "{album} {other_album}"),
-    Row("folders", 1, delete, "{saved}"),
-    Row("folders", 1, delete, "{album}"),
-    Row("folders", 2, tidy, "{server}"),
-    Row("folders", 1, dump, "dump.sql {server}"),
-    Row("folders", 1, dump, "dump-{number}.sql {server}"),
-    Row("folders", 1, mount_excluded, "{saved} {size}"),
-    Row("folders", 1, mount_disk),
-    Row("accidents", 1, bad_day, "{accident} {first} {outage} {twist} {number}"),
-    Row("checks", 3, mark),
-    Row("checks", 2, mark_at_once),
-    Row("checks", 3, check),
-    Row("crashes", 2, kill_server),
-    Row("crashes", 2, kill_worker),
-    Row("crashes", 1, restart),
-    Row("pauses", 1, pause, "{backup}", later="resume {backup}"),
-    Row("pauses", 0, resume),
-    Row("outages", 1, detach, "{backup}", later="attach {backup}"),
-    Row("outages", 0, attach),
-    Row("power_cuts", 2, cut_power),
-    Row("power_cuts", 1, cut_power, "racing"),
-    Row("pulled_disks", 1, pull, "{backup}", later="attach {backup}"),
-    Row("full_disks", 4, fill, "{backup} {blocks}", later="free {backup}"),
-    Row("full_disks", 0, free),
-    Row("full_disks", 2, write, "{file} 0"),  # needs no block, so it fits where the manifest does not
-    Row("full_disks", 2, recover, "all lagging"),
-    Row("full_disks", 1, fill_primary, "{blocks} calm"),
-    Row("full_disks", 1, fill_primary, "{blocks} cut"),
-    Row("backups", 1, remove_backup, "{backup}", later="add_backup {backup}"),
-    Row("backups", 1, add_backup, "c", later="remove_backup {backup}"),
-    Row("backups", 1, add_cache),
-    Row("disks", 1, replace_disk, "{backup}"),
-    Row("excludes", 1, exclude, "{backup} {rule}", later="apply_plan"),
-    Row("redirects", 1, redirect, "{rule} {backups}", later="apply_plan"),
-    Row("keys", 1, new_key, later="apply_plan"),
-    Row("keys", 1, encrypt),
-    Row("keys", 0, apply_plan),
-    Row("keys", 0, interrupt_plan),
-    Row("damage", 2, damage, "{place} {file} flip", later="repair"),
-    Row("damage", 1, damage, "{place} {file} delete", later="repair"),
-    Row("maintenance", 1, repair),
-    Row("maintenance", 1, prune, "{backup}"),
-    Row("mistakes", 1, mark, later="undo {number}"),
-    Row("mistakes", 0, undo),
-    Row("losses", 1, recover, "all {timing}"),
-    Row("losses", 1, recover, "files {timing}"),
-    Row("losses", 1, recover_consistent, "{timing}"),
-    Row("losses", 0, recover_torn),
-    Row("losses", 1, lose_catalog),
-    Row("takeovers", 1, take_over, "{backup} {timing}"),
-    Row("promotions", 3, promote, "{backup} {timing}", later="promote {backup} {timing}"),
-    Row("promotions", 2, promote, "{backup} racing", later="prune primary"),
-    Row("promotions", 1, promote_after_loss, "{backup} all {timing}", later="prune primary"),
-    Row("promotions", 1, promote_after_loss, "{backup} files {timing}"),
-    Row("promotions", 1, promote_after_loss, "{backup} catalog {timing}"),
-    Row("promotions", 1, promote_after_loss, "{backup} all racing"),
-    Row("promotions", 1, promote_after_loss, "{backup} all racing --consistent"),
-    Row("disasters", 2, lose_in_outage, "{backup} all"),
-    Row("disasters", 1, lose_in_outage, "{backup} files"),
-    Row("disasters", 1, lose_in_outage, "{backup} catalog"),
-]
-IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
-IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "recover_torn", "mount_excluded", "mount_disk"]
-BY_NAME = {step.__name__: step for step in [begin, end, *(row.step for row in STEPS)]}
