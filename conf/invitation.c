@@ -107,6 +107,13 @@ invitation_parse(struct invitation *self, const char *line)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
+/* Some disks refuse every chown, even one that would change nothing. */
+static bool
+is_other_user(uid_t owner)
+{
+    return owner != OWNER_UNCHANGED && owner != geteuid();
+}
+
 enum outcome
 invitation_make_directory(struct view path, uid_t owner, struct report *report)
 {
@@ -119,7 +126,7 @@ invitation_make_directory(struct view path, uid_t owner, struct report *report)
         outcome = invitation_make_directory(view_of(parent), owner, report);
         if (outcome == DONE &&
             (disk->mkdirat(AT_FDCWD, directory, 0750) != 0 ||
-                (owner != OWNER_UNCHANGED && lchown(directory, owner, (gid_t) -1) != 0) ||
+                (is_other_user(owner) && lchown(directory, owner, (gid_t) -1) != 0) ||
                 !disk_sync_parent(directory)))
             outcome = report_errno_at(report, errno, directory,
                 "cannot create the directory %.200s", directory);
@@ -137,9 +144,9 @@ invitation_save(const char *path, const char *text, mode_t mode, uid_t owner, st
 
     if (fd < 0)
         return report_errno_at(report, errno, path, "cannot create %.200s", path);
-    if (fchown(fd, owner, (gid_t) -1) != 0 || disk->chmod(fd, mode) != 0 ||
-        disk_write_all(fd, text, strlen(text), 0) != 0 || disk->sync(fd) != 0 ||
-        !disk_sync_parent(path)) {
+    if ((is_other_user(owner) && fchown(fd, owner, (gid_t) -1) != 0) ||
+        disk->chmod(fd, mode) != 0 || disk_write_all(fd, text, strlen(text), 0) != 0 ||
+        disk->sync(fd) != 0 || !disk_sync_parent(path)) {
         outcome = report_errno(report, errno, "cannot write %.200s", path);
         disk->unlinkat(AT_FDCWD, path, 0);
     }

@@ -73,7 +73,8 @@ give(const struct conf *conf, const char *path, const struct stat *owner, struct
 
     if (pinned_open(&directory, path, report) == DONE && disk->stat(directory.fd, &found) == 0 &&
         found.st_uid == 0 && may_give(conf, &directory) &&
-        fchownat(directory.fd, "", owner->st_uid, owner->st_gid, AT_EMPTY_PATH) != 0)
+        fchownat(directory.fd, "", owner->st_uid, owner->st_gid, AT_EMPTY_PATH) != 0 &&
+        errno != EPERM && errno != ENOTSUP && errno != ENOSYS) /* a disk without owners */
         outcome = report_errno(report, errno, "cannot change the owner of %.200s", path);
     return pinned_close(&directory, outcome, report);
 }

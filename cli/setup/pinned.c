@@ -32,7 +32,7 @@ create(int parent, const char *name, const char *path, const struct creation *ho
     const int fd =
         disk->mkdirat(parent, name, how->mode) == 0 ? openat(parent, name, TO_ENTER) : -1;
     const bool has_owner = fd >= 0 &&
-        (how->owner == OWNER_UNCHANGED ||
+        (how->owner == OWNER_UNCHANGED || how->owner == geteuid() ||
             fchownat(fd, "", how->owner, (gid_t) -1, AT_EMPTY_PATH) == 0);
 
     if (has_owner && disk_sync_parent(path))

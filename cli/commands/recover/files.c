@@ -347,7 +347,7 @@ save_key_at(struct recovery *self, const char *path)
     if (self->replaces_package && self->is_service)
         set_other_key_aside(self, path);
     outcome = keys_save(self->keys, path, &self->report);
-    if (outcome == DONE && geteuid() == 0 && !mount_is_read_only(path) &&
+    if (outcome == DONE && geteuid() == 0 && self->owner != 0 && !mount_is_read_only(path) &&
         (lchown(path, self->owner, (gid_t) -1) != 0 ||
             (places_exists(retired) && lchown(retired, self->owner, (gid_t) -1) != 0)))
         outcome = report_errno(&self->report, errno, "cannot change the owner of %.200s", path);
