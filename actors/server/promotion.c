@@ -206,6 +206,17 @@ inspect(const struct conf *conf, const struct conf_backend *backend, struct plac
         "knarr's files are not at %.200s. Is the disk mounted?", backend->place);
 }
 
+enum outcome
+promotion_try_marker(const struct conf *conf, const struct conf_backend *backend,
+    struct report *report)
+{
+    struct place place;
+    const enum outcome outcome = inspect(conf, backend, &place, report);
+    const struct marker unchanged = place.marker;
+
+    return outcome == DONE ? place_mark_timed(conf, backend, &unchanged, &place, report) : outcome;
+}
+
 static enum outcome
 fence(struct swap *self, struct report *report)
 {
@@ -390,20 +401,18 @@ promotion_stop_backups(struct server *s)
 }
 
 /*
- * Check all that can fail while giving up is still possible. The fence is the first write that must
- * succeed, and a full or failing disk is a common reason to move, so try that write now.
+ * Check all that can fail while giving up is still possible. Both markers must be written later,
+ * and either disk may be full or failing, so try these writes now.
  */
 static enum outcome
 prepare(struct server *s, const struct conf_backend *backup, struct report *report)
 {
     const struct server_run *run = marker_last_run(&s->places.primary);
     struct place place;
-    enum outcome outcome = inspect(s->conf, &s->conf->primary, &place, report);
-    struct marker unchanged = place.marker;
+    enum outcome outcome;
 
     workspace_free_reserve(&s->workspace);
-    if (outcome == DONE)
-        outcome = place_mark_timed(s->conf, &s->conf->primary, &unchanged, &place, report);
+    outcome = promotion_try_marker(s->conf, &s->conf->primary, report);
     if (outcome == DONE)
         outcome = inspect(s->conf, backup, &place, report);
     if (outcome != DONE)
@@ -412,7 +421,8 @@ prepare(struct server *s, const struct conf_backend *backup, struct report *repo
         place.marker.promoted_s > s->places.primary.promoted_s)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "%.200s is full, or another server has used it", backup->place);
-    return promotion_lock(s->conf, backup, &s->workspace, report);
+    outcome = backup->bucket ? DONE : promotion_try_marker(s->conf, backup, report);
+    return outcome == DONE ? promotion_lock(s->conf, backup, &s->workspace, report) : outcome;
 }
 
 /*

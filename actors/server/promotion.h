@@ -60,6 +60,9 @@ void promotion_note_reported(const struct conf *);
  */
 enum outcome promotion_lock(const struct conf *, const struct conf_backend *, struct workspace *,
     struct report *);
+/* Write a place's marker again as it is, to learn whether the place could take a new one. */
+enum outcome promotion_try_marker(const struct conf *, const struct conf_backend *,
+    struct report *);
 
 /*
  * Finish a recorded, planned promotion with the new configuration, while no server runs.

@@ -12,6 +12,32 @@
 #include "conf/changes.h"
 
 #include <inttypes.h>
+#include <sys/statvfs.h>
+
+enum { FULL_BYTES = 8 << 20 }; /* a disk with less free space is as good as full */
+
+static bool
+is_on_full_disk(const char *directory)
+{
+    struct statvfs space;
+
+    return statvfs(directory, &space) == 0 && space.f_blocks > 0 &&
+        ((uint64_t) space.f_bavail * space.f_frsize < FULL_BYTES ||
+            (space.f_files > 0 && space.f_favail == 0));
+}
+
+static void
+warn_of_full_disks(const char *workspace, const struct conf_backend *primary)
+{
+    if (is_on_full_disk(workspace))
+        text_line(stdout,
+            "Warning: the workspace %s stays on a disk that is full, or nearly so. Without room "
+            "there, the server refuses writes, wherever the primary is. Free some space on that "
+            "disk, or move the workspace.",
+            workspace);
+    if (!primary->bucket && is_on_full_disk(primary->place))
+        text_line(stdout, "Warning: the disk of %s is full, or nearly so.", primary->place);
+}
 
 static void
 print_planned(const struct promote *self, uint64_t uploads)
@@ -158,6 +184,7 @@ preview_print(const struct promote *self, uint64_t uploads)
     else
         print_loss(self, backup);
     print_versions(self, backup);
+    warn_of_full_disks(self->conf->workspace, backup);
 }
 
 bool
@@ -176,6 +203,7 @@ preview_print_result(const struct promote *self, const struct conf *next)
     uint64_t remaining = conf_durable_receivers(next);
 
     text_line(stdout, "The primary is now at %s.", next->primary.place);
+    warn_of_full_disks(next->workspace, &next->primary);
     if (suited_has_versions(next))
         text_advice(stdout,
             "It still has versions from its time as a backup. To see their size: " CMD

@@ -212,6 +212,21 @@ check_old_disk(const struct conf *conf, struct report *report)
         why.text);
 }
 
+/* The server checks this again, but by then its clients are waiting. */
+static enum outcome
+check_new_disk(const struct promote *promote, struct report *report)
+{
+    const struct conf *next = promote->revision.conf;
+    struct report why;
+
+    if (!options.yes || next->primary.bucket || probe_primary(next, &why) == DONE ||
+        why.cause != CAUSE_NO_SPACE)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NO_SPACE,
+        "the disk of '%s' is full, so nothing was changed. Make room there, and repeat the command",
+        promote->name);
+}
+
 static bool
 is_seen(const struct conf *conf, const struct conf_backend *backup, struct place *place)
 {
@@ -274,6 +289,8 @@ suited_check(struct promote *promote)
     if (outcome == DONE)
         outcome = promote->old_name ? check_old_disk(promote->conf, &report)
                                     : check_others(promote, &report);
+    if (outcome == DONE && promote->old_name)
+        outcome = check_new_disk(promote, &report);
     return admin_end(outcome, &report);
 }
 
