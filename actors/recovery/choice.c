@@ -64,7 +64,7 @@ complete_attributes(const struct choice *self, struct message_item *row)
 
 /*
  * Recover a file, or only verify its content in a drill. For a file outside its sample, a drill
- * takes the manifest's word.
+ * takes the manifest's word, as a preview does for all files.
  */
 static bool
 bring_file(struct attempt *attempt)
@@ -72,9 +72,9 @@ bring_file(struct attempt *attempt)
     struct recovery_run *run = attempt->run;
 
     attempt_fill_row(attempt);
-    if (run->destination)
+    if (run_writes(run))
         return destination_put_file(attempt);
-    if (run_is_sampling(run) && attempt_has_recorded_copy(attempt))
+    if ((run_is_sampling(run) || run->destination) && attempt_has_recorded_copy(attempt))
         return true;
     return fetch_anywhere(attempt);
 }
@@ -149,6 +149,10 @@ bring_newest(struct choice *self)
         failed_hash = candidate->row.hash;
         if (!self->lacking)
             self->lacking = candidate;
+        if (attempt->refusal) { /* an older version would replace this one on the backups */
+            attempt->may_have_copy = true;
+            break;
+        }
     }
     return NULL;
 }
@@ -234,7 +238,7 @@ note_lacking_version(struct choice *self, const struct candidate *taken)
     assert(!taken || taken > self->lacking); /* only a worse candidate stands in */
     attempt->version = &self->lacking->row;
     if (self->was_removed || path_is_in_uploads(view_of(attempt->path))) {
-        if (run->destination && !taken)
+        if (run_writes(run) && !taken)
             destination_remove_row(run, attempt->path);
         return;
     }
@@ -251,10 +255,12 @@ note_lacking_version(struct choice *self, const struct candidate *taken)
         summary_note(run, NOTE_PENDING, attempt->path, NULL);
     else if (run_will_recheck(run))
         inventory_add_suspect(run->inventory, attempt->path, seq);
+    else if (attempt->refusal && !taken)
+        limits_note_refusal(attempt);
     else
         summary_note(run, taken ? NOTE_OLDER : NOTE_MISSING, attempt->path,
             attempt->has_archived_copy ? "a copy is archived" : NULL);
-    if (run->destination && !taken)
+    if (run_writes(run) && !taken)
         destination_put_missing(attempt);
     else if (run->destination && seq > 0 && seq < run->destination->passed_seq)
         run->destination->passed_seq = seq; /* see choose_base() in history.c */
@@ -303,8 +309,10 @@ choose(struct choice *self)
     taken = bring_newest(self);
     if (!run->is_recheck && (!taken || taken->row.kind == PUT))
         run->summary.done.files++;
-    if (taken && taken->row.kind == MKDIR && run->destination)
+    if (taken && taken->row.kind == MKDIR && run_writes(run))
         destination_put_directory(&self->attempt);
+    if (taken && taken->row.kind == MKDIR && self->attempt.refusal)
+        limits_note_refusal(&self->attempt);
     if (taken && taken->row.kind == PUT && !run->is_recheck)
         note_file(self);
     if (self->lacking && run->outcome == DONE)
@@ -336,7 +344,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     self.end = count > 0 ? self.all + count : self.all;
     if (recovery_wants_path(self.all, count) && (!run->is_recheck || has_failed_before(&self)))
         has_come_back = choose(&self);
-    else if (run->destination)
+    else if (run_writes(run))
         destination_remove_row(run, path);
     /*
      * A promotion must stop wanting a path that did not come back. Otherwise:
@@ -350,6 +358,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
     for (size_t i = 0; i < count; i++)
         free(self.all[i].packed);
     bytes_free(&found);
+    free(self.attempt.refusal);
     free(path);
     return DONE;
 }

@@ -109,7 +109,7 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
     outcome = destination->kind->open(&primary->place.backend, &args, report);
     if (outcome == DONE && is_empty_disk &&
         destination->kind->space(primary->place.backend, &space, report) == DONE &&
-        space.free_bytes < needed_bytes)
+        !limits_may_fit(self, needed_bytes, space.free_bytes))
         return report_set(report, REFUSED, CAUSE_NO_SPACE,
             "the files need %" PRIu64 " MiB, and there is room for %" PRIu64 " MiB at %.200s",
             (needed_bytes >> 20) + 1, space.free_bytes >> 20, args.place);
@@ -396,7 +396,7 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
     if (is_right &&
         (here->entry.mode != row->mode || here->entry.mtime_ns != row->mtime_ns ||
             !view_equal(attributes_view(here->attributes), attempt_stored_attributes(attempt))))
-        run_check(attempt->run,
+        return limits_check(attempt,
             change_primary(attempt->run, attempt->fiber,
                 (struct change){ .kind = CHMOD,
                     .path = attempt->path,
@@ -523,6 +523,8 @@ put_on_primary(struct attempt *attempt)
 bool
 destination_put_file(struct attempt *attempt)
 {
+    if (limits_refuse_collision(attempt))
+        return false;
     if (!in_place_vouches(attempt))
         return keeps_present_file(attempt) || put_on_primary(attempt);
     attempt->writes = false;
@@ -569,20 +571,15 @@ destination_put_directory(struct attempt *attempt)
         put_directory_row(attempt);
         return;
     }
-    if (!clear_directory(attempt, view_of(attempt->path)))
+    if (limits_refuse_collision(attempt) || !clear_directory(attempt, view_of(attempt->path)))
         return;
     outcome = change_primary(run, attempt->fiber,
         (struct change){ .kind = MKDIR, .path = attempt->path, .mode = attempt->row.mode | 0700 },
         &report);
-    if (outcome != DONE)
-        destination_remove_row(run, attempt->path);
-    if (outcome != DONE && report.cause == CAUSE_INVALID_PATH) {
-        summary_note(run, NOTE_MISSING, attempt->path, report.text);
-    } else if (run_check(run, outcome, &report)) {
+    if (limits_check(attempt, outcome, &report) && !run->destination->extraction)
+        inventory_add_later(run->inventory, attempt->path);
+    if (outcome == DONE || !run->destination->extraction) /* a refused one stays as missing */
         put_directory_row(attempt);
-        if (!run->destination->extraction)
-            inventory_add_later(run->inventory, attempt->path);
-    }
 }
 
 /* Return true if a manifest has a copy of any version at the attempt's path. */
@@ -637,11 +634,12 @@ destination_put_missing(struct attempt *attempt)
             .may_have_copy = attempt->may_have_copy || has_other_version,
             .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
             .lacks_size = attempt->version->size > INT64_MAX,
-            .wants_point = is_exact(run, attempt->path) });
+            .wants_point = is_exact(run, attempt->path) && !attempt->refusal });
     struct catalog_row row;
     struct report report;
 
-    if (is_occupied && run_is_in_place(run)) /* no scan follows that could give it a row */
+    /* No scan follows a promotion. After a refusal, the scan would send this file to the backups. */
+    if (is_occupied && (run_is_in_place(run) || attempt->refusal))
         run_check(run, take_away(run, attempt->fiber, attempt->path, &report), &report);
     /* A kept row protects the copies at its own path, so they cast no doubt on other files. */
     run->has_missed_copy |=

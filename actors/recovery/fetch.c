@@ -195,7 +195,7 @@ pass_all(struct transfer *self, struct report *report)
 
 /*
  * Write the copy to the primary. Only when all of it is verified do we set aside the file that was
- * there. If the primary fails, the run ends, unless it has merely refused this file's name.
+ * there. If the primary fails, the run ends, unless it has merely refused this file.
  */
 static enum outcome
 write_all(struct transfer *self, struct report *report)
@@ -205,7 +205,7 @@ write_all(struct transfer *self, struct report *report)
     enum outcome outcome;
 
     self->upload.change = (struct change){ .kind = PUT,
-        .path = attempt->path,
+        .path = attempt->substitute ? attempt->substitute : attempt->path,
         .seq = ++run->number,
         .size = attempt->row.size,
         .holes = attempt->row.size, /* only the content can tell whether the file fits */
@@ -220,11 +220,15 @@ write_all(struct transfer *self, struct report *report)
     if (self->upload.outcome == DONE) {
         assert(
             self->upload.written == attempt->row.size); /* the old file yields only to all bytes */
-        outcome = destination_make_way(run, attempt->fiber, attempt->path, report);
+        outcome = destination_make_way(run, attempt->fiber, self->upload.change.path, report);
     }
-    outcome = upload_end(&self->upload, outcome, report);
-    if (outcome != DONE && report->cause != CAUSE_INVALID_PATH)
-        run_check(run, outcome, report);
+    if (outcome != DONE) {
+        if (report->cause != CAUSE_INVALID_PATH)
+            run_check(run, outcome, report);
+        return upload_end(&self->upload, outcome, report);
+    }
+    outcome = upload_end(&self->upload, DONE, report);
+    limits_check(attempt, outcome, report);
     return outcome;
 }
 
@@ -242,7 +246,7 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
 
     attempt->may_have_copy |= recovery_copy_may_exist(is_recorded, report->cause);
     attempt->has_archived_copy |= is_archived;
-    if (!is_recorded && !is_archived)
+    if (attempt->refusal || (!is_recorded && !is_archived))
         return;
     if (run_will_recheck(run))
         inventory_add_suspect(run->inventory, attempt->path, attempt->version->seq);
@@ -271,6 +275,8 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
     enum outcome outcome;
 
     assert(!attempt->writes || attempt->run->destination); /* a drill changes nothing */
+    if (attempt->refusal)
+        return false;
     if (!self.source->answers || attempt->run->outcome != DONE || (!has_hash && needs_hash))
         return false;
     self.reading = (struct reading){ .path = copy->path,

@@ -424,7 +424,7 @@ history_choose(struct recovery_run *self, struct report *report)
         warn_of_filling(self);
         note_unconfirmed(self);
     }
-    if (self->destination)
+    if (run_writes(self))
         summary_open_log(self);
     return DONE;
 }

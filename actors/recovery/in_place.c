@@ -110,7 +110,7 @@ note_entry(struct recovery_run *self, struct walk *walk, struct report *report)
 }
 
 static enum outcome
-check_space(const struct recovery_run *self, struct blocking stored, uint64_t needed_bytes,
+check_space(struct recovery_run *self, struct blocking stored, uint64_t needed_bytes,
     struct report *report)
 {
     const uint64_t missing_bytes = needed_bytes - MIN(needed_bytes, self->stored_bytes);
@@ -118,7 +118,7 @@ check_space(const struct recovery_run *self, struct blocking stored, uint64_t ne
 
     if (!(stored.kind->traits & HAS_NO_NETWORK) ||
         stored.kind->space(stored.backend, &space, report) != DONE ||
-        space.free_bytes >= missing_bytes)
+        limits_may_fit(self, needed_bytes, self->stored_bytes + space.free_bytes))
         return DONE;
     return report_set(report, REFUSED, CAUSE_NO_SPACE,
         "'%s' lacks %" PRIu64 " MiB of files, and has room for %" PRIu64

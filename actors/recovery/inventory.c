@@ -349,19 +349,29 @@ inventory_get_entry(struct inventory *self, const char *path, struct entry *entr
     return is_found;
 }
 
-/*
- * Return the space that a file will take on the primary. Only a large one is worth a look for
- * holes.
- */
-static uint64_t
-space_for(struct recovery_run *run, const char *path, uint64_t size)
+/* Return true if the file in this row of SIZES has a copy, and goes to the primary. */
+static bool
+needs_space(const struct inventory *self, sqlite3_stmt *row, uint64_t size)
 {
-    enum { SPARSE_MIN_BYTES = 8 << 20 };
-    const bool may_keep_holes = size >= SPARSE_MIN_BYTES && run->destination &&
-        !run_is_in_place(run) && !run->conf->primary.is_encrypted;
-    const uint64_t holes = may_keep_holes ? sources_count_holes(run, path) : 0;
+    return sqlite3_column_int(row, 2) == COPY_RECORDED &&
+        !rules_redirect_targets(self->run->conf, column_text(row, 0), size);
+}
 
-    return holes < size ? size - holes : 0;
+uint64_t
+inventory_least_bytes(struct inventory *self, uint64_t room_bytes)
+{
+    sqlite3_stmt *statement = self->statements[SIZES];
+    uint64_t bytes = 0;
+
+    while (bytes <= room_bytes && step(statement) && self->run->outcome == DONE) {
+        const uint64_t size = (uint64_t) sqlite3_column_int64(statement, 1);
+        const char *path = column_text(statement, 0);
+
+        if (run_covers(self->run, path) && needs_space(self, statement, size))
+            bytes += limits_least_bytes(self->run, path, size);
+    }
+    check(self, sqlite3_reset(statement));
+    return bytes;
 }
 
 struct amount
@@ -377,9 +387,8 @@ inventory_measure(struct inventory *self, uint64_t *needed_bytes)
             continue;
         all.files++;
         all.bytes += size;
-        if (sqlite3_column_int(statement, 2) == COPY_RECORDED &&
-            !rules_redirect_targets(self->run->conf, column_text(statement, 0), size))
-            *needed_bytes += space_for(self->run, column_text(statement, 0), size);
+        if (needs_space(self, statement, size))
+            *needed_bytes += size;
     }
     check(self, sqlite3_reset(statement));
     return all;

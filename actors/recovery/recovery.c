@@ -232,6 +232,10 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
         run_check(self, check_scope(self, report), report);
     if (has_nothing_to_recover(self))
         run_check(self, refuse_empty(self, report), report);
+    if (self->destination && self->destination->is_preview) {
+        for_each_path(self, PATHS_ALL);
+        return;
+    }
     if (run_is_in_place(self) && self->outcome == DONE)
         run_check(self, in_place_list(self, fiber, needed_bytes, report), report);
     if (self->destination && self->outcome == DONE)

@@ -56,6 +56,8 @@ struct extraction {
     char path[PATH_BYTES_MAX + 1]; /* of the wanted file or tree; "/": all */
     /* Return true if anything lies at the path, or is in its way. */
     bool (*find)(void *context, struct fiber *, const char *path, struct present_file *);
+    /* Return true if a part of the path is there in another spelling, which the disk takes for the same. */
+    bool (*collides)(void *context, const char *path);
     void *context;
     bool has_faults; /* set by the recovery */
 };
@@ -71,6 +73,7 @@ struct recovery_destination {
     bool is_described;       /* the catalog knows every write on the primary */
     bool is_consistent, takes_unlisted;
     bool is_in_place;              /* a promotion: this is the place of the named backup */
+    bool is_preview;               /* only find out which files the promotion would lack */
     uint64_t without;              /* the backups that a promotion does not read */
     bool pauses_others;            /* all but the named backup, since they may be lost */
     struct extraction *extraction; /* or NULL */
@@ -81,6 +84,7 @@ struct recovery_destination {
 
     /* Called before the first change. Opens a new catalog, if necessary. */
     enum outcome (*begin)(struct recovery_destination *, struct report *);
+    void (*warn)(const char *text); /* tells the operator at once; or NULL */
 
     /* Results. */
     struct marker marker; /* the history that came back */

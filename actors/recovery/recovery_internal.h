@@ -15,6 +15,7 @@
  *     choice.c       chooses the version of one path
  *     fetch.c        finds and verifies content
  *     destination.c  writes the primary and its rows
+ *     limits.c       what the destination cannot store, and whether the files fit
  *     in_place.c     for a promotion: keeps the files that the manifest vouches for
  *     decide.c       the decisions of these parts, as pure functions
  *     summary.c      what the operator reads
@@ -130,7 +131,8 @@ struct attempt {
     struct fiber *fiber;
     const char *path;
     const struct message_item *version;
-    bool writes; /* to the primary */
+    bool writes;            /* to the primary */
+    const char *substitute; /* the path that gets the content instead; or NULL */
 
     /* Results. */
     struct catalog_row row; /* in plain form */
@@ -138,6 +140,7 @@ struct attempt {
     uint64_t etag;      /* of the right object on a primary in a bucket; or 0 */
     bool may_have_copy; /* a copy is there, though damaged or unreadable */
     bool has_archived_copy;
+    char *refusal; /* why the destination cannot store this path; or NULL */
 };
 
 enum note_kind {
@@ -185,6 +188,7 @@ struct summary {
     struct amount found, fetched; /* all files of the result; the files that were read for it */
     uint64_t moment_ns, recovery_ns;
     bool has_right_key_copy;
+    bool has_refusals; /* some paths are missing because the destination cannot store them */
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
     int log;                                   /* RECOVERY_LOG, or -1 */
     uint64_t log_bytes, name_bytes;
@@ -292,6 +296,13 @@ run_is_consistent(const struct recovery_run *self)
     return self->destination && self->destination->is_consistent;
 }
 
+/* Return false for a drill, and for the preview of a promotion. */
+static inline bool
+run_writes(const struct recovery_run *self)
+{
+    return self->destination && !self->destination->is_preview;
+}
+
 /* Return true for a promotion: the named backup is the destination. */
 static inline bool
 run_is_in_place(const struct recovery_run *self)
@@ -317,7 +328,8 @@ run_wants_point(const struct recovery_run *self, struct view path)
 static inline struct view
 attempt_stored_attributes(const struct attempt *self)
 {
-    return self->run->destination->extraction ? view_of("") : self->row.attributes;
+    return self->run->destination->extraction || self->substitute ? view_of("")
+                                                                  : self->row.attributes;
 }
 
 /* Return the path of the file or tree that the run is limited to, which is "/" if it wants all. */
@@ -363,8 +375,6 @@ void source_add_earlier(struct recovery_run *, struct recovery_source *,
     const struct message_item *);
 enum outcome source_read_stored(const struct recovery_source *, struct fiber *, struct reading *,
     struct report *);
-/* Return how many bytes of a sparse file take no space on a backup's disk. A bucket cannot tell. */
-uint64_t sources_count_holes(struct recovery_run *, const char *path);
 /* After a failed request, wait briefly and return true, or give up. *until_ms starts at 0. */
 bool source_await_retry(struct recovery_run *, struct recovery_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
@@ -441,8 +451,10 @@ bool inventory_has_suspect(struct inventory *, const char *path, uint64_t seq);
 /* What the listing of a promoted backup has shown. */
 void inventory_add_entry(struct inventory *, const char *path, const struct entry *);
 bool inventory_get_entry(struct inventory *, const char *path, struct entry *);
-/* Count all wanted files, and the bytes that will certainly need space on the primary. */
+/* Count all wanted files, and the bytes that go to the primary, including any holes. */
 struct amount inventory_measure(struct inventory *, uint64_t *needed_bytes);
+/* Add up limits_least_bytes() for these files, until the sum exceeds the room. */
+uint64_t inventory_least_bytes(struct inventory *, uint64_t room_bytes);
 
 /* choice.c. The argument is a path, which the job frees. */
 fiber_job choice_make;
@@ -468,6 +480,17 @@ enum outcome destination_finish(struct recovery_run *, struct fiber *, struct re
 typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct report *);
 enum outcome destination_walk(struct recovery_run *, struct blocking, const char *path,
     walk_callback *, struct report *);
+
+/* limits.c */
+/* Return true if a change is done. A refusal of just this path goes into the attempt, and any other failure ends the run. */
+bool limits_check(struct attempt *, enum outcome, const struct report *);
+/* Refuse the path if it leads to a file of another name in the directory of --to. */
+bool limits_refuse_collision(struct attempt *);
+void limits_note_refusal(struct attempt *);
+/* Return the space that a file is known to need on the destination. */
+uint64_t limits_least_bytes(struct recovery_run *, const char *path, uint64_t size);
+/* Return false if the files certainly do not fit. If they may not, warn the operator. */
+bool limits_may_fit(struct recovery_run *, uint64_t needed_bytes, uint64_t room_bytes);
 
 /* in_place.c */
 enum outcome in_place_check(struct recovery_run *, struct report *); /* before any change */

@@ -176,22 +176,6 @@ source_read_stored(const struct recovery_source *source, struct fiber *fiber,
     return blocking_read(source_place(source, fiber), reading, report);
 }
 
-uint64_t
-sources_count_holes(struct recovery_run *self, const char *path)
-{
-    for (unsigned i = 0; i < self->source_count; i++) {
-        const struct recovery_source *source = &self->sources[i];
-        struct lookup lookup = { .path = path };
-
-        if (source->answers && source->backup && !source->backup->bucket &&
-            blocking_lookup(source_place(source, self->waiter.fiber), &lookup,
-                &(struct report){ CAUSE_NONE, "" }) == DONE &&
-            lookup.entry.holes > 0)
-            return lookup.entry.holes;
-    }
-    return 0;
-}
-
 static bool
 lacks_marker(const char *directory)
 {

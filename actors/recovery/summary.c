@@ -192,6 +192,15 @@ expected_ms(const struct summary *self)
             1e15);
 }
 
+static const char *
+meaning_of(const struct summary *self, size_t kind)
+{
+    if (kind == NOTE_MISSING && self->has_refusals)
+        return "those with a reason cannot be stored here, so recover them to another disk. Any "
+               "others have no intact copy";
+    return kinds[kind].meaning;
+}
+
 static json_t *
 json_result(const struct recovery_run *run)
 {
@@ -202,7 +211,7 @@ json_result(const struct recovery_run *run)
         if (self->counts[i] > 0)
             json_object_set_new(notes, kinds[i].name,
                 json_pack("{sI ss sO}", "count", (json_int_t) self->counts[i], "meaning",
-                    kinds[i].meaning, "first", self->names[i]));
+                    meaning_of(self, i), "first", self->names[i]));
     }
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)

@@ -124,7 +124,7 @@ load_workspace(struct offline_recovery *self, struct report *report)
     enum outcome outcome = primary_load_known(s->conf, &s->workspace, &self->target.known, report);
     char name[32] = "";
 
-    if (outcome != DONE && report->cause == CAUSE_DAMAGED) {
+    if (outcome != DONE && report->cause == CAUSE_DAMAGED && !self->options->is_preview) {
         outcome = workspace_set_aside(&s->workspace, s->conf, name, sizeof name, report);
         self->target.known = (struct known_primary){ .is_known = false };
         LOG(ERROR, "set_aside", "reason=%s as=%s", log_quote(".knarr is damaged, and is not used"),
@@ -278,15 +278,35 @@ print_promotion_options(const struct offline_recovery *self)
     return bytes_text(&text);
 }
 
+/* Refuse a full disk before the record, which would keep every server from starting. */
+static enum outcome
+check_writable(const struct offline_recovery *self, struct report *report)
+{
+    const struct conf_backend *primary = &self->result->primary;
+    const enum outcome outcome =
+        primary->bucket ? DONE : promotion_try_marker(self->result, primary, report);
+
+    if (outcome == DONE || report->cause != CAUSE_NO_SPACE)
+        return outcome;
+    return report_set(report, REFUSED, CAUSE_NO_SPACE,
+        "the disk of '%s' is full. " ADVICE
+        "Make room there, but remove nothing from %.200s, and repeat the command. Or copy the "
+        "files back to a new disk: " CMD "knarr recover" CMD_END,
+        self->options->backup, primary->place);
+}
+
 /* Raise `promoted` in the marker. The role stays until the catalog has the rows. */
 static enum outcome
 record_and_fence(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->result;
     struct promotion promotion = { .old_name = "" };
-    char *options = print_promotion_options(self);
-    enum outcome outcome;
+    enum outcome outcome = check_writable(self, report);
+    char *options;
 
+    if (outcome != DONE)
+        return outcome;
+    options = print_promotion_options(self);
     snprintf(promotion.backup, sizeof promotion.backup, "%s", self->options->backup);
     snprintf(promotion.place, sizeof promotion.place, "%s", conf->primary.place);
     self->server.workspace.is_new = false;
@@ -435,7 +455,7 @@ take_summary(struct offline_recovery *self, struct envelope *envelope, char **af
     *outcome = report_set(report, m->outcome, m->cause, "%.*s", VIEW(m->reason));
     if (*outcome == DONE && !m->more)
         actor_stop(&self->server.recovery);
-    if (*outcome == DONE && !m->more && !self->options->is_drill)
+    if (*outcome == DONE && !m->more && !self->options->is_drill && !self->options->is_preview)
         *outcome = commit(self, report);
     if (*outcome != DONE || !message_next(&body, &summary))
         return false;
@@ -535,6 +555,8 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         .pauses_others = options->fences,
         .extraction = options->extraction,
         .is_in_place = options->promoted != NULL,
+        .is_preview = options->is_preview,
+        .warn = options->warn,
         .without = options->without,
         .begin = options->promoted ? begin_promotion : begin_changes };
     backend_args_of(result, &result->primary, &self->target.args);

@@ -38,7 +38,9 @@ struct recovery_options {
     bool overwrites;               /* a primary with files may go back */
     /* For a promotion: the configuration with `backup` as its primary; else NULL. */
     const struct conf *promoted;
-    uint64_t without;                              /* the backups that a promotion does not read */
+    bool is_preview;                /* as in struct recovery_destination; needs a catalog */
+    void (*warn)(const char *text); /* as in struct recovery_destination */
+    uint64_t without;               /* the backups that a promotion does not read */
     bool (*show)(void *context, const char *json); /* as in knarr_drill() */
     void *context;
     struct report fence_failure; /* a result: why the old server is not fenced; or "" */

@@ -49,6 +49,12 @@ is_unsupported(int error)
     return error == ENOTSUP || error == ENOSYS;
 }
 
+static bool
+is_beyond_disk(int error)
+{
+    return is_unsupported(error) || error == E2BIG;
+}
+
 int
 attributes_read(int fd, struct attributes *into)
 {
@@ -73,7 +79,17 @@ attributes_write(const struct backend *self, int fd, struct view text)
     if (error <= 0)
         return error;
     errno = error;
-    return !self->is_primary && (is_unsupported(error) || error == E2BIG) ? 0 : -1;
+    return (!self->is_primary || text.length == 0) && is_beyond_disk(error) ? 0 : -1;
+}
+
+enum outcome
+attributes_failed(struct backend *self, int error, const char *path, struct report *report)
+{
+    const enum outcome outcome = local_failed(self, error, "set the attributes of", path, report);
+
+    if (is_beyond_disk(error))
+        report->cause = CAUSE_UNSUPPORTED;
+    return outcome;
 }
 
 int
@@ -305,7 +321,7 @@ attributes_replace(struct backend *self, int dir, const struct change *change,
     /* The time comes last: a reader that sees the new time also sees the new attributes. */
     if (fd < 0 || write_over(self, fd, change) != 0 ||
         (change->kind == CHMOD && set_time(fd, mtime_timespec(change->mtime_ns)) != 0))
-        outcome = local_failed(self, errno, "set the attributes of", change->path, report);
+        outcome = attributes_failed(self, errno, change->path, report);
     if (fd >= 0)
         disk->close(fd);
     return outcome == DONE ? attributes_save(self, change, report) : outcome;

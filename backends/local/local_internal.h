@@ -283,6 +283,8 @@ int attributes_write(const struct backend *, int fd, struct view);
 /* Write the attributes and the checksums of a new file, which has its final time. */
 struct sums;
 int attributes_write_new(const struct backend *, int fd, struct view, const struct sums *);
+/* Report a failed write. The cause is UNSUPPORTED if this disk can never store these attributes. */
+enum outcome attributes_failed(struct backend *, int error, const char *path, struct report *);
 /* Give the file at the change's path the attributes, in place. A CHMOD also sets the time. */
 enum outcome attributes_replace(struct backend *, int dir, const struct change *, struct report *);
 /* Like attributes_read, for the open file at `path`; also looks for an attribute file. */

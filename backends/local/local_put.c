@@ -116,10 +116,11 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
         change->attributes.length > 0 || temporary->is_elsewhere || change->is_durable;
 
     summing_fini(&upload->draft->summing);
-    if (set_time(upload, change) != 0 ||
-        attributes_write_new(self, temporary->fd, change->attributes,
-            &upload->draft->summing.sums) != 0)
+    if (set_time(upload, change) != 0)
         return local_failed(self, errno, "finish", change->path, report);
+    if (attributes_write_new(self, temporary->fd, change->attributes,
+            &upload->draft->summing.sums) != 0)
+        return attributes_failed(self, errno, change->path, report);
     if (!needs_sync(self, upload))
         return DONE;
     if (change->await_flush)

@@ -154,3 +154,29 @@ recovered_show(void *recovered, const char *text)
     json_decref(json);
     return true;
 }
+
+bool
+recovered_show_losses(void *unused, const char *text)
+{
+    json_t *json = json_loads(text, 0, NULL);
+    const json_t *notes = json_object_get(json, "notes");
+    const json_t *missing = json_object_get(notes, "missing"),
+                 *older = json_object_get(notes, "older");
+    const struct recovered without_log = { .workspace = NULL };
+
+    (void) unused;
+    if (missing || older)
+        puts("These files will be missing or old afterwards:");
+    if (missing)
+        print_note(&without_log, "missing", missing);
+    if (older)
+        print_note(&without_log, "older", older);
+    json_decref(json);
+    return true;
+}
+
+void
+recovered_warn(const char *text)
+{
+    fprintf(stderr, "knarr: warning: %s\n", text);
+}

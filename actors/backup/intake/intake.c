@@ -17,8 +17,7 @@
 #define FOREVER_MS UINT64_MAX
 
 enum {
-    SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
-    FIRST_EPOCH = 1,         /* a log is opened for writing only once */
+    FIRST_EPOCH = 1, /* a log is opened for writing only once */
     HEADER_CAPACITY = 2 * PATH_BYTES_MAX + ATTRIBUTES_STORED_BYTES,
     AMPLE_BYTES = 256 << 20, /* of free space; the log takes up to 20 MiB until the stop */
     LATE_MS = 5000,          /* from the first record to the flush */
@@ -163,7 +162,7 @@ make_reserve(struct intake *intake, struct report *report)
 static enum outcome
 open_log(struct intake *intake, struct report *report)
 {
-    struct wal_args args = { .segment_bytes = SEGMENT_BYTES, .epoch = FIRST_EPOCH };
+    struct wal_args args = { .segment_bytes = INTAKE_SEGMENT_BYTES, .epoch = FIRST_EPOCH };
     struct wal_found found;
     enum outcome outcome;
 

@@ -54,7 +54,10 @@
 
 #define INTAKE_NAME INTERNAL_PREFIX "-intake"
 
-enum { INTAKE_RESERVE_BYTES = 4 << 20 };
+enum {
+    INTAKE_SEGMENT_BYTES = 4 << 20, /* logged between two flushes; up to four on disk */
+    INTAKE_RESERVE_BYTES = 4 << 20,
+};
 
 struct intake;
 

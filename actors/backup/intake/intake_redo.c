@@ -199,7 +199,8 @@ is_harmless(uint64_t kind, enum outcome outcome, enum cause cause)
 {
     if (outcome == REFUSED && kind == REMOVE)
         return cause == CAUSE_DIRECTORY_NOT_EMPTY || cause == CAUSE_NOT_A_DIRECTORY;
-    return outcome == REFUSED && cause == CAUSE_INVALID_PATH; /* refused before, too */
+    /* The disk cannot store this name, so the item stays unapplied. */
+    return outcome == REFUSED && (cause == CAUSE_INVALID_PATH || cause == CAUSE_ALREADY_EXISTS);
 }
 
 /* Append the record's item, which the manifest may lack. */

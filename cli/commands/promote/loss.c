@@ -8,10 +8,12 @@
 #include "actors/server/places/primary.h"
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/commands/recover/run.h"
 #include "cli/line/options.h"
+#include "cli/output/recovered.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
@@ -86,12 +88,38 @@ check_without(const struct promote *self)
     return true;
 }
 
+/*
+ * Name the files that the promotion would not bring back. The catalog alone cannot tell: after a
+ * crash it lacks the last changes, and does not know how far the backups have come.
+ */
+static enum exit_code
+preview_losses(struct promote *self)
+{
+    struct recovery_options how = { .backup = self->name,
+        .is_consistent = self->is_consistent,
+        .without = promote_left_out(self),
+        .promoted = self->revision.conf,
+        .is_preview = true,
+        .show = recovered_show_losses };
+    struct report report;
+
+    log_setup(LEVEL_ERROR, false);
+    if (keyring_fetch(self->conf, &report) != DONE ||
+        keyring_fetch(self->revision.conf, &report) != DONE ||
+        owner_become(self->conf, false, &report) != DONE ||
+        serve_recovery(self->conf, &how, &report) != DONE)
+        text_advice(stdout, "It is not known whether files will be missing: %s", report.text);
+    return EXIT_DONE;
+}
+
 bool
 loss_check_and_preview(struct promote *self)
 {
     if (!check_without(self) || promote_in_child(self, suited_check) != EXIT_DONE)
         return false;
     preview_print(self, 0);
+    if (!options.yes && !self->new_machine && has_catalog(self->conf))
+        promote_in_child(self, preview_losses);
     return true;
 }
 

@@ -26,6 +26,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,13 +34,13 @@
 #define STATE INTERNAL_PREFIX
 #define KEPT_LOG INTERNAL_PREFIX "-" RECOVERY_LOG /* in DIR */
 
-enum { COPY_BYTES = 1 << 20 };
+enum { COPY_BYTES = 1 << 20, SEGMENTS_MAX = 8 }; /* twice as many as a backup keeps */
 
 /* ---- the copy of the log ------------------------------------------------------------------- */
 
-/* Copy a regular file into the directory `to`. A running server may have removed the file meanwhile. */
+/* Copy a regular file into the directory `to`, up to the size of a segment. A running server may have removed the file meanwhile. */
 static bool
-copy_file(void *to, int from, const char *name)
+copy_file(const char *to, int from, const char *name)
 {
     const int source = openat(from, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     char *copy = places_below(to, name);
@@ -51,7 +52,8 @@ copy_file(void *to, int from, const char *name)
         (!is_file && (source >= 0 || errno == ENOENT || errno == ELOOP || errno == ENXIO));
     ssize_t got = COPY_BYTES;
 
-    for (off_t at = 0; target >= 0 && is_ok && got == COPY_BYTES; at += got) {
+    for (off_t at = 0; target >= 0 && is_ok && got == COPY_BYTES && at < INTAKE_SEGMENT_BYTES;
+         at += got) {
         got = disk_read_all(source, buffer, COPY_BYTES, at);
         is_ok = got >= 0 && disk_write_all(target, buffer, (size_t) got, at) == 0;
     }
@@ -62,6 +64,23 @@ copy_file(void *to, int from, const char *name)
     free(buffer);
     free(copy);
     return is_ok;
+}
+
+struct log_copy {
+    const char *directory;
+    unsigned count;
+};
+
+/* Anybody who could write to the backup may have left files in the log that would fill our disk. */
+static bool
+copy_if_segment(void *context, int from, const char *name)
+{
+    struct log_copy *self = context;
+
+    if (fnmatch("????????????????.wal", name, 0) != 0)
+        return true;
+    errno = EFBIG;
+    return ++self->count <= SEGMENTS_MAX && copy_file(self->directory, from, name);
 }
 
 static enum outcome
@@ -97,7 +116,8 @@ redo_log(struct recovery *self, int log, const char *copy)
     char *from = memory_print("%s/" INTAKE_NAME, self->probe->backups->place);
     char *to = memory_print("%s/" INTAKE_NAME, copy);
     const bool is_copied = files_remove_tree(copy) && mkdir(copy, 0700) == 0 &&
-        mkdir(to, 0700) == 0 && (files_each(log, copy_file, to) || errno == ENOENT);
+        mkdir(to, 0700) == 0 &&
+        (files_each(log, copy_if_segment, &(struct log_copy){ to, 0 }) || errno == ENOENT);
     const enum outcome outcome = is_copied
         ? redo_copy(self->draft.name, copy, &self->report)
         : report_errno_at(&self->report, errno, from, "cannot copy %.200s", from);
@@ -214,11 +234,21 @@ recover_files(struct recovery *self, const struct outdir *outdir, struct extract
         .overwrites = true,
         .extraction = extraction,
         .show = show,
+        .warn = recovered_warn,
         .context = &(struct display){ outdir, recovered } };
     enum outcome outcome = copy ? redo_log(self, log, copy) : DONE;
 
     if (log >= 0)
         close(log);
+    if (outcome != DONE &&
+        (self->report.cause == CAUSE_DAMAGED || self->report.cause == CAUSE_TOO_LARGE)) {
+        recovered_warn("the backup's log " INTAKE_NAME
+                       " is damaged, so the changes of its last seconds may be missing");
+        recovered->lacks_changes = true;
+        options.redone_directory = NULL;
+        files_remove_tree(copy);
+        outcome = DONE;
+    }
     if (outcome == DONE)
         outcome = serve_recovery(self->conf, &options, &self->report);
     free(copy);
@@ -240,6 +270,7 @@ fill_directory(struct recovery *self, struct outdir *outdir, struct extraction *
     enum outcome outcome = tree_open(&tree, outdir, &self->report);
 
     extraction->find = tree_find;
+    extraction->collides = tree_collides;
     extraction->context = tree;
     if (outcome == DONE)
         outcome = recover_files(self, outdir, extraction, recovered);

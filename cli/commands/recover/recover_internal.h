@@ -185,6 +185,7 @@ struct tree;
 enum outcome tree_open(struct tree **, const struct outdir *, struct report *);
 void tree_close(struct tree **); /* also after a failed open */
 bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
+bool tree_collides(void *tree, const char *path);
 /* Move the files of a recovered workspace into the tree. Each failure is named, and clears the flag. */
 enum outcome tree_deliver(struct tree *, const char *workspace, const char *path, bool *has_all,
     struct report *);

@@ -28,6 +28,7 @@ recover_or_drill(struct conf *conf, struct recovery_options *how)
     enum exit_code code;
 
     how->show = recovered_show;
+    how->warn = recovered_warn;
     how->context = &recovered;
     if (!how->is_drill) {
         signal(SIGINT, on_interrupt);

@@ -46,7 +46,8 @@ struct tree {
     struct catalog *delivered, *recovered;
     struct pending *pending; /* children first */
     bool has_all;
-    bool is_public; /* we could not close `top` to other users */
+    bool folds_case; /* as exFAT does */
+    bool is_public;  /* we could not close `top` to other users */
 };
 
 /* An entry of the user's tree. */
@@ -68,6 +69,7 @@ tree_open(struct tree **tree, const struct outdir *outdir, struct report *report
     self->top = outdir->top.name;
     self->top_fd = outdir->top.fd;
     self->is_public = rights_are_public(outdir->top.name, S_IXOTH);
+    self->folds_case = faccessat(self->top_fd, ".KNARR-unfinished", F_OK, AT_SYMLINK_NOFOLLOW) == 0;
     free(records);
     return outcome;
 }
@@ -230,6 +232,36 @@ tree_find(void *tree, struct fiber *fiber, const char *path, struct present_file
 
     spot_close(&spot);
     return is_there;
+}
+
+static bool
+is_other_name(void *spot, int directory, const char *name)
+{
+    (void) directory;
+    return strcmp(name, ((const struct spot *) spot)->name) != 0;
+}
+
+/* A name collides if it leads to a file, although its directory does not list it. */
+bool
+tree_collides(void *tree, const char *path)
+{
+    const struct tree *self = tree;
+    struct catalog_row record;
+    struct stat found;
+    struct spot spot;
+    char *parent;
+    bool collides;
+
+    if (!self->folds_case || !path[1] || catalog_row_get(self->delivered, path, &record))
+        return false;
+    spot = spot_open(self, path, false);
+    collides = spot.parent >= 0 && disk->statat(spot.parent, spot.name, &found) == 0 &&
+        files_each(spot.parent, is_other_name, &spot);
+    spot_close(&spot);
+    parent = view_dup(path_parent(view_of(path)));
+    collides = collides || tree_collides(tree, parent);
+    free(parent);
+    return collides;
 }
 
 /* ---- the delivery. A function that returns an int gives 0 or an errno ---------------------- */
