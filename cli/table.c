@@ -73,6 +73,13 @@ static const struct command setup_commands[] = {
             "Leftovers are files that only this backup has, files that a repair set aside, and\n"
             "links or special files that knarr did not create.\n"
             "The command only lists them until you add --yes." },
+    { "backup rescue", "NAME [DIR]", "Copy the files that only a backup has into a new directory",
+        "knarr backup rescue old-disk", CONNECTS, 1, 2, .run = run_backup_rescue,
+        .options = backup_rescue_options,
+        .details =
+            "A primary that returns after a loss may have writes that no backup got. Once they\n"
+            "are copied, that disk sets them aside. DIR is on this machine, and must not exist\n"
+            "yet. By default it is knarr-rescued-NAME-TIME in the current directory." },
     { "backup invite", "NAME", "Print an invitation for the worker of a backup",
         "knarr backup invite office --host hq.example.com", 0, 1, 1, .run = run_backup_invite,
         .options = backup_invite_options,

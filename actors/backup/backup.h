@@ -107,6 +107,8 @@ enum task_kind {
     TASK_REPAIR_VERSION,  /* verify a prior, and replace wrong content */
     TASK_GIVE_UP_VERSION, /* the same, but remove wrong content that has no other copy */
     TASK_REMOVE_SPECIAL,  /* a link or a special file, and its empty parents without a row */
+    TASK_SET_ASIDE,       /* like TASK_REMOVE, but the file is set aside */
+    TASK_END_RESCUE, /* a lost primary has no unreplicated files left; the path does not matter */
 };
 
 enum pull_kind {

@@ -218,10 +218,15 @@ struct claim {
     bool is_foreign, is_promoted, was_empty; /* at the last check */
     bool is_absent;        /* the last checked place had no marker, and was refused */
     struct report refusal; /* why the place has denied us its marker; or an empty text */
+    struct {
+        char id[PLACE_ID_BYTES];
+        uint64_t seq; /* the highest one in its manifest */
+    } returned;       /* the last place that has come back after a recovery */
     struct lifecycle_watch lifecycle;
     struct stored_kit kit;
     bool lacks_run;   /* the place was too full for the marker with this run of the server */
     bool is_compared; /* of a former primary: the durable manifest describes all its files */
+    bool is_rescued;  /* of a lost primary: the marker may lose its line `lost` */
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 

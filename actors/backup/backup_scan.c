@@ -238,7 +238,7 @@ is_own_aside(const char *path, const struct item *item)
 
 /*
  * Describe what the scan should find at the path. Names at the top that are no accounts belong to
- * other programs.
+ * other programs, but a lost primary may have an account that the server has never heard of.
  */
 static enum outcome
 expect(void *backup, struct fiber *fiber, const char *path, struct expected *expected,
@@ -267,7 +267,8 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
         expect_row(self, &item, expected);
     else if (strchr(path + 1, '/'))
         expected->kind = EXPECT_NOTHING;
-    else if (item.path || claim_has_account(self->claim, path + 1))
+    else if (item.path || claim_has_account(self->claim, path + 1) ||
+        (self->claim->marker.lost_seq > 0 && !place_is_own_name(path + 1)))
         expected->kind = EXPECT_ANYTHING;
     item_fini(&item);
     return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;

@@ -190,6 +190,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
     wanted.seq = found.marker.seq;
     wanted.demoted_seq = found.marker.demoted_seq;
+    wanted.lost_seq = found.marker.lost_seq;
     wanted.used_s = clock_wall_ns() / 1000000000;
     marker_set_escaped(&wanted, args.bucket ? bucket_escaped(args.bucket) : "");
     log_name(&found.marker, wanted.name);
@@ -208,12 +209,60 @@ take_place(struct backup *self, struct place *place, struct report *report)
 }
 
 static enum outcome
+summarize_manifest(struct backup *self, struct manifest_summary *summary, struct report *report)
+{
+    struct blocking place = { self->args.kind, NULL, self->claim->fiber };
+    struct backend_args args = self->args.backend;
+    enum outcome outcome;
+
+    args.is_reader = true;
+    args.pool = backup_pool(self);
+    outcome = place.kind->open(&place.backend, &args, report);
+    if (outcome != DONE)
+        return outcome;
+    outcome = manifest_summarize(place, args.bucket ? NULL : args.place, summary, report);
+    place.kind->close(&place.backend);
+    return outcome;
+}
+
+/*
+ * Read the marker. If there has been a recovery since we used the place, its manifest tells us how
+ * far it has got, because the marker lags. Otherwise:
+ *
+ *     1. Only a bucket acknowledges a write, and the primary dies before the next marker is due.
+ *     2. The link is down, so a disk takes over without the bucket.
+ *     3. The bucket returns. By its marker it has nothing new, so we put the older file back.
+ */
+static enum outcome
+inspect_place(struct backup *self, struct place *place, struct report *report)
+{
+    struct claim *claim = self->claim;
+    struct marker *found = &place->marker;
+    struct manifest_summary summary;
+    enum outcome outcome = place_inspect(self->args.kind, &self->args.backend, place, report);
+
+    if (outcome != DONE || !found->name[0] ||
+        !ownership_is_from_before_recovery(&claim->places, found))
+        return outcome;
+    if (strcmp(claim->returned.id, found->id) == 0) {
+        found->seq = MAX(found->seq, claim->returned.seq);
+        return DONE;
+    }
+    outcome = summarize_manifest(self, &summary, report);
+    if (outcome != DONE)
+        return outcome;
+    memcpy(claim->returned.id, found->id, sizeof found->id);
+    claim->returned.seq = summary.row_seq;
+    return inspect_place(self, place, report); /* another server may have come meanwhile */
+}
+
+static enum outcome
 check_and_claim(struct backup *self, struct report *report)
 {
     struct claim *claim = self->claim;
     struct foreign_search search = { .claim = claim };
     struct place place;
-    enum outcome outcome = place_inspect(self->args.kind, &self->args.backend, &place, report);
+    enum outcome outcome = inspect_place(self, &place, report);
     enum ownership verdict;
 
     if (outcome == DONE && !place.marker.id[0] && !place.is_empty)
@@ -254,7 +303,7 @@ claim_check(struct backup *self, struct fiber *fiber, struct report *report)
 
     claim->fiber = fiber;
     claim->highest = 0;
-    claim->is_compared = false;
+    claim->is_compared = claim->is_rescued = false;
     claim->refusal.text[0] = '\0';
     claim->checked_ms = clock_ms();
     claim->fence.until_ms = clock_boot_ms() + FENCE_MS; /* no handle uses it after a failure */
@@ -361,7 +410,8 @@ claim_check_path(struct backup *self, struct report *report)
 static bool
 precedes_segments(const struct claim *self)
 {
-    return self->lacks_run || self->marker.demoted_seq == DEMOTED_UNKNOWN;
+    return self->lacks_run || self->marker.demoted_seq == DEMOTED_UNKNOWN ||
+        (self->is_rescued && self->marker.lost_seq > 0);
 }
 
 /* Return true if the marker needs a higher seq, or may lose its line `demoted`. */
@@ -449,6 +499,8 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
     if (self->highest > marker.seq)
         marker.seq = self->highest;
     marker.demoted_seq = demoted_seq(backup);
+    if (self->is_rescued)
+        marker.lost_seq = 0;
     put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
     outcome = blocking_change(place, &put, text, report);

@@ -266,6 +266,21 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
         !is_own_older_copy(f, here);
 }
 
+/*
+ * Return true if the file may be a write that only a lost primary has. A change after the loss
+ * explains it, unless the client has created the path anew, and so knew of no file there. A file that
+ * the server has reported already comes as a repair, and stays until it is rescued.
+ */
+static bool
+may_be_unreplicated(const struct row_facts *f, const struct occupant *here)
+{
+    const bool is_our_copy = !row_meets_former_primary(f) && f->old->copy.exists;
+    const bool is_superseded = f->row->seq >= f->lost_seq && f->offer->previous_seq > 0 &&
+        mtime_is_before(here->entry.mtime_ns, f->row->changed_ns) && !is_repair(f);
+
+    return f->lost_seq > 0 && is_unexplained(f, here) && !is_our_copy && !is_superseded;
+}
+
 /* Return true if the manifest alone shows that the path has no file. That saves a request. */
 static bool
 is_known_absent(const struct row_facts *f, const struct occupant *here)
@@ -327,6 +342,8 @@ decide_removal(const struct row_facts *f, const struct occupant *here)
         return has_tombstone && !is_known_absent(f, here) ? DISPOSAL_DESTROY : DISPOSAL_NONE;
     if (client_knew_file && (!f->offer->lost || f->is_volatile))
         return DISPOSAL_DESTROY;
+    if (f->lost_seq > 0 && row_meets_former_primary(f))
+        return has_tombstone && !may_be_unreplicated(f, here) ? DISPOSAL_SET_ASIDE : DISPOSAL_HOLD;
     if (!client_knew_file && !is_explained_file(f, here))
         return DISPOSAL_HOLD;
     return can_become_version(f, here) ? DISPOSAL_DESTROY : DISPOSAL_SET_ASIDE;
@@ -342,7 +359,8 @@ decide_disposal(const struct row_facts *f, const struct occupant *here)
     if (here->is_right || !is_unexplained(f, here) ||
         (is_rolled_back(f) && can_become_version(f, here)))
         return DISPOSAL_DESTROY;
-    return is_newer_than_row(f, here) ? DISPOSAL_SET_ASIDE_NEWER : DISPOSAL_SET_ASIDE;
+    return is_newer_than_row(f, here) || may_be_unreplicated(f, here) ? DISPOSAL_SET_ASIDE_NEWER
+                                                                      : DISPOSAL_SET_ASIDE;
 }
 
 /* ---- renamed files ------------------------------------------------------------------------- */

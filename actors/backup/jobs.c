@@ -112,6 +112,7 @@ job_new(struct backup *self, enum outcome (*run)(struct job *, struct report *))
         .old = &job->old,
         .head = &self->manifest.head,
         .demoted_seq = self->claim->marker.demoted_seq,
+        .lost_seq = self->claim->marker.lost_seq,
         .is_volatile = backup_is_volatile(self) };
     job->floor = self->jobs.read;
     job->lock.granted = on_granted;

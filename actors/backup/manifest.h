@@ -181,11 +181,12 @@ void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 
 /* manifest_summary.c: these need no index and change nothing, so the backup may be running. */
 struct manifest_summary {
-    uint64_t seq, changed_ns;           /* of the newest change that the place has; 0: none */
+    uint64_t seq, changed_ns; /* of the newest change that the place has; 0: none */
+    uint64_t row_seq; /* the same, but only of rows that are still listed, and not excluded */
     uint64_t recovery_seq, recovery_ns; /* as in SEGMENT */
 };
 
-/* `directory` is the place's own, for its intake log. */
+/* `directory` is the place's own, for its intake log; NULL for a bucket. */
 enum outcome manifest_summarize(struct blocking, const char *directory, struct manifest_summary *,
     struct report *);
 uint64_t manifest_read_keep_days(struct blocking); /* of the last segment; 0 also after a failure */

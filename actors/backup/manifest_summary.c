@@ -50,7 +50,7 @@ search_items(struct search *self, const struct message_segment *segment, struct 
         if (item.row.series == 0)
             item.row.series = segment->series;
         if (item.row.seq > self->summary->seq && place_has_change(self, &item)) {
-            self->summary->seq = item.row.seq;
+            self->summary->seq = self->summary->row_seq = item.row.seq;
             self->summary->changed_ns = item.row.changed_ns;
         }
     }
@@ -100,7 +100,8 @@ manifest_summarize(struct blocking place, const char *directory, struct manifest
      * Read the log before the segments. A running backup moves rows in that direction, so in the
      * other order we could miss them in both.
      */
-    intake_read(directory, &logged);
+    if (directory)
+        intake_read(directory, &logged);
     blocking_read_file(place, (struct reading){ .path = MANIFEST_REDONE }, REDONE_BYTES_MAX,
         &redone, &ignored);
     outcome = manifest_each_segment(place, search_segment, &self, report);

@@ -85,6 +85,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .sighting = self->presence.sighting,
                 .kit_key = self->claim->kit.stored_key,
                 .promoted = self->claim && self->claim->is_promoted,
+                .lost_primary = self->claim->marker.lost_seq > 0 && !self->claim->is_rescued,
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),
                 .archiving = view_of(self->claim->lifecycle.rules.archiving),
                 .refusal = view_of(self->phase == FOLLOWING ? claim_refusal(self) : ""),

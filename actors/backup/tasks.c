@@ -1,4 +1,4 @@
-/* tasks - removes paths without a row, for `knarr backup prune` and after a fill. */
+/* tasks - removes paths without a row, for a prune, for a rescue, and after a fill. */
 #include "actors/backup/backup_internal.h"
 
 #include "backends/place/aside.h"
@@ -79,8 +79,12 @@ task_remove_empty_parents(struct job *job)
 static bool
 is_in_use(const struct job *job)
 {
+    /* A file that a recovery has reported as missing keeps its row, but we have no copy of it. */
+    const bool was_missing = job->task.kind == TASK_SET_ASIDE &&
+        job->old.row.state == ITEM_APPLIED && !job->old.copy.exists;
+
     return item_is_prior(&job->old) ||
-        (has_row(&job->old, &job->backup->manifest.head) && !job->old.row.excluded);
+        (has_row(&job->old, &job->backup->manifest.head) && !job->old.row.excluded && !was_missing);
 }
 
 static bool
@@ -106,6 +110,28 @@ remove_special(struct job *job, struct report *report)
     return outcome;
 }
 
+static enum outcome
+set_aside(struct job *job, struct report *report)
+{
+    struct lookup found = { .path = job->item.path };
+    const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
+
+    if (outcome != DONE || found.entry.is_directory)
+        return outcome;
+    return content_set_aside(job,
+        &(struct verification){ .path = found.path, .entry = found.entry }, DISPOSAL_SET_ASIDE,
+        report);
+}
+
+/* Take the line `lost` out of the marker, which is written before the next segment. */
+static enum outcome
+end_rescue(struct job *job, struct report *report)
+{
+    job->backup->claim->is_rescued = true;
+    manifest_want_segment(&job->backup->manifest);
+    return job_await_manifest(job, report);
+}
+
 /*
  * Remove a file without a row, and its empty parents. The server may be hostile, so a removal never
  * reaches the versions, the redirected content or the manifest.
@@ -119,6 +145,8 @@ task_run(struct job *job, struct report *report)
 
     if (job->task.kind == TASK_REPAIR_VERSION || job->task.kind == TASK_GIVE_UP_VERSION)
         return repair_version(job, job->task.kind == TASK_GIVE_UP_VERSION, report);
+    if (job->task.kind == TASK_END_RESCUE)
+        return end_rescue(job, report);
     if (path_is_internal(wanted) && !path_is_under(wanted, view_of(ASIDE_DIRECTORY)))
         return report_set(report, REFUSED, CAUSE_INVALID_PATH, "a task has an internal name");
     if (job->task.kind == TASK_REMOVE_SPECIAL)
@@ -130,6 +158,8 @@ task_run(struct job *job, struct report *report)
     if (is_in_use(job))
         return DONE;
     outcome = prior_keep_extra_file(job, &job->old, report);
+    if (outcome == DONE && job->task.kind == TASK_SET_ASIDE)
+        outcome = set_aside(job, report);
     if (outcome == DONE)
         outcome = remove_file(job, job->item.path, report);
     if (outcome == DONE && job_await_index(job))

@@ -199,6 +199,7 @@ static const struct handler handlers[] = {
     { RECONFIGURED, on_reconfigured },
     { RETRY_PATHS, on_retry_paths },
     { PRUNE_FILES, on_prune_files },
+    { RESCUED, on_file_rescued },
     { PRUNE_VERSIONS, on_prune_history },
     { WORKER_CONNECTED, on_worker_connected },
     { CONFIG_APPLY, on_config_apply_request },

@@ -6,7 +6,8 @@
  *
  *     receives  COMMIT AWAIT RETRY_PATHS              from the router
  *               STATUS_REQUEST ROUTE RECALL           from the router
- *               PRUNE_FILES SET_ASIDE LIST_PAST       from the router
+ *               PRUNE_FILES RESCUED SET_ASIDE
+ *               LIST_PAST                             from the router
  *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
  *               FOLLOW PROGRESS RESEND                from the backups
  *               LOCATE INSPECTED, content             from the reader

@@ -229,6 +229,10 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
             return REFUSE("'%s' has files that the primary has lost, such as %s. See " CMD
                           "knarr status" CMD_END,
                 name, path_excerpt(finding.path).text);
+        if (finding.kind == FINDING_UNREPLICATED)
+            return REFUSE("'%s' has unreplicated files from its time as the primary, such as %s. "
+                          "First copy them out: " CMD "knarr backup rescue %s" CMD_END,
+                name, path_excerpt(finding.path).text, shell_word(name).text);
         if (finding.kind == FINDING_ASIDE && !path_is_internal(view_of(finding.path)))
             return REFUSE("'%s' keeps versions that a recovery has set aside, such as %s. Save "
                           "those that you need, and then run: " CMD "knarr backup prune %s" CMD_END,

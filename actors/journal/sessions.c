@@ -119,8 +119,10 @@ on_progress(void *arg, struct envelope *envelope)
         if (!feed_of(self, b)->session.is_open)
             offload_soon(self);
         take_results(self, b, body_view(envelope_body(envelope)));
-        if (m->state == PLACE_OPEN)
+        if (m->state == PLACE_OPEN) {
             feed_take_cursor(self, b, m);
+            extras_end_rescue(self, b);
+        }
     }
     feed_end_report(self, b, m);
 }

@@ -54,6 +54,11 @@ in_place_check(struct recovery_run *self, struct report *report)
             "'%s' has just been the primary, and its list of files is not complete yet. Copy the "
             "files back as they are: " CMD "knarr recover --unlisted" CMD_END,
             named->name);
+    if (named->marker.lost_seq > 0) /* we would set them aside, where only a prune finds them */
+        return report_set(report, REFUSED, CAUSE_CONFLICT,
+            "'%s' may still have unreplicated files from its time as the primary. Promote another "
+            "backup, or copy the files back: " CMD "knarr recover" CMD_END,
+            named->name);
     if (named->has_gap || named->has_forgery || source_has_forked(named))
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "the list of files in '%s' is missing, damaged or not signed with your key. Promote "

@@ -181,6 +181,18 @@ on_prune(void *arg, struct envelope *envelope)
 }
 
 void
+on_rescued(void *arg, struct envelope *envelope)
+{
+    const struct message_rescued *m = &envelope_message(envelope)->rescued;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && is_backup(r, m->backup))
+        send_journal(r->router,
+            &(struct message){ .tag = RESCUED, .rescued = { r->number, m->backup, m->path } },
+            NULL);
+}
+
+void
 on_set_aside(void *arg, struct envelope *envelope)
 {
     const struct message_set_aside *m = &envelope_message(envelope)->set_aside;

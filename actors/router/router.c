@@ -48,7 +48,7 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
     else if (HASH_CNT(hh_client, session->requests) + session->unsent_count >= REQUESTS_PER_SESSION)
         report_set(&report, REFUSED, CAUSE_BUSY, "more than %d requests at once",
             REQUESTS_PER_SESSION);
-    else if ((tag == PRUNE || tag == PRUNE_VERSIONS || tag == ACCEPT) &&
+    else if ((tag == PRUNE || tag == PRUNE_VERSIONS || tag == RESCUED || tag == ACCEPT) &&
         sender_may_be_gateway(envelope))
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "a program that the server has started may not prune or accept");
@@ -371,6 +371,7 @@ static const struct handler handlers[] = {
     { LIST_CATALOG, on_list_catalog },
     { FINDINGS, on_findings },
     { PRUNE, on_prune },
+    { RESCUED, on_rescued },
     { PRUNE_VERSIONS, on_prune_versions },
     { LIMIT, on_limit },
     { FOLDERS, on_folders },

@@ -233,6 +233,7 @@ void on_retry_sync(void *, struct envelope *);
 void on_assess_request(void *, struct envelope *);
 void on_list_catalog(void *, struct envelope *);
 void on_findings(void *, struct envelope *);
+void on_rescued(void *, struct envelope *);
 void on_set_aside(void *, struct envelope *);
 void on_prune(void *, struct envelope *);
 void on_prune_versions(void *, struct envelope *);

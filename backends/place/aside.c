@@ -6,6 +6,7 @@
 #include "base/mtime.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -32,16 +33,33 @@ aside_name_of(const struct verification *wrong)
         XXH3_64bits_withSeed(hash, sizeof hash, wrong->entry.version));
 }
 
+/* Return a copy of the path. If its name leaves no room for a suffix, a hash replaces its end. */
+static char *
+shorten(const char *path)
+{
+    enum { ROOM_BYTES = NAME_MAX + 1 - sizeof ASIDE_INFIX "20261224-180000-123456789" };
+    const char *name = strrchr(path, '/') + 1, *end;
+
+    if (strlen(name) <= ROOM_BYTES)
+        return memory_print("%s", path);
+    for (end = name + ROOM_BYTES - strlen("_01234567"); end > name && (*end & 0xc0) == 0x80; end--)
+        ; /* inside a UTF-8 character */
+    return memory_print("%.*s_%08" PRIx32, (int) (end - path), path,
+        (uint32_t) XXH3_64bits(name, strlen(name)));
+}
+
 /* Append the time. The file stays in its directory, so an encrypted file stays in its account. */
 char *
 aside_name_of_newer(const struct verification *newer)
 {
     const struct timespec time = mtime_timespec(newer->entry.mtime_ns);
     struct tm date;
-    char text[32];
+    char text[32], *path = shorten(newer->path), *name;
 
     strftime(text, sizeof text, "%Y%m%d-%H%M%S", gmtime_r(&time.tv_sec, &date));
-    return memory_print("%s" ASIDE_INFIX "%s-%09ld", newer->path, text, time.tv_nsec);
+    name = memory_print("%s" ASIDE_INFIX "%s-%09ld", path, text, time.tv_nsec);
+    free(path);
+    return name;
 }
 
 enum outcome

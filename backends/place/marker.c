@@ -75,6 +75,8 @@ take_line(struct marker *marker, const char *line)
         marker->promoted_s = strtoull(line + 9, NULL, 10) % PROMOTED_LIMIT_S;
     else if (strncmp(line, "demoted ", 8) == 0)
         marker->demoted_seq = strtoull(line + 8, NULL, 10);
+    else if (strncmp(line, "lost ", 5) == 0)
+        marker->lost_seq = strtoull(line + 5, NULL, 10);
     else if (strncmp(line, "encrypted ", 10) == 0)
         take_encrypted(marker, line + 10);
     else if (strncmp(line, "used ", 5) == 0)
@@ -136,6 +138,9 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     if (marker->demoted_seq > 0 && marker->name[0])
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "demoted %" PRIu64 "\n", marker->demoted_seq);
+    if (marker->lost_seq > 0 && marker->name[0])
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, "lost %" PRIu64 "\n",
+            marker->lost_seq);
     if (marker->plain_mac != 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "encrypted %" PRIu64 " %016" PRIx64 "\n", marker->plain_until_ns, marker->plain_mac);
@@ -248,6 +253,15 @@ marker_includes(const struct marker *marker, const struct marker *other)
     if (known->until > 0)
         return other->seq < known->until;
     return known == marker_last_run(marker) || other->seq <= known[1].since;
+}
+
+uint64_t
+marker_first_seq_after(const struct marker *marker, const struct marker *other)
+{
+    const struct server_run *last = marker_last_run(other);
+    const struct server_run *known = last ? marker_find_run(marker, last->id) : NULL;
+
+    return known && known != marker_last_run(marker) ? known[1].since + 1 : DEMOTED_UNKNOWN;
 }
 
 bool

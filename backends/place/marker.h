@@ -13,6 +13,7 @@
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
  *     promoted 1766430000                     the last fence after a loss; only grows
  *     demoted 4690                            in a former primary, until its comparison has ended
+ *     lost 4294967297                         in a lost primary, until its own files are rescued
  *     encrypted 1766420000000000000 9f3c5a7e1b2d4c61  in a backup: see mac_of_plain_time()
  *     life 8a1f0c2299d3b5e7 120                     oldest first
  *     life 51c07be2d4a9f301 4700 4712 4709          the same, after a recovery
@@ -30,6 +31,10 @@
  *
  * `demoted` is the first change that a former primary has not made as the primary. It warns that no
  * manifest describes the files yet, although the place may have one from an earlier time as a backup.
+ *
+ * `lost` says that the place was a primary which another one has replaced after a loss, so it may
+ * have answered writes that no backup got. The number is the first change that is certainly later
+ * than all of them. We keep this here, because the catalog might not survive a second loss.
  *
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
@@ -72,7 +77,7 @@ struct marker {
     char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
     uint64_t promoted_s;                /* a server with a lower number is replaced */
-    uint64_t demoted_seq;               /* or 0 */
+    uint64_t demoted_seq, lost_seq;     /* or 0 */
     uint64_t plain_until_ns, plain_mac; /* the end of `knarr key encrypt`; or 0 */
     uint64_t used_s;                    /* seconds since 1970 */
     char used_by[MARKER_USER_BYTES];    /* HOST:PATH of the workspace */
@@ -105,6 +110,8 @@ const struct server_run *marker_find_run(const struct marker *, uint64_t id);
 const struct server_run *marker_last_run(const struct marker *); /* or NULL */
 /* True if the history in the first marker has every change that the other place may have. */
 bool marker_includes(const struct marker *, const struct marker *other);
+/* Return the first change of this history after the other place's last run, or DEMOTED_UNKNOWN. */
+uint64_t marker_first_seq_after(const struct marker *, const struct marker *other);
 /* True if the place has gone on as the primary after this change, and has not been compared since. */
 bool marker_was_primary_after(const struct marker *, uint64_t seq);
 

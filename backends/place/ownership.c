@@ -104,14 +104,23 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     return PLACE_NEW;
 }
 
-/* Return true if no server has used the place since the last recovery. */
-static bool
-is_from_before_recovery(const struct candidate *self)
+bool
+ownership_is_from_before_recovery(const struct known_places *places, const struct marker *found)
 {
-    const struct server_run *last = marker_last_run(self->found);
-    const struct server_run *known = last ? marker_find_run(&self->known->primary, last->id) : NULL;
+    const struct server_run *last = marker_last_run(found);
+    const struct server_run *known = last ? marker_find_run(&places->primary, last->id) : NULL;
 
     return known && known->until > 0;
+}
+
+/* A recovery hands the id on to the new disk, but ends the last run only in that disk's marker. */
+bool
+ownership_is_primary(const struct known_places *places, const struct marker *found)
+{
+    const bool is_replaced =
+        ownership_is_from_before_recovery(places, found) && marker_last_run(found)->until == 0;
+
+    return found->id[0] && strcmp(found->id, places->primary.id) == 0 && !is_replaced;
 }
 
 /*
@@ -128,7 +137,8 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
 
     switch (compare(&self->known->primary, found)) {
     case SAME_HISTORY:
-        if (!self->backup->may_have_missing || !is_from_before_recovery(self))
+        if (!self->backup->may_have_missing ||
+            !ownership_is_from_before_recovery(self->known, found))
             return if_same;
         UNUSABLE("'%s' may have the files that the last recovery reported as missing. " ADVICE
                  "To get them, stop the server" HOW_TO_STOP ", run " CMD "knarr recover" CMD_END
@@ -148,11 +158,11 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
         return PLACE_AHEAD;
     case FORKED: break;
     }
-    return UNUSABLE("another server wrote to '%s' since %s. " ADVICE "Stop it, then run " CMD
-                    "knarr backup accept %s" CMD_END
-                    ". If this primary was set back instead, stop the server" HOW_TO_STOP
-                    ", run " CMD "knarr recover --from %s" CMD_END
-                    ", and start the server" HOW_TO_START,
+    return UNUSABLE(
+        "another server wrote to '%s' since %s. " ADVICE
+        "Stop that one if it still runs. To get its changes, stop the server" HOW_TO_STOP
+        ", run " CMD "knarr recover --from %s" CMD_END ", and start the server" HOW_TO_START
+        ". To give them up: " CMD "knarr backup accept %s" CMD_END,
         name, print_time(found->used_s, time), name, name);
 }
 
@@ -179,11 +189,13 @@ classify_marked(const struct candidate *self, struct report *report)
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
-    if (strcmp(found->id, self->known->primary.id) == 0)
+    if (ownership_is_primary(self->known, found))
         return UNUSABLE("%.200s belongs to the primary", self->where);
     if (!found->name[0])
-        return UNUSABLE("%.200s is a primary, last used by the server at %.200s. " ADVICE
-                        "If no server uses it any more: " CMD "knarr backup accept %s" CMD_END,
+        return UNUSABLE(
+            "%.200s is a primary, last used by the server at %.200s. " ADVICE
+            "If no server uses it any more, accept it; files that only it has are kept: " CMD
+            "knarr backup accept %s" CMD_END,
             self->where, found->used_by, backup->name);
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)

@@ -25,6 +25,7 @@ static const struct command {
     { "knarr backup accept primary", RIGHTS_OWNER, false },
     { "knarr backup accept", RIGHTS_OWNER, true },
     { "knarr backup prune", RIGHTS_OWNER, true },
+    { "knarr backup rescue", RIGHTS_OWNER, true },
     { "knarr backup", RIGHTS_OWNER, false },
     { "knarr config apply", RIGHTS_CLIENT, true },
     { "knarr config explain", RIGHTS_CLIENT, true },

@@ -109,6 +109,8 @@ record_offer(struct job *job)
     /* A former primary may have had no time to release a redirected file. */
     job->offer.evicts |= row->excluded && job->facts.demoted_seq > 0 &&
         (job->offer.released || row->seq >= job->facts.demoted_seq);
+    /* Otherwise nobody would compare an excluded file, which may be an unreplicated write. */
+    job->offer.evicts |= row->excluded && job->facts.lost_seq > 0 && !job->offer.lost;
     row->previous_seq = job->offer.previous_seq;
     row->arrival = record_arrival(job->backup);
     row->since_ns = record_since_ns(job->backup, is_brought_back ? UNKNOWN_NS : row->changed_ns);

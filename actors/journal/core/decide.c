@@ -93,6 +93,8 @@ decide_extra_file(struct extra_file_facts f)
         f.earlier == FINDING_ASIDE || (f.is_explained && f.earlier != FINDING_LOST);
     const bool was_left_out = !f.is_accepted && f.is_first_comparison;
 
+    if (f.is_on_lost_primary && !f.has_row)
+        return FINDING_UNREPLICATED;
     if (f.has_row || (!is_aside && !f.is_accepted && !f.is_known_to_recovery))
         return FINDING_LOST;
     return is_aside || f.has_aside_name || was_left_out ? FINDING_ASIDE : FINDING_UNKNOWN;

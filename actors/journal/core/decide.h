@@ -141,12 +141,13 @@ struct extra_file_facts {
     bool has_row;              /* of a file */
     bool is_explained;         /* the backup has set the file aside, or is about to */
     bool has_aside_name;
+    bool is_on_lost_primary;
     bool is_accepted;          /* the place, since the last recovery; or there was no recovery */
     bool is_known_to_recovery; /* which has left out this place's extra files on purpose */
     bool is_first_comparison;  /* of the backup's series */
 };
 
-/* LOST, HELD or ASIDE. */
+/* LOST, UNREPLICATED, UNKNOWN or ASIDE. */
 enum finding_kind decide_extra_file(struct extra_file_facts f);
 bool decide_may_prune(enum finding_kind);
 

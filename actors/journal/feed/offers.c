@@ -187,6 +187,8 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.checks |= row->kind != REMOVE && !m.inlined &&
         finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], row->path));
+    m.checks |= feed->is_lost_primary &&
+        catalog_finding_at(self->catalog, self->ids[b], row->path) == FINDING_UNREPLICATED;
     m.moved = catalog_was_moved(self->catalog, row->path,
         feed->failed > 0 ? 0 : feed->record.complete_seq);
     m.released = catalog_redirected_get(self->catalog, row->path, &file) && file.is_released;

@@ -240,6 +240,7 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
 
     feed->received_ms = journal_listening_ms(self);
     feed->probe_ms = clock_ms() + m->probe_ms;
+    feed->is_lost_primary = m->lost_primary;
     if (m->state == PLACE_OPEN)
         note_versions(&feed->versions, m);
     snprintf(feed->lifecycle.expiry, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->expiry));

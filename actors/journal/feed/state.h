@@ -102,6 +102,7 @@ struct feed {
     struct version_usage versions;        /* as in PROGRESS */
     struct lifecycle lifecycle;           /* the same */
     struct report refusal;                /* the same */
+    bool is_lost_primary;                 /* the same */
     bool awaits_report;                   /* after an ASSIGN; the cursor may differ */
     struct report down;                   /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */

@@ -9,6 +9,10 @@
  * by itself (actors/backup/decide.h). Every other extra file then counts as lost, until the operator
  * accepts the backup.
  *
+ * If the place was the primary before a loss, its extra files are *unreplicated*: they may be answered
+ * writes that no backup got. PRUNE leaves them alone. Once a client has copied such a file, it says
+ * RESCUED, and the backup sets the file aside.
+ *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
  *
@@ -26,6 +30,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans_internal.h"
 #include "backends/place/aside.h"
+#include "backends/place/marker.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 
@@ -43,6 +48,7 @@ classify(struct journal *self, unsigned backup, const char *path, bool has_row, 
         .has_row = has_row,
         .is_explained = is_explained,
         .has_aside_name = strstr(strrchr(path, '/'), ASIDE_INFIX),
+        .is_on_lost_primary = feed_of(self, backup)->is_lost_primary,
         .is_accepted = journal_is_accepted(self, backup),
         .is_known_to_recovery = journal_was_seen(self, backup),
         .is_first_comparison = record->listed != record->series,
@@ -123,13 +129,19 @@ add_hidden_row(void *context, const struct catalog_row *row)
 }
 
 static bool
-may_have_lost_file(struct journal *self, unsigned backup)
+is_compared(struct journal *self, unsigned backup)
 {
     const struct place_record *record = &feed_of(self, backup)->record;
-    const bool is_compared = record->listed == record->series && record->cursor >= record->since;
 
+    return record->listed == record->series && record->cursor >= record->since;
+}
+
+static bool
+may_have_lost_file(struct journal *self, unsigned backup)
+{
     return !self->backups[backup].is_fresh &&
-        (!is_compared || catalog_finding_count(self->catalog, self->ids[backup], FINDING_LOST) > 0);
+        (!is_compared(self, backup) ||
+            catalog_finding_count(self->catalog, self->ids[backup], FINDING_LOST) > 0);
 }
 
 /*
@@ -239,21 +251,71 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
     return DONE;
 }
 
+static void
+answer(struct journal *self, uint64_t request, enum outcome outcome, const struct report *report,
+    uint64_t count)
+{
+    host_post(self->host, "router",
+        &(struct message){ .tag = ADMIN_RESPONSE,
+            .admin_response = { .request = request,
+                .outcome = outcome,
+                .cause = report->cause,
+                .reason = view_of(report->text),
+                .count = count } },
+        NULL);
+}
+
 void
 on_prune_files(void *arg, struct envelope *envelope)
 {
     const struct message_prune_files *m = &envelope_message(envelope)->prune_files;
-    struct journal *self = arg;
     struct report report = { .cause = CAUSE_NONE };
     uint64_t count = 0;
-    const enum outcome outcome = extras_prune(self, m->place, &count, &report);
+    const enum outcome outcome = extras_prune(arg, m->place, &count, &report);
 
-    host_post(self->host, "router",
-        &(struct message){ .tag = ADMIN_RESPONSE,
-            .admin_response = { .request = m->request,
-                .outcome = outcome,
-                .cause = report.cause,
-                .reason = view_of(report.text),
-                .count = count } },
-        NULL);
+    answer(arg, m->request, outcome, &report, count);
+}
+
+/* ---- rescue --------------------------------------------------------------------------------- */
+
+static enum outcome
+set_rescued_aside(struct journal *self, struct view name, const char *path, struct report *report)
+{
+    struct catalog_row row;
+    unsigned place;
+
+    if (!place_find(self, name, &place) ||
+        catalog_finding_at(self->catalog, place_id(self, place), path) != FINDING_UNREPLICATED)
+        return DONE;
+    if (!feed_of(self, place - 1)->session.is_open)
+        return refuse_closed(self, place - 1, report);
+    catalog_row_get(self->catalog, path, &row);
+    offload_prune_backup(self, place - 1, TASK_SET_ASIDE, &row);
+    return DONE;
+}
+
+void
+on_file_rescued(void *arg, struct envelope *envelope)
+{
+    const struct message_rescued *m = &envelope_message(envelope)->rescued;
+    struct report report = { .cause = CAUSE_NONE };
+    char *path = view_dup(m->path);
+
+    answer(arg, m->id, set_rescued_aside(arg, m->backup, path, &report), &report, 0);
+    free(path);
+}
+
+/* Any failed path or other fault, such as an unreadable directory, may hide an unreplicated file. */
+void
+extras_end_rescue(struct journal *self, unsigned backup)
+{
+    const struct feed *feed = feed_of(self, backup);
+
+    if (!feed->is_lost_primary || !feed->session.is_open || !is_compared(self, backup) ||
+        self->has_unknown_maps || journal_has_unlisted_directories(self->catalog))
+        return;
+    if (feed->failed == 0 && feed_count_prunes(self, backup) == 0 &&
+        findings_count_faults(self, 1 + backup) == 0)
+        offload_prune_backup(self, backup, TASK_END_RESCUE,
+            &(struct catalog_row){ .path = PLACE_MARKER, .kind = REMOVE });
 }

@@ -517,6 +517,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     case FINDING_ARCHIVED:
     case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
     case FINDING_LOST:
+    case FINDING_UNREPLICATED:
     case FINDING_UNKNOWN:
         return !has_row && !self->has_unknown_maps &&
             !journal_has_unlisted_directories(self->catalog);
@@ -554,6 +555,8 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
     }
     if (scan->ends_fill)
         feed_note_filled(self, place - 1);
+    if (place > 0)
+        extras_end_rescue(self, place - 1);
     if (place > 0 && self->lost_position > 0) {
         self->scans->may_give_up = true;
         journal_commit_soon(self);

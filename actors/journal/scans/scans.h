@@ -29,8 +29,11 @@ void extras_found(struct journal *, unsigned backup, const char *path, uint64_t 
     enum extra_kind);
 /* Record that the backup keeps a file which the primary lacks. */
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
+/* Let a lost primary become an ordinary backup, if it has no unreplicated files left. */
+void extras_end_rescue(struct journal *, unsigned backup);
 /* Drop the rows of the files that a recovery has missed, once no backup can have these files. */
 void extras_give_up_missing(struct journal *); /* before a checkpoint commits */
+void on_file_rescued(void *, struct envelope *);
 void on_prune_files(void *, struct envelope *);
 
 /* former_history.c */

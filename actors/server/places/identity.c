@@ -429,7 +429,7 @@ check_free(const struct known_places *places, const struct conf_backend *backend
             "%.200s is now the primary of another server. To return to this machine, add a backup "
             "here to that server, and promote it",
             backend->place);
-    if (found->id[0] && strcmp(found->id, places->primary.id) == 0)
+    if (ownership_is_primary(places, found))
         owner = "primary";
     for (unsigned b = 0; b < places->count && found->id[0]; b++)
         if (strcmp(places->backups[b].name, backend->name) != 0 &&
@@ -468,6 +468,17 @@ is_in_use(const struct acceptance *self, const struct marker *primary, const str
         strcmp(found->name, self->name) == 0;
 }
 
+/* Let the new marker warn that no manifest describes the files of a former primary. */
+static void
+note_former_role(struct marker *wanted, const struct marker *found)
+{
+    const bool is_primary = found->id[0] && !found->name[0];
+
+    if (is_primary || found->demoted_seq > 0)
+        wanted->demoted_seq = DEMOTED_UNKNOWN;
+    wanted->lost_seq = is_primary ? marker_first_seq_after(wanted, found) : found->lost_seq;
+}
+
 /*
  * Write the backup's marker. A known place keeps its id, so the catalog's data about the place stay
  * valid.
@@ -498,8 +509,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     wanted.has_escaped = false; /* a promoted primary has a spelling of its own */
-    if (place.marker.demoted_seq > 0 || (place.marker.id[0] && !place.marker.name[0]))
-        wanted.demoted_seq = DEMOTED_UNKNOWN;
+    note_former_role(&wanted, &place.marker);
     if (self->is_own_place)
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);
     else

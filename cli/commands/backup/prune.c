@@ -4,8 +4,8 @@
  * as a backup.
  */
 
-#include "base/clock.h"
 #include "base/health/remedy.h"
+#include "cli/commands/backup/extras.h"
 #include "cli/commands/commands.h"
 #include "cli/line/call.h"
 #include "cli/line/options.h"
@@ -15,7 +15,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 static bool
 find_down(void *context, const struct knarr_backup_status *status)
@@ -31,7 +30,8 @@ find_down(void *context, const struct knarr_backup_status *status)
 }
 
 struct extras {
-    uint64_t unknown, versions, lost, set_aside, special;
+    uint64_t unknown, versions, lost, set_aside, special, unreplicated;
+    bool can_rescue;
     uint64_t history_bytes;
     struct json json;
 };
@@ -64,9 +64,12 @@ print_extra(void *context, const struct knarr_finding *file)
     struct extras *self = context;
     char bytes[TEXT_FIELD_BYTES];
 
-    if (!is_prunable(file) && !is_lost)
+    if (!is_prunable(file) && !is_lost && !extra_is_unreplicated(file))
         return true;
-    if (is_lost)
+    self->can_rescue |= extra_can_be_rescued(file);
+    if (extra_is_unreplicated(file))
+        self->unreplicated++;
+    else if (is_lost)
         self->lost++;
     else if (strcmp(file->kind, "bad_version") == 0)
         self->versions++;
@@ -88,15 +91,24 @@ print_sum(const struct extras *self, const char *name)
 {
     char size[TEXT_FIELD_BYTES];
 
+    if (self->unreplicated > 0)
+        printf("%" PRIu64
+               " unreplicated, from its time as the primary. A prune leaves them alone.\n",
+            self->unreplicated);
+    if (self->can_rescue)
+        text_advice(stdout,
+            "To copy the files that only '%s' has into a new directory: " CMD
+            "knarr backup rescue %s" CMD_END,
+            name, name);
     if (self->set_aside > 0)
         text_advice(stdout,
             "%" PRIu64 " set aside by a repair or a restore: damaged, edited by another program, "
-            "removed by a client, or left out. To remove them: " CMD
+            "removed by a client, left out, or rescued. To give them up: " CMD
             "knarr backup prune %s --yes" CMD_END,
             self->set_aside, name);
     if (self->unknown > 0)
         text_advice(stdout,
-            "%" PRIu64 " unknown: the primary never had them. To remove them: " CMD
+            "%" PRIu64 " unknown: the primary never had them. To give them up: " CMD
             "knarr backup prune %s --yes" CMD_END,
             self->unknown, name);
     if (self->special > 0)
@@ -170,40 +182,14 @@ list_extras(struct call *call, const char *name)
     return call_end(&result);
 }
 
-static bool
-count_prunable(void *count, const struct knarr_finding *file)
-{
-    *(uint64_t *) count += is_prunable(file);
-    return true;
-}
-
-/*
- * Let the server prune, and wait until the list is empty or stops shrinking.  A file leaves the
- * list when its removal is durable.
- */
 static enum exit_code
 remove_extras(struct call *call, const char *name, uint64_t history_bytes)
 {
-    enum { POLL_MS = 50, STUCK_MS = 15000 };
     struct knarr_result result;
     const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
-    uint64_t left = files, moved_ms = clock_ms();
 
-    while (result.outcome == KNARR_DONE && left > 0 && clock_ms() < moved_ms + STUCK_MS) {
-        const uint64_t before = left;
-
-        nanosleep(&(struct timespec){ .tv_nsec = POLL_MS * 1000000 }, NULL);
-        knarr_result_clear(&result);
-        left = 0;
-        knarr_findings(call->knarr, name, count_prunable, &left, &result);
-        moved_ms = left < before ? clock_ms() : moved_ms;
-    }
-    if (call_end(&result) != EXIT_DONE)
+    if (call_end(&result) != EXIT_DONE || extras_await(call, name, is_prunable, files) != EXIT_DONE)
         return EXIT_FAILED;
-    if (left > 0)
-        return call_failed("%" PRIu64 " of %" PRIu64
-                           " files are still on '%s'. The server's log has the reason",
-            left, files, name);
     if (options.json)
         printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
     else if (files > 0 || history_bytes == 0)

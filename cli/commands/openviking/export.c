@@ -219,9 +219,11 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
 
     if (!place_is_persistent(backup))
         return;
-    if (catalog_backup_find(catalog, backup->name, &row))
+    if (catalog_backup_find(catalog, backup->name, &row)) {
+        extras = catalog_finding_count(catalog, row.id, FINDING_UNREPLICATED);
         for (enum finding_kind kind = FINDING_LOST; kind <= FINDING_ASIDE; kind++)
             extras += catalog_finding_count(catalog, row.id, kind);
+    }
     if (extras > 0)
         text_advice(stderr,
             "warning: '%s' has %" PRIu64 " file%s that the primary does not have. OpenViking 0.5.1 "

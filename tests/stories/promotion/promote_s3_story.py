@@ -282,3 +282,44 @@ def test_a_secret_in_a_variable_stays_there(site, bucket):
         text = content_of(site.conf).decode()
         assert (text.count("${STORY_SECRET}"), bucket.secret in text) == (2, False)
     is_healthy(site)
+
+
+def test_a_fresher_bucket_that_the_promotion_did_not_see_is_not_set_back(site, bucket):
+    site.configure([backup("usb", site.path("usb")), store(bucket, "cloud", "cloud")])
+    site.start()
+    site.write("a", "old")
+    site.in_sync()
+    site.knarr("backup", "pause", "usb")
+    site.write("a", "new", "--acks", "1")
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    bucket.choose_fault = lambda method, path: "cut"
+    site.knarr("promote", "usb", "--without", "cloud", "--yes")
+    bucket.choose_fault = bucket.note
+    site.start()
+    until(lambda: "knarr recover --from cloud" in site.knarr("status"), "the advice")
+    assert site.stop() == 0
+    site.knarr("recover", "--from", "cloud")
+    site.start()
+    assert site.knarr("cat", "a") == "new"
+    is_healthy(site)
+
+
+def test_the_last_writes_of_a_lost_primary_in_a_bucket_are_rescued(site, bucket):
+    configure(site, bucket, old=BUCKET, new=DISK, is_encrypted=True)
+    site.start()
+    fill(site)
+    site.knarr("backup", "pause", "new")
+    for name in "a", "last":
+        site.write(name, "late")
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data"))
+    encryption.configure(site, *site.items)
+    site.knarr("recover")
+    encryption.configure(site, *site.items, store(bucket, "old", "old"))
+    site.knarr("backup", "accept", "old")
+    site.start()
+    site.in_sync()
+    site.knarr("backup", "rescue", "old", "out")
+    assert [content_of(file.path) for file in os.scandir(site.path("out/default/resources"))] == [b"late"] * 2
+    is_healthy(site)

@@ -98,7 +98,7 @@ def test_versions_without_their_key_or_with_damage_are_a_problem(site):
     rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     scan(site)
     remedy = expect(site, "versions_damaged", "b1")
-    follow(site, remedy, "knarr backup prune b1 --yes")
+    follow(site, remedy, "knarr backup prune b1", "--yes")
     ends_ok(site)
 
 

@@ -568,7 +568,7 @@ def test_a_damaged_version_is_repaired_or_is_given_up_alone(site):
     rot(prior(b"only"))
     os.remove(prior(LARGE[1:]))
     has(site.knarr("verify", "--content", code=1), "3 files damaged among the kept versions")
-    has(site.knarr("verify", "--repair", code=1), "1 file damaged among the kept versions", "knarr backup prune b --yes")
+    has(site.knarr("verify", "--repair", code=1), "1 file damaged among the kept versions", "knarr backup prune b")
     site.knarr("backup", "prune", "b", "--yes")
     site.knarr("verify", "--content")
     assert all(content_of(prior(contents[path])) == contents[path] for path in ("old", "gone", "good"))

@@ -1,0 +1,244 @@
+/*
+ * rescue - copies the files that only one backup has into a new local directory.
+ *
+ * A primary that returns after a loss may have answered writes that no backup got. Clients have gone
+ * on without them, so only a person can tell where they belong. Once our copies are durable, the
+ * backup sets its own aside, and the alarm ends.
+ */
+
+#include "base/health/remedy.h"
+#include "base/memory.h"
+#include "base/names/shell.h"
+#include "base/system/nofollow.h"
+#include "cli/commands/backup/extras.h"
+#include "cli/commands/commands.h"
+#include "cli/line/options.h"
+#include "cli/output/terminal.h"
+#include "cli/output/text.h"
+#include "client/mirror/local_target.h"
+#include "client/pages.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+static int is_forced;
+
+struct rescue {
+    struct call *call;
+    const char *backup;
+    char *directory;
+    int top;                    /* the open directory */
+    struct bytes paths, copied; /* each with a NUL */
+    uint64_t count, failed, unreplicated;
+};
+
+static void
+add_path(struct bytes *paths, const char *path)
+{
+    bytes_add(paths, (struct view){ path, strlen(path) + 1 });
+}
+
+static bool
+add_file(void *context, const struct knarr_finding *file)
+{
+    struct rescue *self = context;
+
+    if (extra_can_be_rescued(file)) {
+        add_path(&self->paths, file->path);
+        self->count++;
+        self->unreplicated += extra_is_unreplicated(file);
+    }
+    return true;
+}
+
+/* ---- the new directory ----------------------------------------------------------------------- */
+
+static char *
+default_directory(const char *backup)
+{
+    const time_t now = time(NULL);
+    char text[TEXT_FIELD_BYTES];
+    struct tm parts;
+
+    strftime(text, sizeof text, "%Y%m%d-%H%M%S", localtime_r(&now, &parts));
+    return memory_print("knarr-rescued-%s-%s", backup, text);
+}
+
+static bool
+belongs_to_sudo_user(int directory)
+{
+    const char *uid = getenv("SUDO_UID");
+    struct stat status;
+
+    return uid && fstat(directory, &status) == 0 && status.st_uid == strtoul(uid, NULL, 10);
+}
+
+/* Create and open the directory. It is private, because the files arrive decrypted. -1: see errno. */
+static int
+create_top(const char *path)
+{
+    char *head = view_dup(view_of(path)), *tail = view_dup(view_of(path));
+    const char *name = basename(tail);
+    const int parent = local_open_top(dirname(head));
+    int top = -1;
+
+    if (parent >= 0 && mkdirat(parent, name, 0700) == 0)
+        top = nofollow_open(parent, name, O_RDONLY | O_DIRECTORY);
+    if (top >= 0 && belongs_to_sudo_user(parent)) {
+        local_inherit_owners(true);
+        local_keep_owner(top, parent, ".");
+    }
+    if (parent >= 0)
+        close(parent);
+    free(head);
+    free(tail);
+    return top;
+}
+
+/* Create the file's directories. Returns 0 or an errno. A disk may take two names for the same. */
+static int
+make_way(struct tree_file file)
+{
+    char *names = view_dup(view_of(file.below)), *rest = names;
+    int directory = dup(file.top_fd), error;
+    struct stat status;
+
+    while (directory >= 0 && strchr(rest, '/')) {
+        const int parent = directory;
+
+        directory = local_make_directory(parent, strsep(&rest, "/"), 0777);
+        close(parent);
+    }
+    error = directory < 0 ? errno : nofollow_stat(directory, rest, &status) ? EEXIST : 0;
+    if (directory >= 0)
+        close(directory);
+    free(names);
+    return error;
+}
+
+/* ---- the files ------------------------------------------------------------------------------- */
+
+static enum exit_code
+copy_file(const struct rescue *self, const char *path, struct tree_file target)
+{
+    const struct knarr_read_options from_backup = { .backup = self->backup };
+    const int error = make_way(target);
+    struct knarr *knarr = self->call->knarr;
+    struct progress progress = { .label = NULL };
+    const struct frontend frontend = terminal_frontend(&progress);
+    struct knarr_entry entry = { .mode = 0600 };
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (error) {
+        local_refuse(&result, target.path, "written", error);
+    } else if (knarr_describe_copy(knarr, self->backup, path, call_copy_entry, &entry, &result) ==
+        KNARR_DONE) {
+        entry.uri = path;
+        knarr_result_clear(&result);
+        progress_begin(&progress, local_name(path), entry.size);
+        target_copy(knarr, &entry, target, &from_backup, &frontend, &result);
+        progress_end(&progress);
+    }
+    return call_end(&result);
+}
+
+static void
+copy_files(struct rescue *self)
+{
+    for (size_t at = 0; at < self->paths.length; at += strlen(self->paths.at + at) + 1) {
+        const char *path = self->paths.at + at;
+        char *shown = memory_print("%s%s", self->directory, path);
+
+        if (copy_file(self, path, (struct tree_file){ self->top, path + 1, shown }) == EXIT_DONE) {
+            text_line(stdout, "%s", shown);
+            add_path(&self->copied, path);
+        } else {
+            self->failed++;
+        }
+        free(shown);
+    }
+}
+
+/* Let the backup set these files aside. The server ignores those that are not unreplicated. */
+static enum exit_code
+confirm(const struct rescue *self, const struct bytes *paths)
+{
+    enum exit_code code = EXIT_DONE;
+    struct knarr_result result;
+
+    for (size_t at = 0; at < paths->length && code == EXIT_DONE; at += strlen(paths->at + at) + 1) {
+        pages_ask(self->call->knarr,
+            &(struct message){ .tag = RESCUED,
+                .rescued = { .backup = view_of(self->backup), .path = view_of(paths->at + at) } },
+            &result);
+        code = call_end(&result);
+    }
+    return code;
+}
+
+static enum exit_code
+rescue_files(struct rescue *self)
+{
+    const uint64_t count = self->count;
+
+    self->top = create_top(self->directory);
+    if (self->top < 0)
+        return call_failed("cannot create the directory %s: %s. Name a new one: " CMD
+                           "knarr backup rescue %s DIR" CMD_END,
+            self->directory, strerror(errno), shell_word(self->backup).text);
+    copy_files(self);
+    if (syncfs(self->top) != 0)
+        return call_failed("cannot sync %s: %s", self->directory, strerror(errno));
+    text_line(stdout,
+        "Copied %" PRIu64 " of %" PRIu64 " file%s into %s. They are not backed up "
+        "there, so put back those that you need.",
+        count - self->failed, count, count == 1 ? "" : "s", self->directory);
+    if (confirm(self, is_forced ? &self->paths : &self->copied) != EXIT_DONE)
+        return EXIT_FAILED;
+    if (self->failed > 0 && !is_forced)
+        return call_failed(
+            "'%s' keeps the files that could not be copied. Fix the cause, and repeat "
+            "this command. To give them up, add --force",
+            self->backup);
+    return extras_await(self->call, self->backup, extra_is_unreplicated, self->unreplicated);
+}
+
+enum exit_code
+run_backup_rescue(struct call *call)
+{
+    struct rescue self = { call, call->arguments[0], .top = -1 };
+    struct knarr_result result;
+    enum exit_code code;
+
+    if (!call_connect(call))
+        return call->status;
+    self.directory =
+        call->count > 1 ? view_dup(view_of(call->arguments[1])) : default_directory(self.backup);
+    knarr_findings(call->knarr, self.backup, add_file, &self, &result);
+    code = call_end(&result);
+    if (code == EXIT_DONE && self.count > 0)
+        code = rescue_files(&self);
+    else if (code == EXIT_DONE)
+        text_advice(stdout,
+            "So far, knarr has found nothing to rescue on '%s'. For a new scan: " CMD
+            "knarr verify" CMD_END,
+            self.backup);
+    if (self.top >= 0)
+        close(self.top);
+    bytes_free(&self.paths);
+    bytes_free(&self.copied);
+    free(self.directory);
+    return code;
+}
+
+const struct poptOption backup_rescue_options[] = {
+    { "force", 0, POPT_ARG_NONE, &is_forced, 0,
+        "give up the files that cannot be copied; the backup sets them aside, too", NULL },
+    POPT_TABLEEND,
+};

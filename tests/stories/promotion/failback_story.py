@@ -1,0 +1,205 @@
+"""Failback: a place returns after a loss, with answered writes that the new primary lacks. The advice must lose none of them."""
+
+import os
+import re
+import shutil
+import signal
+
+import pytest
+
+from support import backup, content_of, encryption, has, replace, until
+from support.expect import needs_no_worker
+from support.health import codes, disk, ends_ok, expect, follow
+from support.promotion import is_healthy, stored
+
+LONG = "é" * 127
+
+
+def configure(site, *items):
+    encryption.configure(site, *items, on=site.is_encrypted)
+
+
+def begin(site, *names, is_encrypted=False):
+    """Write these files to the backups "b" and "c", which then begin to lag."""
+    site.is_encrypted = is_encrypted
+    configure(site, disk(site, "b"), disk(site, "c"))
+    site.start()
+    for name in "same", *names:
+        site.write(name, "replicated")
+    site.in_sync()
+    for name in "b", "c":
+        site.knarr("backup", "pause", name)
+
+
+def lose_primary(site, with_catalog=True):
+    """The primary's files go to "home". A clean stop leaves nothing in the journal."""
+    assert site.stop() == 0
+    os.rename(site.path("data/viking"), site.path("home"))
+    if with_catalog:
+        shutil.rmtree(site.path("data"))
+
+
+def recover(site):
+    lose_primary(site)
+    site.knarr("recover")
+    site.start()
+    site.in_sync()
+
+
+def bring_back(site, **more):
+    configure(site, disk(site, "b"), disk(site, "c"), disk(site, "home", **more))
+    site.knarr("config", "reload")
+    accept(site)
+
+
+def accept(site):
+    until(lambda: "knarr backup accept home" in site.knarr("status"), "the advice to accept the disk")
+    site.knarr("backup", "accept", "home")
+
+
+def rescue(site, count):
+    """Follow the advice, after a prune that must spare the files. Returns {name without its suffix: content}."""
+    remedy = expect(site, "files_unreplicated", "home", ": %d file" % count)
+    site.knarr("backup", "prune", "home", "--yes")
+    follow(site, remedy, "knarr backup rescue home")
+    top, = [site.path(name) for name in os.listdir(site.directory) if name.startswith("knarr-rescued-home-")]
+    assert os.stat(top).st_mode & 0o777 == 0o700
+    paths = [os.path.join(directory, name) for directory, _, names in os.walk(top) for name in names]
+    return {re.sub(r"^default/resources/|\.aside-.*", "", os.path.relpath(path, top)): content_of(path).decode() for path in paths}
+
+
+@pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_the_way_back_to_the_old_disk_keeps_its_last_writes(site, is_encrypted):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    begin(site, "edited", "up/backdated", is_encrypted=is_encrypted)
+    site.write("dir/new", "1")
+    site.write("edited", "2")
+    os.mkdir(site.path("up"))
+    replace(site.path("up/backdated"), "3")
+    os.utime(site.path("up/backdated"), (1e9, 1e9))
+    site.knarr("put", "-r", site.path("up"), ".")
+    lose_primary(site)
+    site.knarr("promote", "b", "--yes")
+    site.start()
+    site.run("backup", "add", "home", site.path("home"))
+    accept(site)
+    site.in_sync()
+    has(site.refused("promote", "home", "--yes"), "knarr backup rescue home")
+    has(site.refused("backup", "rescue", "home", "up"), "File exists")
+    assert rescue(site, 3) == {"dir/new": "1", "edited": "2", "up/backdated": "3"}
+    site.knarr("promote", "home", "--yes")
+    assert site.knarr("cat", "edited") == "replicated"
+    is_healthy(site)
+
+
+@pytest.mark.slow
+def test_only_a_client_that_knew_the_file_explains_it(site):
+    begin(site, "rewritten", "removed", "saved", "chmod", "to-directory", "to-file/x", "skipped/x", LONG)
+    site.knarr("rm", "-r", "to-directory", "to-file")
+    late = ["reused", "chmod", "to-directory/x", "to-file", "skipped/x", "reported"]
+    for name in *late, LONG:
+        site.write(name, "late")
+    site.write("x", "late", "--account", "newcomer")
+    recover(site)
+    site.knarr("backup", "pause", "c")  # keeps the tombstone
+    for name in "rewritten", "reused", "saved.tmp":
+        site.write(name, "after the loss")
+    site.knarr("mv", "saved.tmp", "saved")
+    site.knarr("rm", "removed")
+    site.knarr("chmod", "600", "chmod")
+    bring_back(site, without="skipped")
+    expect(site, "files_unreplicated", "home", "8 files")
+    site.write("reported", "after the loss")
+    until(lambda: "reported.aside-" in site.knarr("backup", "prune", "home"), "the file has made way")
+    until(lambda: site.knarr("backup", "prune", "home").count("/reported") == 1, "its old name is free")
+    rescued = rescue(site, 8)
+    assert set(rescued.values()) == {"late"}
+    assert sorted(name[:25] for name in rescued) == sorted([*late, LONG[:25], "newcomer/resources/x"])
+    site.knarr("backup", "resume", "c")
+    ends_ok(site, "files_set_aside")
+    is_healthy(site)
+
+
+@pytest.mark.slow
+def test_files_that_the_catalog_misses_are_rescued_while_another_backup_is_away(site):
+    begin(site, "edited")
+    late = {name: name * 400000 for name in ("new", "edited")}
+    for name, content in late.items():
+        site.knarr("put", "-", name, stdin=content.encode())
+    lose_primary(site, with_catalog=False)
+    os.rename(site.path("c"), site.path("away"))
+    site.knarr("recover", code=1)
+    site.start()
+    bring_back(site)
+    assert rescue(site, 2) == late
+    assert not os.path.exists(stored(site, "home", "new"))
+
+
+@pytest.mark.slow
+def test_a_second_loss_before_the_rescue_gives_nothing_up(site):
+    begin(site, "edited")
+    site.write("new", "1")
+    site.write("edited", "2")
+    recover(site)
+    bring_back(site)
+    site.in_sync()
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    site.refused("promote", "home", "--yes")
+    site.run("recover")
+    site.start()
+    assert rescue(site, 2) == {"new": "1", "edited": "2"}
+
+
+@pytest.mark.slow
+def test_a_disk_without_unreplicated_files_becomes_an_ordinary_backup(site):
+    begin(site)
+    recover(site)
+    bring_back(site)
+    site.in_sync()
+    ends_ok(site)
+    replace(stored(site, "home", "planted"), "foreign")
+    site.knarr("verify", code=1)
+    assert "--yes" not in expect(site, "files_unknown", "home")
+    assert re.search(r"(?s)knarr backup rescue home.*give them up", site.knarr("backup", "prune", "home"))
+    site.knarr("backup", "rescue", "home", "out")
+    assert content_of(stored(site, "out", "planted")) == b"foreign"
+
+
+@pytest.mark.slow
+def test_a_file_that_cannot_be_copied_stays_until_it_is_given_up(site):
+    begin(site, is_encrypted=True)
+    for name in "good", "torn":
+        site.write(name, "late")
+    recover(site)
+    encryption.damage(stored(site, "home", "torn"), os.path.getsize(stored(site, "home", "torn")) - 1)
+    bring_back(site)
+    site.in_sync()
+    has(site.refused("backup", "rescue", "home", "first"), "torn", "--force")
+    assert os.listdir(stored(site, "first")) == ["good"]
+    expect(site, "files_unreplicated", "home", "1 file")
+    site.knarr("backup", "rescue", "home", "second", "--force")
+    assert codes(site) == ["files_set_aside"]
+
+
+def test_a_returning_backup_is_judged_by_its_manifest(site):
+    site.configure([backup("b", site.path("b")), backup("c", site.path("c"))])
+    site.start()
+    site.write("a", "old")
+    site.in_sync()
+    site.knarr("backup", "pause", "b")
+    lagging_marker = content_of(site.path("c/.knarr-place")).decode()
+    site.write("a", "new", "--acks", "1")
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    replace(site.path("c/.knarr-place"), lagging_marker)
+    os.rename(site.path("c"), site.path("away"))
+    site.run("recover")
+    os.rename(site.path("away"), site.path("c"))
+    site.start()
+    until(lambda: "knarr recover --from c" in site.knarr("status"), "the advice")
+    assert site.stop() == 0
+    site.knarr("recover", "--from", "c")
+    site.start()
+    assert site.knarr("cat", "a") == "new"
+    is_healthy(site)
