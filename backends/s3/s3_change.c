@@ -154,7 +154,7 @@ remove_one(struct task *task)
     enum outcome outcome = DONE;
 
     if (task_may_meet_directory(task, task->key))
-        outcome = listed_below(job, task->key, &below);
+        outcome = listed_below_with_hidden(job, task->key, &below);
     if (below.has_content)
         return refuse(task, CAUSE_DIRECTORY_NOT_EMPTY, "there is something in it");
     if (outcome == DONE)

@@ -33,14 +33,21 @@ listed_time(const char *text)
     return strptime(text, "%Y-%m-%dT%H:%M:%S", &parts) ? (uint64_t) timegm(&parts) * 1000000000 : 0;
 }
 
-static void
-add(struct listed_page *page, const char *key, bool is_prefix)
+void
+listed_add(struct listed_page *page, struct listed listed)
 {
     if ((page->count & (page->count - 1)) == 0)
         page->at = memory_resize(page->at, (page->count ? 2 * page->count : 1) * sizeof *page->at);
-    page->now.key = memory_copy(key, strlen(key));
+    listed.key = view_dup(view_of(listed.key));
+    page->at[page->count++] = listed;
+}
+
+static void
+add(struct listed_page *page, char *key, bool is_prefix)
+{
+    page->now.key = key;
     page->now.is_prefix = is_prefix;
-    page->at[page->count++] = page->now;
+    listed_add(page, page->now);
     page->now = (struct listed){ NULL };
 }
 
@@ -160,8 +167,10 @@ listed_next(struct job *job, const struct list_query *query, struct listed_page 
 
         if (outcome != DONE)
             return outcome;
+        job->place->may_hide_keys = hidden_is_possible(&job->request);
         if (page->count > 0 || !page->has_more)
-            return DONE;
+            return job->place->may_hide_keys && !query->skips_hidden ? hidden_add(job, query, page)
+                                                                     : DONE;
     }
     listed_free(page);
     return report_set(&job->report, RETRY, CAUSE_DAMAGED, "%s: the list of %.200s has no end",
@@ -210,11 +219,13 @@ is_internal_key(const char *key, size_t above)
     return name && name[1] == '.' && path_is_internal(view_of(name));
 }
 
-enum outcome
-listed_below(struct job *job, const char *key, struct below *below)
+static enum outcome
+list_first_keys(struct job *job, const char *key, bool skips_hidden, struct below *below)
 {
     char *marker = key_below(key);
-    const struct list_query query = { .prefix = marker, .max_keys = KEYS_TO_COUNT };
+    const struct list_query query = { .prefix = marker,
+        .max_keys = KEYS_TO_COUNT,
+        .skips_hidden = skips_hidden };
     struct listed_page page = { 0 };
     const enum outcome outcome = listed_next(job, &query, &page);
 
@@ -224,6 +235,18 @@ listed_below(struct job *job, const char *key, struct below *below)
     listed_free(&page);
     free(marker);
     return outcome;
+}
+
+enum outcome
+listed_below(struct job *job, const char *key, struct below *below)
+{
+    return list_first_keys(job, key, /* skips_hidden: */ true, below);
+}
+
+enum outcome
+listed_below_with_hidden(struct job *job, const char *key, struct below *below)
+{
+    return list_first_keys(job, key, /* skips_hidden: */ false, below);
 }
 
 /* ---- a directory, sorted -------------------------------------------------------------------- */
@@ -341,6 +364,8 @@ fill_from_window(struct job *job, struct directory *directory, struct flat_listi
         return fill(job, directory, NULL);
     directory->exists = true; /* the window may begin after the marker */
     add_window(directory, flat);
+    if (directory->all.count == 0 && job->place->may_hide_keys) /* and so among hidden keys */
+        return fill(job, directory, NULL);
     return flat_has_tree(flat, directory->key) ? DONE : fill(job, directory, flat_last_key(flat));
 }
 

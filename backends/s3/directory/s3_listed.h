@@ -28,6 +28,7 @@ struct listed_page {
     char key[3 * KEY_MAX + 1];
     bool is_listing, is_encoded;
 };
+void listed_add(struct listed_page *, struct listed); /* copies the key */
 struct entry listed_entry(const struct listed *);
 uint64_t listed_time(const char *text); /* parses a listing's time to ns since the epoch */
 
@@ -37,6 +38,7 @@ struct list_query {
     const char *after;    /* only keys after this key; or NULL */
     const char *max_keys; /* or NULL */
     bool is_shallow;      /* a subdirectory is one common prefix */
+    bool skips_hidden;    /* do not call hidden_add() */
 };
 
 /*
@@ -57,6 +59,12 @@ struct below {
 };
 enum outcome listed_below(struct job *, const char *key,
     struct below *); /* false after a failure */
+/* The same, for a caller who relies on a marked directory being empty. */
+enum outcome listed_below_with_hidden(struct job *, const char *key, struct below *);
+
+/* s3_hidden.c: add the objects that the service has left out below the page's directory markers. */
+enum outcome hidden_add(struct job *, const struct list_query *, struct listed_page *);
+bool hidden_is_possible(const struct s3_request *); /* with the service that has answered */
 
 /*
  * s3_flat.c: bring the first keys below a directory's prefix into the window. The other functions

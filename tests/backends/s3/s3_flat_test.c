@@ -7,7 +7,9 @@
 #include "tests/backends/support/bucket.h"
 #include "tests/check.h"
 
-enum flaw { NO_FLAW, IGNORES_START, NEEDS_DELIMITER };
+enum flaw { NO_FLAW, IGNORES_START, NEEDS_DELIMITER, HIDES_KEYS };
+
+#define FORMER_FILE "p/a/notes"
 
 static struct service {
     struct names keys; /* sorted */
@@ -45,6 +47,35 @@ take_text(char *text)
     free(text);
 }
 
+/* MinIO shows nothing below a removed file, unless the request passes over its file "xl.meta". */
+static bool
+is_hidden(const char *key, const char *prefix, const char *after)
+{
+    const char *metadata = FORMER_FILE "/xl.meta";
+    const bool begins_later =
+        view_begins(view_of(prefix), FORMER_FILE "/") && strcmp(after, metadata) > 0;
+
+    return service.flaw == HIDES_KEYS && view_begins(view_of(key), FORMER_FILE "/") &&
+        key[sizeof FORMER_FILE] && view_begins(view_of(metadata), prefix) && !begins_later;
+}
+
+static struct response
+head(const struct http_call *call)
+{
+    const char *key = strstr(call->url, "/p/") + 1;
+
+    for (size_t i = 0; i < service.keys.count; i++)
+        if (strcmp(service.keys.at[i].name, key) == 0) {
+            service.body.length = 0;
+            take_text(memory_print("%*s", (int) i, ""));
+            return (struct response){ .status = 200,
+                .tag = "\"1\"",
+                .body = bytes_text(&service.body) };
+        }
+    return (struct response){ .status = 404,
+        .delete_marker = strcmp(key, FORMER_FILE) == 0 ? "true" : NULL };
+}
+
 /* Answer a LIST. The token is the index of the next key. */
 static struct response
 list(const struct http_call *call)
@@ -53,19 +84,23 @@ list(const struct http_call *call)
     char prefix[KEY_MAX], after[KEY_MAX], token[KEY_MAX], group[KEY_MAX] = "/";
     size_t count = 0;
 
+    if (call->method == HTTP_HEAD)
+        return head(call);
     if (service.flaw == NEEDS_DELIMITER && !is_shallow)
         return (
             struct response){ .status = 501, .body = "<Error><Code>NotImplemented</Code></Error>" };
     read_parameter(call->url, "prefix=", prefix);
     read_parameter(service.flaw == IGNORES_START ? "" : call->url, "start-after=", after);
     read_parameter(call->url, "continuation-token=", token);
+    if (*token)
+        strcpy(after, service.keys.at[strtoul(token, NULL, 10) - 1].name);
     service.body.length = 0;
     bytes_add_text(&service.body, "<ListBucketResult>");
     for (size_t i = strtoul(token, NULL, 10); i < service.keys.count; i++) {
         const char *key = service.keys.at[i].name, *slash;
 
         if (strncmp(key, prefix, strlen(prefix)) != 0 || strcmp(key, after) <= 0 ||
-            view_begins(view_of(key), group))
+            view_begins(view_of(key), group) || is_hidden(key, prefix, after))
             continue;
         if (count++ == service.page_keys) {
             take_text(memory_print("<IsTruncated>true</IsTruncated>"
@@ -82,7 +117,9 @@ list(const struct http_call *call)
         }
     }
     bytes_add_text(&service.body, "</ListBucketResult>");
-    return (struct response){ .status = 200, .body = bytes_text(&service.body) };
+    return (struct response){ .status = 200,
+        .body = bytes_text(&service.body),
+        .server = service.flaw == HIDES_KEYS ? "MinIO" : NULL };
 }
 
 struct listed_tree {
@@ -136,14 +173,18 @@ walk_all(bool reads_ahead)
 static unsigned
 compare_walks(size_t page_keys, enum flaw flaw)
 {
-    char *by_directories, *flat;
+    char *expected, *by_directories, *flat;
 
     qsort(service.keys.at, service.keys.count, sizeof *service.keys.at, by_key);
     service.page_keys = page_keys;
+    service.flaw = NO_FLAW;
+    expected = flaw == HIDES_KEYS ? walk_all(false) : NULL;
     service.flaw = flaw;
     by_directories = walk_all(false);
     flat = walk_all(true);
     check(strcmp(flat, by_directories) == 0);
+    check(!expected || strcmp(flat, expected) == 0);
+    free(expected);
     free(by_directories);
     free(flat);
     names_free(&service.keys);
@@ -208,7 +249,23 @@ a_tree_may_be_larger_than_the_window(void)
     check(compare_walks(1000, NO_FLAW) <= 45);
 }
 
+static void
+a_removed_file_hides_no_directory_of_its_name(void)
+{
+    static const char *const names[] = { "", ".git", "1", "d/", "d/f", "d-e/", "d-e/f", "x", "xa",
+        "xl/", "xl/f", "xl.md", "z", "\xc3\xa9" };
+
+    for (size_t page_keys = 1; page_keys <= 1000; page_keys *= 1000) {
+        take_key(memory_print("p/a/z"));
+        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+            take_key(memory_print(FORMER_FILE "/%s", names[i]));
+        compare_walks(page_keys, HIDES_KEYS);
+    }
+}
+
 static const struct test tests[] = {
+    { "a removed file hides no directory of its name",
+        a_removed_file_hides_no_directory_of_its_name },
     { "the order of keys hides no entry", the_order_of_keys_hides_no_entry },
     { "a service without flat listings is walked by directories",
         a_service_without_flat_listings_is_walked_by_directories },

@@ -53,6 +53,8 @@ http_do(struct http *http, struct http_call *call, struct report *report)
     http_header_add(call, "Content-Type", response.type);
     http_header_add(call, "Date", response.date);
     http_header_add(call, "ETag", response.tag);
+    http_header_add(call, "Server", response.server);
+    http_header_add(call, "x-amz-delete-marker", response.delete_marker);
     return DONE;
 }
 

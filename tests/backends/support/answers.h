@@ -18,7 +18,8 @@ struct response {
     int status; /* 0: no response, the connection is lost */
     const char *tag, *type, *body;
     const char *date; /* in seconds since the epoch */
-    bool is_held;     /* no response, until the request is cancelled */
+    const char *server, *delete_marker;
+    bool is_held; /* no response, until the request is cancelled */
 };
 
 struct answers {
