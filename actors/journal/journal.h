@@ -150,6 +150,9 @@ enum outcome journal_note_accepted(struct catalog *, const char *place_id, struc
  */
 void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
 bool journal_may_have_missing(struct catalog *, const char *backup);
+/* The first seq after the adoption of a primary, until an older backup has been read; else 0. */
+uint64_t journal_adopted_seq(struct catalog *);
+void journal_note_adopted(struct catalog *, uint64_t seq);
 /* The catalog has every change up to this one. A standby's may lack later ones. */
 uint64_t journal_complete_seq(struct catalog *);
 

@@ -274,8 +274,12 @@ note_file(const struct choice *self)
     struct recovery_run *run = attempt->run;
     struct summary *summary = &run->summary;
 
-    summary->found.files++;
-    summary->found.bytes += attempt->row.size;
+    if (attempt->has_yielded && run->rejoins) /* perhaps to a directory */
+        return;
+    if (!attempt->has_yielded) {
+        summary->found.files++;
+        summary->found.bytes += attempt->row.size;
+    }
     if (!run_is_consistent(run) && !run_time(run) && attempt->row.changed_ns > summary->moment_ns)
         summary->moment_ns = attempt->row.changed_ns;
     if (self->was_removed)

@@ -130,6 +130,17 @@ choose_aside_name(struct recovery_run *self, struct fiber *fiber, const char *pa
     return aside_name(path, ++self->number);
 }
 
+void
+destination_record_aside(struct recovery_run *self, const char *name, uint64_t size)
+{
+    struct catalog_finding finding = { .kind = FINDING_ASIDE,
+        .size = size,
+        .since_ns = clock_wall_ns() };
+
+    strcpy(finding.path, name);
+    catalog_finding_put(self->destination->catalog, 0, &finding);
+}
+
 static enum outcome
 set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
     const struct entry *entry, struct report *report)
@@ -139,12 +150,7 @@ set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
         &(struct verification){ .path = path, .entry = *entry }, name, report);
 
     if (outcome == DONE) {
-        struct catalog_finding finding = { .kind = FINDING_ASIDE,
-            .size = entry->size,
-            .since_ns = clock_wall_ns() };
-
-        strcpy(finding.path, name);
-        catalog_finding_put(self->destination->catalog, 0, &finding);
+        destination_record_aside(self, name, entry->size);
         summary_note(self, NOTE_SET_ASIDE, path, NULL);
     }
     free(name);
@@ -422,6 +428,8 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
     struct report report;
     enum outcome outcome;
 
+    if (run->rejoins && !is_exact(run, attempt->path))
+        return adopted_keeps_file(attempt, &here->entry);
     if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
         return false;
     outcome = blocking_read(primary_of(run, attempt->fiber), &first, &report);
@@ -504,6 +512,7 @@ put_on_primary(struct attempt *attempt)
     } else if (!is_occupied && verify_at_target(attempt, &content_id)) {
         note_redirect(attempt, ON_BACKUP, content_id);
     } else if (is_occupied && keeps_other_file(attempt, &here)) {
+        attempt->has_yielded = true;
         destination_remove_row(attempt->run, attempt->path);
         return true;
     } else {
@@ -690,8 +699,11 @@ handle_leftover(struct recovery_run *self, struct walk *walk, struct report *rep
         return RETRY;
     if (rule == LEFTOVERS_STAY ||
         (rule == LEFTOVERS_ASIDE_IF_LISTED && !inventory_lists(self->inventory, walk->path))) {
-        if (!walk->entry.is_directory)
+        if (!walk->entry.is_directory) {
             summary_note(self, NOTE_UNKNOWN, walk->path, NULL);
+            self->summary.found.files++;
+            self->summary.found.bytes += walk->entry.size;
+        }
         return DONE;
     }
     walk_prune(walk);
@@ -769,6 +781,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
     history_conclude(self);
+    adopted_conclude(self);
     note_backups(self);
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
 }

@@ -206,6 +206,7 @@ write_all(struct transfer *self, struct report *report)
 
     self->upload.change = (struct change){ .kind = PUT,
         .path = attempt->substitute ? attempt->substitute : attempt->path,
+        .owner = attempt->path,
         .seq = ++run->number,
         .size = attempt->row.size,
         .holes = attempt->row.size, /* only the content can tell whether the file fits */

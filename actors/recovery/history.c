@@ -150,7 +150,7 @@ find_line(const struct recovery_run *self, bool *is_guess)
 
     *is_guess = !line || !line->has_rows;
     if (*is_guess)
-        line = NULL;
+        line = self->adopts ? &self->sources[SOURCE_JOURNAL] : NULL;
     for (const struct recovery_source *source = first; source < end; source++) {
         const bool is_later = !line || verified_seq_of(self, source) > verified_seq_of(self, line);
 
@@ -248,7 +248,7 @@ is_ahead_of_named(const struct recovery_run *self, const struct recovery_source 
         source->excluded_seq > self->named->recovery_seq;
 }
 
-enum point_need { ANY_POINT, POINT_WITH_SNAPSHOT };
+enum point_need { ANY_POINT, POINT_WITH_SNAPSHOT, POINT_BEFORE_ADOPTION };
 
 /* Return the backup with the newest usable recovery point, or NULL. */
 static const struct recovery_source *
@@ -260,7 +260,8 @@ find_recovery_point(const struct recovery_run *self, enum point_need need)
         const struct recovery_source *source = &self->sources[i];
         const bool has_point = source->has_rows && !source->has_forgery &&
             source->recovery_ns > 0 && source->recovery_seq <= source->limit &&
-            !(need == POINT_WITH_SNAPSHOT && source->lacks_snapshot);
+            !(need == POINT_WITH_SNAPSHOT && source->lacks_snapshot) &&
+            (need != POINT_BEFORE_ADOPTION || adopted_is_after(self, source));
         const bool suits_named = (!run_has_merged_fork(self) || source == self->named) &&
             !is_ahead_of_named(self, source);
 
@@ -297,11 +298,13 @@ static void
 choose_base(struct recovery_run *self)
 {
     const struct recovery_source *catalog = &self->sources[SOURCE_PRIMARY],
-                                 *newest = find_recovery_point(self, ANY_POINT);
+                                 *newest = find_recovery_point(self,
+                                     self->rejoins ? POINT_BEFORE_ADOPTION : ANY_POINT);
     const uint64_t passed_seq =
         catalog->has_rows ? journal_passed_seq(self->destination->catalog) : 0;
-    const bool is_catalog_behind =
-        newest && !run_has_merged_fork(self) && newest->recovery_seq > shared_seq(catalog, newest);
+    const bool is_catalog_behind = self->rejoins ||
+        (newest && !run_has_merged_fork(self) &&
+            newest->recovery_seq > shared_seq(catalog, newest));
 
     self->base =
         !catalog->has_rows || run_is_consistent(self) || is_catalog_behind ? newest : catalog;
@@ -399,9 +402,11 @@ note_unconfirmed(struct recovery_run *self)
 enum outcome
 history_choose(struct recovery_run *self, struct report *report)
 {
-    enum outcome outcome = check_sources(self, report);
+    enum outcome outcome;
     bool is_guess;
 
+    adopted_examine(self);
+    outcome = self->adopts ? DONE : check_sources(self, report);
     if (self->sources[SOURCE_PRIMARY].has_rows)
         trace_catalog(self);
     self->line = find_line(self, &is_guess);
@@ -420,7 +425,7 @@ history_choose(struct recovery_run *self, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no backup that was seen has a recovery point. Without --consistent, every file that "
             "a backup has comes back");
-    if (!self->base && !self->is_recheck && !run_time(self)) {
+    if (!self->base && !self->is_recheck && !run_time(self) && !run_reads_primary(self)) {
         warn_of_filling(self);
         note_unconfirmed(self);
     }
@@ -436,9 +441,10 @@ history_rank(const struct recovery_run *self, unsigned index, uint64_t seq, enum
     const bool is_of_snapshot = self->snapshot_base && path_is_in_snapshot(path);
     const bool is_recorded = index == SOURCE_JOURNAL && self->sources[SOURCE_PRIMARY].has_rows;
     const struct recovery_source *source = &self->sources[is_recorded ? SOURCE_PRIMARY : index];
+    const bool is_adopted = self->rejoins && !source->backup && !run_wants_point(self, path);
     const struct rank_facts facts = { .role = role,
         .is_left_out = !source->has_rows || seq > source->limit,
-        .is_from_base = source == (is_of_snapshot ? self->snapshot_base : self->base),
+        .is_from_base = source == (is_of_snapshot ? self->snapshot_base : self->base) || is_adopted,
         .is_new_to_base = !self->base || seq > source->floor || !are_related(self->base, source),
         .is_own_fork = !source->backup && seq > self->fork_seq,
         .wants_point = run_wants_point(self, path) };

@@ -172,7 +172,7 @@ has_nothing_to_recover(const struct recovery_run *self)
 {
     const bool has_forgeries = self->summary.counts[NOTE_FORGED] > 0;
 
-    if (self->base || self->summary.planned.files > 0)
+    if (self->base || self->adopts || self->summary.planned.files > 0)
         return false;
     return has_forgeries || !recovery_has_unknown_writes(self->destination);
 }

@@ -59,7 +59,8 @@ struct extraction {
     /* Return true if a part of the path is there in another spelling, which the disk takes for the same. */
     bool (*collides)(void *context, const char *path);
     void *context;
-    bool has_faults; /* set by the recovery */
+    bool reads_primary; /* the named "backup" is a primary, so only its listing counts */
+    bool has_faults;    /* set by the recovery */
 };
 
 /* The primary and its workspace. The supervisor leaves the struct alone while the actor runs. */

@@ -17,6 +17,7 @@
  *     destination.c  writes the primary and its rows
  *     limits.c       what the destination cannot store, and whether the files fit
  *     in_place.c     for a promotion: keeps the files that the manifest vouches for
+ *     adopted.c      a primary that has survived its machine
  *     decide.c       the decisions of these parts, as pure functions
  *     summary.c      what the operator reads
  */
@@ -140,7 +141,8 @@ struct attempt {
     uint64_t etag;      /* of the right object on a primary in a bucket; or 0 */
     bool may_have_copy; /* a copy is there, though damaged or unreadable */
     bool has_archived_copy;
-    char *refusal; /* why the destination cannot store this path; or NULL */
+    char *refusal;    /* why the destination cannot store this path; or NULL */
+    bool has_yielded; /* the primary keeps another file, which counts among those without a row */
 };
 
 enum note_kind {
@@ -163,6 +165,7 @@ enum note_kind {
     NOTE_DISPLACED,
     NOTE_UNLISTED,
     NOTE_SET_ASIDE,
+    NOTE_SUPERSEDED,
     NOTE_UNKNOWN,
     NOTE_PENDING,
     NOTE_EXCLUDED,
@@ -218,7 +221,8 @@ struct recovery_run {
     const struct recovery_source *base;          /* has the newest complete state */
     const struct recovery_source *snapshot_base; /* its recovery point has OpenViking's snapshot */
 
-    uint64_t fork_seq; /* the last change before a merged fork; else NO_FORK */
+    uint64_t fork_seq;    /* the last change before a merged fork; else NO_FORK */
+    bool adopts, rejoins; /* see adopted.c */
     struct inventory *inventory;
     struct history_point point; /* the base of an earlier time */
     uint64_t under_way;         /* missing or older files whose first transfer had not ended */
@@ -288,6 +292,13 @@ static inline bool
 run_takes_unlisted(const struct recovery_run *self)
 {
     return self->destination && self->destination->takes_unlisted;
+}
+
+static inline bool
+run_reads_primary(const struct recovery_run *self)
+{
+    return self->destination && self->destination->extraction &&
+        self->destination->extraction->reads_primary;
 }
 
 static inline bool
@@ -472,6 +483,7 @@ bool destination_put_file(struct attempt *);
 void destination_put_directory(struct attempt *);
 void destination_put_missing(struct attempt *);
 void destination_remove_row(struct recovery_run *, const char *path);
+void destination_record_aside(struct recovery_run *, const char *name, uint64_t size);
 /* Set aside whatever lies at the path. */
 enum outcome destination_make_way(struct recovery_run *, struct fiber *, const char *path,
     struct report *);
@@ -506,6 +518,14 @@ char *in_place_aside_name(const struct recovery_run *, const char *path);
 /* Hide all rows before the last walk, which then shows each row whose file it finds. */
 void in_place_hide_rows(struct recovery_run *);
 void in_place_show_row(struct recovery_run *, const struct walk *);
+
+/* adopted.c */
+void adopted_examine(struct recovery_run *); /* sets `adopts` and `rejoins` */
+/* Return true if the primary was adopted after a server had last used this backup. */
+bool adopted_is_after(const struct recovery_run *, const struct recovery_source *);
+/* Return true if the primary has a directory or a newer, intact file. The version goes aside. */
+bool adopted_keeps_file(struct attempt *, const struct entry *);
+void adopted_conclude(struct recovery_run *); /* after history_conclude() */
 
 /* summary.c. `path` or `detail` may be NULL. */
 void summary_note(struct recovery_run *, enum note_kind, const char *path, const char *detail);

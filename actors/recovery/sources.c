@@ -474,7 +474,7 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));
     marker_apply_escaping(marker, source->backup->bucket);
-    if (marker->workspace[0] && !marker->name[0])
+    if (marker->workspace[0] && !marker->name[0] && !run_reads_primary(self))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is a primary, and its list of files is out of date", source->backup->place);
     if (marker->id[0] ||
@@ -666,7 +666,7 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
     if (outcome == DONE)
         outcome = check_guard(self, source, fiber, report);
-    if (outcome == DONE)
+    if (outcome == DONE && !run_reads_primary(self))
         outcome = read_manifest(self, source, fiber, report);
     if (source->is_rewound)
         outcome = rewind_bucket(self, source, fiber, report);

@@ -50,6 +50,9 @@ static const struct {
     [NOTE_SET_ASIDE] = { "aside",
         "the primary had other files here, which were set aside. To list them: " CMD
         "knarr backup prune primary" CMD_END },
+    [NOTE_SUPERSEDED] = { "superseded",
+        "the primary has newer files here, so the backup's versions were set aside. To list "
+        "them: " CMD "knarr backup prune primary" CMD_END },
     [NOTE_UNKNOWN] = { "unknown", "only the primary has these versions, and keeps them" },
     [NOTE_PENDING] = { "pending", "on their way to a backup" },
     [NOTE_EXCLUDED] = { "excluded",

@@ -39,6 +39,24 @@ handle_file(struct recovery_run *self, struct recovery_source *source, const cha
     return true;
 }
 
+/* No manifest describes a primary, so all of its entries count, also empty directories. */
+static void
+handle_primary_entry(struct recovery_run *self, struct recovery_source *source,
+    const struct walk *walk, enum walk_step step)
+{
+    if (step == WALK_DENIED)
+        summary_note(self, NOTE_MISSING, walk->path, walk->report.text);
+    else if (walk->entry.is_directory)
+        source_add_row(self, source,
+            (struct message_item){ .path = view_of(walk->path),
+                .kind = MKDIR,
+                .mode = walk->entry.mode,
+                .mtime_ns = walk->entry.mtime_ns },
+            ROLE_UNLISTED, COPY_ABSENT, NULL);
+    else
+        handle_file(self, source, walk->path);
+}
+
 /* Return true if the backup's marker knows of later changes than its manifest. */
 static bool
 has_short_manifest(const struct recovery_source *source)
@@ -77,7 +95,9 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     walk.fiber = fiber;
     walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
-        if (step == WALK_DENIED || source_is_foreign(&walk) || !run_covers(self, walk.path))
+        if (run_reads_primary(self) && run_covers(self, walk.path))
+            handle_primary_entry(run, source, &walk, step);
+        else if (step == WALK_DENIED || source_is_foreign(&walk) || !run_covers(self, walk.path))
             walk_prune(&walk);
         else if (!walk.entry.is_directory)
             has_left_out |= handle_file(run, source, walk.path);

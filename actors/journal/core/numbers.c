@@ -16,6 +16,8 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 /* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
 #define MAY_HAVE_MISSING "may_have_missing/"
 
+#define ADOPTED_SEQ "adopted_seq" /* see actors/recovery/adopted.c */
+
 static const char *
 name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_NAME_BYTES])
 {
@@ -76,7 +78,20 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0;
+    return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0 ||
+        journal_adopted_seq(catalog) > 0;
+}
+
+uint64_t
+journal_adopted_seq(struct catalog *catalog)
+{
+    return catalog_number(catalog, ADOPTED_SEQ);
+}
+
+void
+journal_note_adopted(struct catalog *catalog, uint64_t seq)
+{
+    catalog_note_number(catalog, ADOPTED_SEQ, seq);
 }
 
 enum outcome

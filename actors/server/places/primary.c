@@ -267,11 +267,18 @@ commit_number(struct catalog *catalog, const char *name, uint64_t number, struct
 }
 
 void
+primary_read_id(struct catalog *catalog, char id[PLACE_ID_BYTES])
+{
+    id[0] = '\0';
+    catalog_numbers(catalog, PRIMARY, take_id, id);
+}
+
+void
 primary_note_id(struct catalog *catalog, const char *id)
 {
-    char name[sizeof PRIMARY + PLACE_ID_BYTES], old[PLACE_ID_BYTES] = "";
+    char name[sizeof PRIMARY + PLACE_ID_BYTES], old[PLACE_ID_BYTES];
 
-    catalog_numbers(catalog, PRIMARY, take_id, old);
+    primary_read_id(catalog, old);
     snprintf(name, sizeof name, PRIMARY "%s", old);
     if (old[0] && strcmp(old, id) != 0)
         catalog_note_number(catalog, name, 0);

@@ -53,6 +53,7 @@ enum outcome primary_load_known(const struct conf *, struct workspace *, struct 
 
 /* Record the id in the primary's marker. The caller commits. */
 void primary_note_id(struct catalog *, const char *id);
+void primary_read_id(struct catalog *, char id[PLACE_ID_BYTES]); /* "": none is recorded */
 
 /* True if this backup was configured when the catalog was lost. */
 bool primary_has_older_backup(struct catalog *, const char *backup);

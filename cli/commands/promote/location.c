@@ -145,7 +145,7 @@ begin(struct promote *self, const struct conf *present)
     bool is_served;
 
     if (!machine->place.marker.name[0])
-        return call_failed("%s is a primary, not a backup", machine->probe->backups->place);
+        return admin_end(survivor_refuse_promotion(machine), &machine->report);
     if (may_have_worker(machine))
         await_worker(machine->probe->backups->place);
     if (present && !promote_find_server(self, present, &is_served))

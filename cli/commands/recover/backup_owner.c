@@ -155,7 +155,8 @@ backup_owner_change(const struct recovery *self)
     if (give_place(self, top)) {
         const struct passwd *user = getpwuid(self->owner);
 
-        fprintf(recovery_out(self), "The backup in %s belongs to the user %s now.\n", place,
+        fprintf(recovery_out(self), "The %s in %s belongs to the user %s now.\n",
+            recovery_has_primary(self) ? "primary" : "backup", place,
             user ? user->pw_name : "of the server");
     }
     close(top);

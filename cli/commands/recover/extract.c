@@ -224,12 +224,12 @@ static enum outcome
 recover_files(struct recovery *self, const struct outdir *outdir, struct extraction *extraction,
     struct recovered *recovered)
 {
-    const int log = open_log(self);
+    const int log = extraction->reads_primary ? -1 : open_log(self);
     char *copy = log >= 0 ? places_below(outdir->workspace.path, LOG_COPY) : NULL;
     struct recovery_options options = { .backup = self->draft.name,
         .redone_directory = copy,
         .is_consistent = self->is_consistent,
-        .takes_unlisted = self->takes_unlisted,
+        .takes_unlisted = self->takes_unlisted || extraction->reads_primary,
         .at_ns = self->at_ns,
         .overwrites = true,
         .extraction = extraction,
@@ -355,7 +355,7 @@ extract(struct recovery *self)
         .lacks_changes = unread != 0, .is_ok = unread == 0 };
     enum outcome outcome =
         directory ? DONE : recovery_refuse(self, "the home directory is unknown");
-    struct extraction extraction = { .has_faults = false };
+    struct extraction extraction = { .reads_primary = recovery_has_primary(self) };
     struct outdir outdir = { .top.fd = -1, .workspace.fd = -1 };
     bool has_all = false;
 
@@ -369,6 +369,8 @@ extract(struct recovery *self)
     for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
         if (unread >> b & 1)
             advise_unread(self, &old->backups[b]);
+    if (outcome == DONE && extraction.reads_primary)
+        survivor_advise(self);
     if (outcome == DONE && !(recovered.is_ok && has_all))
         outcome = recovery_refuse(self, "files may be missing or old%s",
             has_all ? "" : ". If you repeat the command, it fetches only the rest");

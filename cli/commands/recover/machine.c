@@ -117,6 +117,8 @@ check_primary(struct recovery *self)
 
     if (self->keeps_file && !self->replaces_worker)
         return DONE;
+    if (recovery_has_primary(self))
+        return survivor_check_workspace(self);
     if (self->promotes)
         return check_catalog(self);
     if ((primary->bucket && !self->probe) ||

@@ -49,11 +49,19 @@ take_place(struct recovery *self)
     return location_find(draft, self->location, &self->report);
 }
 
+/* A primary without a guard, as during `knarr key encrypt`, shows its shape only by its files. */
 static enum outcome
 inspect(struct recovery *self)
 {
-    return place_inspect_timed(self->probe, backup_of(self), PRIMARY_TIMEOUT_MS, &self->place,
-        &self->report);
+    const enum outcome outcome = place_inspect_timed(self->probe, backup_of(self),
+        PRIMARY_TIMEOUT_MS, &self->place, &self->report);
+    struct backend_args args;
+
+    if (outcome != DONE || !recovery_has_primary(self) || self->place.shape != SHAPE_UNKNOWN)
+        return outcome;
+    backend_args_of(self->probe, backup_of(self), &args);
+    args.is_reader = true;
+    return place_read_shape(place_kind(backup_of(self)->kind), &args, &self->place, &self->report);
 }
 
 /* Suggest the usual directory below the place, if that directory has a marker. */
@@ -101,8 +109,8 @@ open_draft(struct recovery *self)
         outcome = inspect(self);
     if (outcome != DONE)
         return outcome;
-    if (self->place.marker.id[0] && !self->place.marker.name[0] && !self->promotes)
-        return recovery_refuse(self, "%.200s is a primary, not a backup", backup_of(self)->place);
+    if (recovery_has_primary(self) && !self->promotes && survivor_open(self) != DONE)
+        return REFUSED;
     if (!self->place.marker.id[0] && (self->place.is_empty || !(self->takes_unlisted || self->at)))
         return refuse_unmarked(self);
     self->draft.name = memory_print("%s",
@@ -193,6 +201,8 @@ origin_take_configured(struct recovery *self, const struct conf *conf,
 }
 
 /* ---- the key ------------------------------------------------------------------------------- */
+
+#define GIVE_KEY "Give your copy of the root key with --key FILE, or use --vault"
 
 enum { KITS_MAX = 256 };
 
@@ -331,6 +341,8 @@ check_guard(struct recovery *self)
     outcome = inspect(self);
     if (outcome != DONE || !self->place.has_other_key)
         return outcome;
+    if (recovery_has_primary(self))
+        return recovery_refuse(self, "this is not the root key of the primary");
     return recovery_refuse(self, "%s",
         self->kit.settings
             ? "the server has changed its root key since. Give the newer key. If an intruder has "
@@ -371,9 +383,7 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     if (outcome != DONE)
         return outcome;
     if (!self->keys && is_encrypted)
-        return recovery_refuse(self,
-            "the backup is encrypted. Give your copy of the root key with --key FILE, or use "
-            "--vault");
+        return recovery_refuse(self, "the backup is encrypted. " GIVE_KEY);
     if (self->keys && kit_read_with_keys(&self->kit, place, self->keys, &failure) != DONE &&
         !is_encrypted)
         return recovery_refuse(self, "%.200s. Check that you gave the right key%s", failure.text,
@@ -403,6 +413,20 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     return DONE;
 }
 
+/* A primary has no current kit, so only its guard can check the key. */
+static enum outcome
+unlock_primary(struct recovery *self, const struct conf *present)
+{
+    const enum outcome outcome = find_key(self, present, &(struct kit_list){ .count = 0 });
+
+    self->draft.encrypts = self->place.shape == SHAPE_ENCRYPTED || self->place.shape == SHAPE_MIXED;
+    self->is_unverified |= self->place.shape == SHAPE_MIXED;
+    if (outcome != DONE || !self->draft.encrypts)
+        return outcome;
+    return self->keys ? check_guard(self)
+                      : recovery_refuse(self, "the primary is encrypted. " GIVE_KEY);
+}
+
 enum outcome
 origin_unlock(struct recovery *self, const struct conf *present)
 {
@@ -410,6 +434,8 @@ origin_unlock(struct recovery *self, const struct conf *present)
     struct backend_args args;
     enum outcome outcome;
 
+    if (recovery_has_primary(self))
+        return unlock_primary(self, present);
     backend_args_of(self->probe, backup_of(self), &args);
     args.is_reader = true;
     outcome = place.kind->open(&place.backend, &args, &self->report);
@@ -443,7 +469,7 @@ origin_check_kit(struct recovery *self, const struct conf *conf)
 {
     const char *encrypted;
 
-    if (!self->keys || self->is_unverified)
+    if (!self->keys || self->is_unverified || recovery_has_primary(self))
         return DONE;
     if (self->kit.allows_plain)
         return recovery_refuse(self,

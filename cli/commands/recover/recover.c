@@ -53,13 +53,14 @@ static int
 recover_files(const struct recovery *self)
 {
     char *program = program_beside("knarr"), time[MOMENT_BYTES];
-    const char *words[WORDS_MAX] = { program, "recover", "--from", self->draft.name, "--fence",
-        "--config", self->file };
-    const char *const more[] = { self->is_consistent ? "--consistent" : NULL,
-        self->takes_unlisted ? "--unlisted" : NULL, self->is_unverified ? "--unverified" : NULL,
-        self->overwrites ? "--overwrite" : NULL, self->wants_json ? "--json" : NULL,
-        self->at ? "--at" : NULL, self->at ? moment_print(self->at_ns, time) : NULL };
-    size_t count = 7;
+    const char *words[WORDS_MAX] = { program, "recover", "--config", self->file };
+    const char *backup = recovery_has_primary(self) ? NULL : self->draft.name;
+    const char *const more[] = { backup ? "--from" : NULL, backup, backup ? "--fence" : NULL,
+        self->is_consistent ? "--consistent" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
+        self->is_unverified ? "--unverified" : NULL, self->overwrites ? "--overwrite" : NULL,
+        self->wants_json ? "--json" : NULL, self->at ? "--at" : NULL,
+        self->at ? moment_print(self->at_ns, time) : NULL };
+    size_t count = 4;
     int status;
 
     for (size_t i = 0; i < sizeof more / sizeof *more; i++)
@@ -110,7 +111,7 @@ advise_backups(const struct recovery *self)
     const struct conf *conf = self->conf;
     bool is_first = true;
 
-    for (size_t b = 0; b < conf->backup_count; b++) {
+    for (size_t b = 0; b < conf->backup_count && !recovery_has_primary(self); b++) {
         if (!(conf_durable_receivers(conf) >> b & 1) ||
             strcmp(conf->backups[b].name, self->draft.name) == 0)
             continue;
@@ -167,15 +168,19 @@ conclude(struct recovery *self, int status, bool could_start)
     fputc('\n', recovery_out(self));
     if (recovery_suspects_kit(self))
         suspect_advise(self);
+    if (self->conf->backup_count == 0)
+        survivor_advise(self);
     if (status != EXIT_DONE)
         recovery_say(self,
             "Some files may be missing or old, as listed above. If you accept that:");
-    if (status == EXIT_DONE && !recovery_suspects_kit(self) &&
-        install_control_service(self->file, "start"))
+    if (status != EXIT_DONE || recovery_suspects_kit(self) ||
+        !install_control_service(self->file, "start"))
+        recovery_advise_start(self, self->conf);
+    else if (recovery_has_primary(self))
+        recovery_say(self, "The service is running.");
+    else
         recovery_say(self, "The service is running, and writes to the backup '%s'.",
             self->draft.name);
-    else
-        recovery_advise_start(self, self->conf);
     advise_backups(self);
     recovery_advise_folders(self, self->conf);
 }
@@ -233,6 +238,7 @@ recovery_fini(struct recovery *self)
         free(texts[i]);
     draft_fini(&self->draft);
     conf_free(&self->probe);
+    conf_free(&self->extended);
     bucket_free(&self->configured);
     conf_free(&self->conf);
     keys_free(&self->keys);
@@ -254,7 +260,7 @@ recover_from_location(struct recovery *self)
     if (outcome != DONE || self->to)
         return admin_end(outcome, &self->report);
     could_start = can_start(self);
-    status = recover_files(self);
+    status = could_start && self->conf->backup_count == 0 ? EXIT_DONE : recover_files(self);
     conclude(self, status, could_start);
     return (enum exit_code) status;
 }
@@ -338,6 +344,17 @@ refuse_name(struct recovery *self)
         : EXIT_FAILED;
 }
 
+/* Return true for settings like those of a new installation: no backup, and the usual primary. */
+static bool
+looks_unconfigured(const struct conf *conf)
+{
+    char *usual = places_default_primary(conf->workspace);
+    const bool is_usual = !conf->primary.place || strcmp(conf->primary.place, usual) == 0;
+
+    free(usual);
+    return conf->backup_count == 0 && is_usual;
+}
+
 static enum exit_code
 recover_with_settings(struct call *call, struct recovery *self)
 {
@@ -346,7 +363,7 @@ recover_with_settings(struct call *call, struct recovery *self)
     bool is_new_machine;
 
     self->conf = admin_conf(call, self->to ? AS_ANYBODY : AS_SERVER_USER_OR_ROOT);
-    is_new_machine = self->conf ? self->conf->backup_count == 0 : call->status == EXIT_USAGE;
+    is_new_machine = self->conf ? looks_unconfigured(self->conf) : call->status == EXIT_USAGE;
     if (self->conf && self->from)
         named = place_find_backup(self->conf, self->from, &self->report);
     if (self->from && !named && (self->conf || is_new_machine))
@@ -398,7 +415,7 @@ static const struct poptOption with_location_options[] = {
 
 static const struct poptOption new_machine_options[] = {
     { "location", 0, POPT_ARG_STRING, &recovery_given.location, 0,
-        "where one of the backups is: its directory, s3://BUCKET/PREFIX or "
+        "where a backup or the surviving primary is: its directory, s3://BUCKET/PREFIX or "
         "https://HOST/BUCKET/PREFIX",
         "DIR|URL" },
     INCLUDE_OPTIONS(with_location_options),

@@ -8,6 +8,7 @@
  *     origin.c        the backup: its marker, the key, and the kit
  *     suspect.c       a kit that an intruder may have written: saves its text, and says what to do
  *     settings.c      the ov.conf for this machine
+ *     survivor.c      a primary in the place of the backup
  *     files.c         the root key and the other files that ov.conf names
  *     machine.c       the package's service, and the workspace
  *     backup_owner.c  the owner of the backup's directory
@@ -62,6 +63,7 @@ struct recovery {
     bool keeps_file;       /* the present ov.conf has this backup, and counts instead of the kit */
     bool replaces_package; /* the present ov.conf is the unedited file of the package */
     bool replaces_worker;  /* with `keeps_file`: the backup is remote there, and becomes local */
+    struct conf *extended; /* the present ov.conf, if its primary gets this backup; or NULL */
     uid_t owner;           /* the user of the server */
 
     struct report report;
@@ -74,6 +76,13 @@ static inline bool
 recovery_suspects_kit(const struct recovery *self)
 {
     return self->at && !self->trusts_kit;
+}
+
+/* Return true if the named place is not a backup, but a primary. */
+static inline bool
+recovery_has_primary(const struct recovery *self)
+{
+    return self->probe && self->place.marker.id[0] && !self->place.marker.name[0];
 }
 
 /* Return the stream for explanations. With --json, standard output has only the result. */
@@ -122,6 +131,17 @@ enum outcome settings_parse(struct recovery *);
 void settings_show(const struct recovery *);
 void settings_show_warnings(const struct recovery *); /* among them each unset variable */
 enum outcome settings_save(struct recovery *);
+
+/* survivor.c */
+enum outcome survivor_open(
+    struct recovery *); /* checks the options, and may choose the workspace */
+enum outcome survivor_check_workspace(struct recovery *);
+enum outcome survivor_refuse_promotion(struct recovery *); /* with the command that works */
+/* Return true if these settings were written for the surviving primary of the recovery's backup. */
+bool survivor_awaits_backup(const struct recovery *, const struct conf *present);
+enum outcome survivor_adapt_settings(struct recovery *); /* gives the new text that primary */
+enum outcome survivor_save_settings(struct recovery *);  /* those that a kit replaces */
+void survivor_advise(const struct recovery *);
 
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */

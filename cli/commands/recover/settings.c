@@ -7,6 +7,7 @@
  *                                          without a kit or with a suspect one, a minimal text
  *     an ov.conf with this backup          that file, unchanged
  *     one with it as a remote backup       that file, with the worker's directory as a local backup
+ *     one for a surviving primary          see survivor.c
  *     another ov.conf                      refused
  */
 #include "cli/commands/recover/recover_internal.h"
@@ -146,10 +147,19 @@ find_place_or_worker(const struct recovery *self, const struct conf *conf)
     return named && backup_has_worker(named) && !named->is_standby ? named : NULL;
 }
 
+/* Return the item of the settings that has the place in its present role; or NULL. */
+static const struct conf_backend *
+find_in_role(const struct recovery *self, const struct conf *conf)
+{
+    if (!recovery_has_primary(self))
+        return find_place_or_worker(self, conf);
+    return settings_lead_here(self, &conf->primary) ? &conf->primary : NULL;
+}
+
 static enum outcome
 keep_file(struct recovery *self, const struct conf *present)
 {
-    const struct conf_backend *backup = find_place_or_worker(self, present);
+    const struct conf_backend *backup = find_in_role(self, present);
     char *directory = self->draft.directory ? places_absolute(self->draft.directory) : NULL;
     const bool differs = (directory && strcmp(directory, present->workspace) != 0) ||
         (self->draft.port >= 0 && (uint64_t) self->draft.port != present->http.port);
@@ -184,8 +194,10 @@ examine_file(struct recovery *self)
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
-    if (present && self->probe && find_place_or_worker(self, present))
+    if (present && self->probe && find_in_role(self, present))
         outcome = keep_file(self, present);
+    else if (present && survivor_awaits_backup(self, present))
+        self->extended = conf_hold(present);
     else if (install_may_exist(self->file) && !self->replaces_package)
         outcome = recovery_refuse(self,
             "%.200s has other settings, and will not be replaced. Move it away, or name a new file "
@@ -358,6 +370,8 @@ move_backup(struct recovery *self)
 static char *
 choose_workspace(const struct recovery *self)
 {
+    if (self->extended)
+        return memory_print("%s", self->extended->workspace);
     if (self->draft.directory)
         return places_absolute(self->draft.directory);
     if (self->kit.settings && self->is_service == (strcmp(self->kit.file, SERVICE_CONF) == 0) &&
@@ -419,7 +433,7 @@ adapt_primary_dir(struct recovery *self, const char *workspace)
     struct stat found;
 
     free(given);
-    if (!is_given)
+    if (!is_given || self->extended)
         return DONE;
     if (!self->probe || strcmp(workspace, self->kit.workspace) != 0 ||
         stat(primary->place, &found) != 0 ||
@@ -487,7 +501,8 @@ make_text(struct recovery *self)
     self->text = NULL;
     if (!workspace)
         return recovery_refuse(self, "the home directory is unknown; name a directory with --dir");
-    if (self->is_service && !self->draft.directory && strcmp(workspace, SERVICE_WORKSPACE) != 0)
+    if (self->is_service && !self->draft.directory && !self->extended &&
+        strcmp(workspace, SERVICE_WORKSPACE) != 0)
         outcome = recovery_refuse(self, /* root would give that directory to the service */
             "the old server had its files in %.150s. To use that directory, repeat the command "
             "with --dir %s",
@@ -495,7 +510,7 @@ make_text(struct recovery *self)
     else
         outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
     free(workspace);
-    return outcome;
+    return outcome == DONE ? survivor_adapt_settings(self) : outcome;
 }
 
 enum outcome
@@ -524,7 +539,8 @@ settings_choose_file(struct recovery *self)
 static bool
 replaces_file(const struct recovery *self)
 {
-    return self->replaces_package || self->replaces_worker || (self->keeps_file && self->promotes);
+    return self->replaces_package || self->extended || self->replaces_worker ||
+        (self->keeps_file && self->promotes);
 }
 
 enum outcome
@@ -588,11 +604,15 @@ settings_show(const struct recovery *self)
         recovery_say(self, "In %s, the worker's backup '%s' becomes a local one:", self->file,
             self->draft.name);
     else if (self->keeps_file)
-        recovery_say(self, "%s has this backup%s:", self->file,
+        recovery_say(self, "%s has this %s%s:", self->file,
+            recovery_has_primary(self) ? "primary" : "backup",
             self->promotes ? "" : ", and stays as it is");
     else if (self->kit.settings)
         recovery_say(self,
             "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
+    else if (recovery_has_primary(self))
+        recovery_say(self,
+            "The primary stays where it is. It has no settings, so the new ones are:");
     else if (self->suspect_text)
         recovery_say(self,
             "An intruder may have written the settings in the backup, so --at takes them only with "
@@ -620,9 +640,9 @@ settings_show(const struct recovery *self)
 static enum outcome
 save_text(struct recovery *self, const char *text)
 {
-    if (suspect_save(self) != DONE)
+    if (suspect_save(self) != DONE || survivor_save_settings(self) != DONE)
         return REFUSED;
-    if (self->replaces_package)
+    if (self->replaces_package || self->extended)
         return conf_replace(self->file, text, &self->report);
     return files_create(self, self->file, text, self->is_service ? 0640 : 0600,
         self->is_service ? OWNER_UNCHANGED : self->owner);

@@ -11,7 +11,7 @@ import pytest
 
 from proxy import Proxy
 from services import Ceph
-from support import Site, attributes, backup, content_of, encryption, former_primary, has, until
+from support import Site, attributes, backup, content_of, encryption, former_primary, has, new_machine, until
 from support.buckets import VERSIONING, content, set_up, store
 from support.promotion import FILES, backups, fill, is_healthy, serves_files
 
@@ -128,6 +128,28 @@ def test_no_file_is_touched_after_a_loss(site, bucket, old, new, is_encrypted):
     assert (bucket.changes_of_files(), identities(site, bucket, new, "new")) == ([], before)
     assert bucket.has_lease("new") == (new == BUCKET)
     site.write("later", "x")
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
+def test_a_primary_in_a_bucket_survives_its_machine(site, bucket, is_encrypted):
+    item = store(bucket, "new", "new")
+    new_machine.configure(site, item, encrypts=is_encrypted)
+    site.start()
+    fill(site)
+    site.knarr("promote", "new", "--yes")
+    site.write("later?", "x")
+    s3 = item["s3"]
+    words = ("recover", "--location", "s3://%s/new" % s3["bucket"], "--s3-endpoint", s3["endpoint"], "--region", s3["region"],
+             "--access-key", s3["access_key"], "--key", new_machine.copy_key(site))
+    new_machine.burn(site)
+    bucket.requests.clear()
+    site.knarr(*words, "--to", "out", stdin=s3["secret_key"].encode())
+    assert content_of(site.path("out/default/resources/later?")) == b"x"
+    assert {request.split()[0] for request in bucket.requests} <= {"GET", "HEAD"}
+    site.knarr(*words, stdin=s3["secret_key"].encode())
+    site.start()
+    serves_files(site)
+    assert (site.knarr("cat", "later?"), bucket.changes_of_files()) == ("x", [])
 
 
 @contextlib.contextmanager
