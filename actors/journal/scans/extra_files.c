@@ -312,7 +312,7 @@ extras_end_rescue(struct journal *self, unsigned backup)
     const struct feed *feed = feed_of(self, backup);
 
     if (!feed->is_lost_primary || !feed->session.is_open || !is_compared(self, backup) ||
-        self->has_unknown_maps || journal_has_unlisted_directories(self->catalog))
+        journal_has_unlisted_directories(self->catalog))
         return;
     if (feed->failed == 0 && feed_count_prunes(self, backup) == 0 &&
         findings_count_faults(self, 1 + backup) == 0)

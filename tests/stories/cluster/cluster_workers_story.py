@@ -1,5 +1,6 @@
 """Workers and their keys survive a failover (docs/users/cluster.md#workers). No story copies a key by hand."""
 
+import contextlib
 import glob
 import json
 import os
@@ -8,9 +9,9 @@ import signal
 import socket
 import subprocess
 
-from support import content_of, has, replace, until
+from support import Site, content_of, has, replace, until
 from support.cluster import NAMES, in_cluster, take_snapshots, with_encryption
-from support.health import ends_ok, expect
+from support.health import ends_ok, expect, follow
 
 
 def with_worker(rig, name, conf):
@@ -257,3 +258,23 @@ def test_the_next_leaders_recovery_kit_has_the_keys_of_the_workers(rig):
               "--dir", rig.path("new/data"))
     directory = json.loads(content_of(rig.path("new/ov.conf")))["storage"]["agfs"]["knarr"]["worker_curve_dir"]
     assert {name: content_of(os.path.join(directory, name)) for name in os.listdir(directory)} == keys
+
+
+@in_cluster(with_worker)
+def test_a_new_leader_knows_of_the_unreplicated_files_of_a_former_primary(rig):
+    os.mkdir(rig.path("old"))
+    with contextlib.closing(Site(rig.programs, rig.path("old"))) as old:
+        old.configure([])
+        old.start()
+        old.write("last", "only here")
+        assert old.stop() == 0
+    join(rig, invite(rig, "a"))
+    shutil.copytree(old.path("data/viking"), rig.path("far"), dirs_exist_ok=True)
+    start_worker(rig)
+    rig.write("first", b"x")
+    until(lambda: "knarr backup accept far" in rig.knarr("status"), "the advice")
+    rig.knarr("backup", "accept", "far")
+    expect(rig, "files_unreplicated", "far")
+    switch(rig, "b")
+    follow(rig, expect(rig, "files_unreplicated", "far"), "knarr backup rescue far", rig.path("rescued"))
+    assert content_of(rig.path("rescued/default/resources/last")) == b"only here"
