@@ -204,7 +204,7 @@ belongs_elsewhere(const struct choice *self)
 static bool
 continues_search(const struct recovery_run *run)
 {
-    for (unsigned i = SOURCE_BACKUPS; run->destination && i < run->source_count; i++)
+    for (unsigned i = SOURCE_BACKUPS; run_writes(run) && i < run->source_count; i++)
         if (journal_may_have_missing(run->destination->catalog, run->sources[i].name))
             return true;
     return false;
@@ -238,6 +238,8 @@ note_lacking_version(struct choice *self, const struct candidate *taken)
     assert(!taken || taken > self->lacking); /* only a worse candidate stands in */
     attempt->version = &self->lacking->row;
     if (self->was_removed || path_is_in_uploads(view_of(attempt->path))) {
+        if (self->was_removed && attempt->refusal && !taken) /* the recovery point may need it */
+            limits_note_refusal(attempt);
         if (run_writes(run) && !taken)
             destination_remove_row(run, attempt->path);
         return;

@@ -56,7 +56,10 @@ struct extraction {
     char path[PATH_BYTES_MAX + 1]; /* of the wanted file or tree; "/": all */
     /* Return true if anything lies at the path, or is in its way. */
     bool (*find)(void *context, struct fiber *, const char *path, struct present_file *);
-    /* Return true if a part of the path is there in another spelling, which the disk takes for the same. */
+    /*
+     * Return true if a part of the path is there in another spelling, which the disk takes for the
+     * same.
+     */
     bool (*collides)(void *context, const char *path);
     void *context;
     bool reads_primary; /* the named "backup" is a primary, so only its listing counts */

@@ -494,7 +494,10 @@ enum outcome destination_walk(struct recovery_run *, struct blocking, const char
     walk_callback *, struct report *);
 
 /* limits.c */
-/* Return true if a change is done. A refusal of just this path goes into the attempt, and any other failure ends the run. */
+/*
+ * Return true if a change is done. A refusal of just this path goes into the attempt, and any other
+ * failure ends the run.
+ */
 bool limits_check(struct attempt *, enum outcome, const struct report *);
 /* Refuse the path if it leads to a file of another name in the directory of --to. */
 bool limits_refuse_collision(struct attempt *);

@@ -38,7 +38,10 @@ enum { COPY_BYTES = 1 << 20, SEGMENTS_MAX = 8 }; /* twice as many as a backup ke
 
 /* ---- the copy of the log ------------------------------------------------------------------- */
 
-/* Copy a regular file into the directory `to`, up to the size of a segment. A running server may have removed the file meanwhile. */
+/*
+ * Copy a regular file into the directory `to`, up to the size of a segment. A running server may
+ * have removed the file meanwhile.
+ */
 static bool
 copy_file(const char *to, int from, const char *name)
 {
