@@ -150,9 +150,12 @@ enum outcome journal_note_accepted(struct catalog *, const char *place_id, struc
  */
 void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
 bool journal_may_have_missing(struct catalog *, const char *backup);
-/* The first seq after the adoption of a primary, until an older backup has been read; else 0. */
+/* The first seq after the adoption of a surviving primary; else 0. */
 uint64_t journal_adopted_seq(struct catalog *);
 void journal_note_adopted(struct catalog *, uint64_t seq);
+/* From then until a recovery reads an older backup, a backup of any name may have missing files. */
+bool journal_awaits_rejoin(struct catalog *);
+void journal_note_rejoined(struct catalog *);
 /* The catalog has every change up to this one. A standby's may lack later ones. */
 uint64_t journal_complete_seq(struct catalog *);
 

@@ -31,11 +31,19 @@ adopted_seq(const struct recovery_run *self)
 }
 
 bool
+adopted_awaits(const struct recovery_run *self, const struct recovery_source *source)
+{
+    return adopted_seq(self) > 0 &&
+        journal_may_have_missing(self->destination->catalog, source->name);
+}
+
+bool
 adopted_is_after(const struct recovery_run *self, const struct recovery_source *source)
 {
     const struct server_run *last = marker_last_run(&source->marker);
 
-    return source->has_rows && last && MAX(last->since, source->highest) < adopted_seq(self);
+    return source->has_rows && last && adopted_awaits(self, source) &&
+        MAX(last->since, source->highest) < adopted_seq(self);
 }
 
 /* Return true if the primary is all that we have, or if its adoption has not led to a start yet. */
@@ -126,7 +134,7 @@ adopted_conclude(struct recovery_run *self)
     struct recovery_destination *destination = self->destination;
 
     if (self->rejoins)
-        journal_note_adopted(destination->catalog, 0);
+        journal_note_rejoined(destination->catalog);
     else if (self->adopts && adopted_seq(self) == 0)
         journal_note_adopted(destination->catalog, (destination->highest_seq | UINT32_MAX) + 1);
 }

@@ -743,7 +743,7 @@ note_backups(struct recovery_run *self)
         if (recovery_explains_extras(self->summary.counts, self->has_missed_copy, source))
             journal_note_seen(self->destination->catalog, source->marker.id);
         journal_note_may_have_missing(self->destination->catalog, source->name,
-            seeks_files && !source->answers);
+            (seeks_files || adopted_awaits(self, source)) && !source->answers);
         if (source->has_rows)
             journal_take_plain_time(self->destination->catalog, conf, &source->marker);
     }
@@ -781,7 +781,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
     history_conclude(self);
-    adopted_conclude(self);
     note_backups(self);
+    adopted_conclude(self);
     return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
 }

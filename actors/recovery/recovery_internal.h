@@ -524,11 +524,13 @@ void in_place_show_row(struct recovery_run *, const struct walk *);
 
 /* adopted.c */
 void adopted_examine(struct recovery_run *); /* sets `adopts` and `rejoins` */
-/* Return true if the primary was adopted after a server had last used this backup. */
+/* Return true if the primary was adopted, and no recovery has read this backup since. */
+bool adopted_awaits(const struct recovery_run *, const struct recovery_source *);
+/* Return true if, in addition, no server has used the backup since. */
 bool adopted_is_after(const struct recovery_run *, const struct recovery_source *);
 /* Return true if the primary has a directory or a newer, intact file. The version goes aside. */
 bool adopted_keeps_file(struct attempt *, const struct entry *);
-void adopted_conclude(struct recovery_run *); /* after history_conclude() */
+void adopted_conclude(struct recovery_run *); /* as the last step */
 
 /* summary.c. `path` or `detail` may be NULL. */
 void summary_note(struct recovery_run *, enum note_kind, const char *path, const char *detail);

@@ -17,6 +17,7 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 #define MAY_HAVE_MISSING "may_have_missing/"
 
 #define ADOPTED_SEQ "adopted_seq" /* see actors/recovery/adopted.c */
+#define AWAITS_REJOIN "awaits_rejoin"
 
 static const char *
 name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_NAME_BYTES])
@@ -79,7 +80,7 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
     char name[ACCEPTED_NAME_BYTES];
 
     return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0 ||
-        journal_adopted_seq(catalog) > 0;
+        journal_awaits_rejoin(catalog);
 }
 
 uint64_t
@@ -92,6 +93,19 @@ void
 journal_note_adopted(struct catalog *catalog, uint64_t seq)
 {
     catalog_note_number(catalog, ADOPTED_SEQ, seq);
+    catalog_note_number(catalog, AWAITS_REJOIN, 1);
+}
+
+bool
+journal_awaits_rejoin(struct catalog *catalog)
+{
+    return catalog_number(catalog, AWAITS_REJOIN) > 0;
+}
+
+void
+journal_note_rejoined(struct catalog *catalog)
+{
+    catalog_note_number(catalog, AWAITS_REJOIN, 0);
 }
 
 enum outcome

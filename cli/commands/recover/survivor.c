@@ -179,7 +179,7 @@ survivor_awaits_backup(const struct recovery *self, const struct conf *present)
     if (!self->probe || !self->place.marker.name[0] || self->promotes || self->replaces_package)
         return false;
     catalog = open_catalog(present->workspace);
-    awaits = present->backup_count == 0 || (catalog && journal_adopted_seq(catalog) > 0);
+    awaits = present->backup_count == 0 || (catalog && journal_awaits_rejoin(catalog));
     catalog_close(&catalog);
     return awaits &&
         place_inspect_timed(present, &present->primary, PRIMARY_TIMEOUT_MS, &found, &ignored) ==

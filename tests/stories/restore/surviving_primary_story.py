@@ -183,3 +183,45 @@ def test_a_kit_from_before_the_move_does_not_undo_it(site):
     site.start()
     site.in_sync()
     assert content_of(site.path("stale", RESOURCES, "y")) == b"y"
+
+
+@pytest.mark.slow
+def test_a_fresher_backup_that_returns_last_still_gives_its_redirected_files(site):
+    configure(site, backup("a", site.path("a")), backup("b", site.path("b")), agfs=ZIP_TO_A)
+    site.start()
+    site.write("x", "x")
+    site.in_sync()
+    site.knarr("backup", "pause", "b")
+    site.write("y.zip", "zip")
+    until(lambda: not os.path.exists(site.path("machine/data/viking", RESOURCES, "y.zip")), "only a backup has the file")
+    key = "--key", copy_key(site)
+    site.stop()
+    os.rename(site.path("machine/data/viking"), site.path("new"))
+    os.rename(site.path("a"), site.path("away"))
+    shutil.rmtree(site.path("machine"))
+    adopt(site, *key)
+    has(site.run("recover", "--location", site.path("b"), *key).stdout.decode(), "'a' was not seen")
+    os.rename(site.path("away"), site.path("a"))
+    site.start()
+    site.run("backup", "resume", "a")
+    until(lambda: b"may have the files" in site.run("status").stdout, "the status asks for a recovery")
+    site.stop()
+    site.knarr("recover")
+    site.start()
+    site.in_sync()
+    assert site.knarr("cat", "y.zip") == "zip"
+
+
+@pytest.mark.slow
+def test_a_damaged_file_is_named_and_a_half_encrypted_primary_opens(site):
+    key = lose_machine(site, True)
+    with open(site.path("new", RESOURCES, "same"), "r+b") as file:
+        file.seek(-3, os.SEEK_END)
+        file.write(b"rot")
+    has(recover(site, *key, "--to", "out", source="new", code=1), "missing (1)", "has 2 files")
+    os.remove(site.path("new/backend_meta.json"))
+    replace(site.path("new", RESOURCES, "same"), "same")
+    has(recover(site, *key, "--to", "out", source="new"), "has 3 files")
+    adopt(site, *key)
+    site.start()
+    serves(site, FILES)
