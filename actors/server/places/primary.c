@@ -502,6 +502,13 @@ inspect_for_start(struct startup *self, enum start_action *action, struct report
         place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &self->place, report);
 
     *action = START_REFUSE;
+    if (outcome != DONE && report->cause == CAUSE_IO && conf_keeps_manifests(conf) &&
+        !conf->cluster.name) {
+        const struct report failure = *report;
+
+        return report_set(report, outcome, failure.cause, "%.200s. " ADVICE DEAD_DISK_ADVICE,
+            failure.text);
+    }
     if (outcome != DONE)
         return outcome;
     if (primary_lock(conf, &conf->primary, self->workspace, report) != DONE ||

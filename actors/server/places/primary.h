@@ -27,7 +27,12 @@
 #include "actors/catalog/catalog.h"
 #include "actors/server/places/workspace.h"
 #include "backends/place/ownership.h"
+#include "base/health/remedy.h"
 #include "conf/conf.h"
+
+#define DEAD_DISK_ADVICE                                         \
+    "If the primary's disk is dead: stop the server" HOW_TO_STOP \
+    ", replace the disk, and run " CMD "knarr recover" CMD_END
 
 /*
  * Check the primary, and record a new run. `primary` gets the marker that includes this run.

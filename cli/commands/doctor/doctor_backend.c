@@ -4,6 +4,7 @@
 
 #include "actors/policy/rules.h"
 #include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
 #include "actors/verifier/proxy.h"
 #include "backends/openviking/metafile.h"
 #include "backends/openviking/redirectmap.h"
@@ -376,6 +377,9 @@ is_local(const struct tested *self)
 static const char *
 remedy_at_place(const struct tested *self, enum cause cause)
 {
+    if (self->number == 0 && cause == CAUSE_IO && is_local(self) &&
+        !self->doctor->conf->cluster.name)
+        return "check the disk and the kernel's log (dmesg). " DEAD_DISK_ADVICE;
     return self->conf->bucket ? remedy_at_store(cause) : remedy_of(cause);
 }
 

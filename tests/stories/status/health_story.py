@@ -197,7 +197,7 @@ def test_a_primary_that_refuses_writes_is_a_problem_until_the_repair(site):
     put(site, "a", b"x")
     os.chown(at(site, PRIMARY), 0, 0)
     site.refused("write", "new/b", "--content", "x")
-    has(expect(site, "primary_unwritable", "primary", "Permission denied"), "permissions")
+    has(expect(site, "primary_unwritable", "primary", "Permission denied"), "permissions", "knarr recover")
     os.chown(at(site, PRIMARY), 65534, 65534)
     ends_ok(site)
     assert os.listdir(at(site, PRIMARY)) == ["a"]
