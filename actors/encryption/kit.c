@@ -201,11 +201,12 @@ decode(const json_t *json, size_t *length)
     return bytes;
 }
 
-static enum outcome
-read_sealed(struct blocking place, uint64_t key_id, struct bytes *sealed, struct report *report)
+enum outcome
+kit_read_sealed(struct blocking place, const struct keys *keys, struct bytes *sealed,
+    struct report *report)
 {
     char path[KIT_PATH_BYTES];
-    const struct reading reading = { .path = kit_path(path, key_id) };
+    const struct reading reading = { .path = kit_path(path, keys_id(keys, 0)) };
     const enum outcome outcome = blocking_read_file(place, reading, KIT_BYTES_MAX, sealed, report);
 
     return is_absent(outcome, report)
@@ -214,21 +215,20 @@ read_sealed(struct blocking place, uint64_t key_id, struct bytes *sealed, struct
         : outcome;
 }
 
-/* Read and decrypt the kit. The caller releases *json. */
+/* Decrypt the kit. The caller releases *json. */
 static enum outcome
-read_json(struct blocking place, struct keys *keys, json_t **json, struct report *report)
+unseal(struct view sealed, struct keys *keys, json_t **json, struct report *report)
 {
-    struct bytes sealed = { NULL, 0, 0 }, plain = { NULL, 0, 0 };
-    enum outcome outcome = read_sealed(place, keys_id(keys, 0), &sealed, report);
+    struct bytes plain = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
 
     *json = NULL;
-    if (outcome == DONE && cipher_decrypt(keys, OWNER, bytes_view(&sealed), &plain, report) == DONE)
+    if (cipher_decrypt(keys, OWNER, sealed, &plain, report) == DONE)
         *json = json_loadb(plain.at, plain.length, 0, NULL);
-    if (outcome == DONE && !*json)
+    if (!*json)
         outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "the recovery kit is damaged");
     if (plain.at)
         explicit_bzero(plain.at, plain.length);
-    bytes_free(&sealed);
     bytes_free(&plain);
     return outcome;
 }
@@ -254,10 +254,10 @@ take_json(struct kit *self, const json_t *json, struct report *report)
 }
 
 enum outcome
-kit_read(struct kit *self, struct blocking place, struct keys *keys, struct report *report)
+kit_open(struct kit *self, struct view sealed, struct keys *keys, struct report *report)
 {
     json_t *json;
-    enum outcome outcome = read_json(place, keys, &json, report);
+    enum outcome outcome = unseal(sealed, keys, &json, report);
 
     if (outcome == DONE)
         outcome = take_json(self, json, report);
@@ -266,11 +266,10 @@ kit_read(struct kit *self, struct blocking place, struct keys *keys, struct repo
 }
 
 enum outcome
-kit_read_with_keys(struct kit *self, struct blocking place, struct keys *keys,
-    struct report *report)
+kit_open_with_keys(struct kit *self, struct view sealed, struct keys *keys, struct report *report)
 {
     json_t *json;
-    enum outcome outcome = read_json(place, keys, &json, report);
+    enum outcome outcome = unseal(sealed, keys, &json, report);
     const char *retired = json_string_value(json_object_get(json, "retired_keys"));
 
     if (outcome == DONE)
@@ -279,6 +278,33 @@ kit_read_with_keys(struct kit *self, struct blocking place, struct keys *keys,
         keys_add_retired_text(keys, view_of(retired));
     json_decref(json);
     return outcome;
+}
+
+static enum outcome
+read_and_open(struct kit *self, struct blocking place, struct keys *keys, bool adds_keys,
+    struct report *report)
+{
+    struct bytes sealed = { NULL, 0, 0 };
+    enum outcome outcome = kit_read_sealed(place, keys, &sealed, report);
+
+    if (outcome == DONE)
+        outcome =
+            (adds_keys ? kit_open_with_keys : kit_open)(self, bytes_view(&sealed), keys, report);
+    bytes_free(&sealed);
+    return outcome;
+}
+
+enum outcome
+kit_read(struct kit *self, struct blocking place, struct keys *keys, struct report *report)
+{
+    return read_and_open(self, place, keys, false, report);
+}
+
+enum outcome
+kit_read_with_keys(struct kit *self, struct blocking place, struct keys *keys,
+    struct report *report)
+{
+    return read_and_open(self, place, keys, true, report);
 }
 
 enum outcome

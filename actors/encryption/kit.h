@@ -42,6 +42,10 @@ bool kit_seal_if_changed(const struct conf *, uint8_t hash[CONTENT_HASH_BYTES],
 enum outcome kit_read(struct kit *, struct blocking, struct keys *, struct report *);
 /* The same, and add the kit's retired keys. No other thread may use the keys yet. */
 enum outcome kit_read_with_keys(struct kit *, struct blocking, struct keys *, struct report *);
+/* The two steps of these calls. */
+enum outcome kit_read_sealed(struct blocking, const struct keys *, struct bytes *, struct report *);
+enum outcome kit_open(struct kit *, struct view sealed, struct keys *, struct report *);
+enum outcome kit_open_with_keys(struct kit *, struct view sealed, struct keys *, struct report *);
 void kit_fini(struct kit *);
 
 /*

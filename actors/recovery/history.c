@@ -121,8 +121,8 @@ trace_catalog(struct recovery_run *self)
 }
 
 /* Return the last change that the source can prove. Its marker proves nothing, as it has no MAC. */
-static uint64_t
-verified_seq_of(const struct recovery_run *self, const struct recovery_source *source)
+uint64_t
+history_verified_seq(const struct recovery_run *self, const struct recovery_source *source)
 {
     if (!source->backup || !mac_is_required(self->conf))
         return last_seq_of(source);
@@ -132,7 +132,7 @@ verified_seq_of(const struct recovery_run *self, const struct recovery_source *s
 static uint64_t
 verified_epoch_of(const struct recovery_run *self, const struct recovery_source *source)
 {
-    return verified_seq_of(self, source) >> EPOCH_SHIFT;
+    return history_verified_seq(self, source) >> EPOCH_SHIFT;
 }
 
 /*
@@ -152,7 +152,8 @@ find_line(const struct recovery_run *self, bool *is_guess)
     if (*is_guess)
         line = self->adopts ? &self->sources[SOURCE_JOURNAL] : NULL;
     for (const struct recovery_source *source = first; source < end; source++) {
-        const bool is_later = !line || verified_seq_of(self, source) > verified_seq_of(self, line);
+        const bool is_later =
+            !line || history_verified_seq(self, source) > history_verified_seq(self, line);
 
         if (source->has_rows && is_later && (*is_guess || includes(source, line)))
             line = source;

@@ -252,6 +252,15 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
         kits_check_keys(self);
 }
 
+/* Usually all backups have the same kit, and we need not read their manifests. */
+static void
+search_kit(struct recovery_run *self, struct report *report)
+{
+    if (for_each_backup(self, kit_search_read) &&
+        (!kit_search_has_choice(self) || make_inventory(self, report)))
+        kit_search_conclude(self);
+}
+
 static enum outcome
 run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
@@ -260,7 +269,10 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     (void) arg;
     self->waiter = (struct waiter){ .pool = host_pool(self->host), .fiber = fiber };
     check_key_file(self);
-    take_steps(self, fiber, report);
+    if (self->kit_search)
+        search_kit(self, report);
+    else
+        take_steps(self, fiber, report);
     self->is_over = true;
     return DONE;
 }
@@ -277,6 +289,7 @@ run_new(const struct recovery *recovery, const struct message_drill *m, struct v
     self->is_beside_server = recovery->args.is_beside_server;
     self->worker_failure = recovery->args.worker_failure;
     self->stopped_catalog = recovery->args.stopped_catalog;
+    self->kit_search = recovery->args.kit_search;
     self->key_copy = m->key;
     bytes_add(&self->disk_keys, disk_keys);
     self->stride = m->all ? STRIDE_ALL_FILES : STRIDE_UNSET;

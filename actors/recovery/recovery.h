@@ -103,6 +103,7 @@ struct recovery_args {
     struct recovery_destination *destination; /* NULL: drills */
     const char *worker_failure;               /* why no worker can connect; or NULL */
     struct catalog *stopped_catalog;          /* for a drill without a server; or NULL */
+    struct kit_search *kit_search;            /* replaces the drill; or NULL */
 };
 
 /* Return true if the last recovery in this .knarr has logged a fault, such as a missing file. */
@@ -113,6 +114,9 @@ enum outcome recovery_refuse_second_primary(const char *backup, const struct mar
     struct report *);
 /* Refuse a promotion if any of these backups was not seen, and say how to go on. */
 enum outcome recovery_refuse_unseen(const struct conf *, uint64_t unseen, struct report *);
+
+/* Refuse the directory of a backup that is closed to us because it has the owner of another machine. */
+enum outcome recovery_check_owner(const char *directory, bool writes, struct report *);
 
 extern const struct actor_kind recovery_actor;
 

@@ -8,6 +8,7 @@
  *     segments.c     reads a manifest ahead
  *     authenticate.c checks MACs
  *     kits.c         for a drill: checks the recovery kits, and the operator's copy of the key
+ *     kit_search.c   for a new machine: finds the backup with the newest settings
  *     lacking.c      for a drill: the changes that only the catalog knows of
  *     history.c      which sources belong together, and which rows count
  *     earlier.c      the rows of an earlier time
@@ -47,6 +48,15 @@ enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
 
 #define NO_FORK UINT64_MAX /* as `limit` or `fork_seq` */
 
+/* A backup's recovery kit, in a search for the newest one. */
+struct offered_kit {
+    struct bytes sealed;
+    uint64_t read_ns, stored_ns; /* the signed date of its settings; the time of its file */
+    bool is_seen;                /* the backup has answered */
+    bool needs_newer_key;
+    struct report failure; /* or an empty text */
+};
+
 struct recovery_source {
     const char *name;
     const struct conf_backend *backup; /* or NULL */
@@ -74,6 +84,7 @@ struct recovery_source {
     uint64_t verified_seq; /* the highest seq with a valid MAC */
     bool has_forgery;      /* a row or the recovery point has a wrong MAC */
 
+    struct offered_kit kit;
     struct manifest manifest; /* stays open for kept versions, and for an earlier time */
 
     /* Only for an earlier time. */
@@ -208,6 +219,7 @@ struct recovery_run {
     uint64_t key_copy;               /* as in DRILL */
     struct bytes disk_keys;          /* its body */
     struct catalog *stopped_catalog; /* as in struct recovery_args */
+    struct kit_search *kit_search;   /* as in struct recovery_args */
     unsigned kit_count;              /* of the backups whose kit the key opens */
     bool is_recheck;                 /* the second pass of a drill beside a server */
     uint64_t stride;                 /* a drill reads one in so many files */
@@ -271,7 +283,7 @@ run_has_merged_fork(const struct recovery_run *self)
 static inline bool
 run_drills_one_backup(const struct recovery_run *self)
 {
-    return !self->destination && self->named;
+    return !self->destination && !self->kit_search && self->named;
 }
 
 /* Return true while a drill picks its sample, and believes the manifests about all other files. */
@@ -378,6 +390,9 @@ bool run_check(struct recovery_run *, enum outcome, const struct report *);
 /* sources.c. The argument of a job is a struct recovery_source. */
 enum outcome sources_open(struct recovery_run *, struct view preferred, struct report *);
 void sources_close(struct recovery_run *);
+/* Wait for the first answer of a backup, which is its marker. */
+enum outcome source_reach(struct recovery_run *, struct recovery_source *, struct fiber *,
+    struct report *);
 fiber_job source_load;
 void source_add_row(struct recovery_run *, struct recovery_source *, struct message_item,
     enum row_role, enum presence, const char *at);
@@ -416,12 +431,18 @@ bool authenticate_point(struct recovery_run *, struct recovery_source *, struct 
 bool authenticate_page(struct recovery_run *, struct recovery_source *, const struct history_page *,
     const struct history_query *);
 
+/* kit_search.c */
+fiber_job kit_search_read;
+bool kit_search_has_choice(const struct recovery_run *); /* true if the kits differ */
+void kit_search_conclude(const struct recovery_run *);
+
 /* kits.c */
 fiber_job kits_read;
 void kits_check_keys(struct recovery_run *); /* after the kits */
 
 /* history.c */
 enum outcome history_choose(struct recovery_run *, struct report *); /* sets `line` and the bases */
+uint64_t history_verified_seq(const struct recovery_run *, const struct recovery_source *);
 enum rank history_rank(const struct recovery_run *, unsigned source, uint64_t seq, enum row_role,
     struct view path);
 bool history_may_lack_older_file(const struct recovery_run *);

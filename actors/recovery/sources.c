@@ -120,6 +120,7 @@ sources_close(struct recovery_run *self)
     for (struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++) {
         manifest_close(&source->manifest);
+        bytes_free(&source->kit.sealed);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
         if (source->redone.backend)
@@ -205,10 +206,15 @@ is_away(const struct recovery_run *self, const struct recovery_source *source, e
         : lacks_marker(source->backup->place);
 }
 
-/* Stop asking a backup, and warn once. */
+/* Stop asking a backup, and warn once. We do not look at a disk that hangs, or was left out. */
 static void
-give_up(struct recovery_run *self, struct recovery_source *source, const struct report *why)
+give_up(struct recovery_run *self, struct recovery_source *source, const struct report *failure)
 {
+    struct report owner;
+    const bool has_other_owner = self->destination && !is_far(source->backup) &&
+        failure->cause != CAUSE_TIMEOUT && failure->cause != CAUSE_CONFIG &&
+        recovery_check_owner(source->backup->place, false, &owner) != DONE;
+    const struct report *why = has_other_owner ? &owner : failure;
     const size_t length = strlen(source->name);
     const bool has_name = strncmp(why->text, source->name, length) == 0 &&
         view_begins(view_of(why->text + length), ": ");
@@ -482,6 +488,9 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
         return outcome;
     if (source == self->named && (run_takes_unlisted(self) || run_time(self)))
         return DONE;
+    if (source != self->named && self->destination && self->destination->pauses_others)
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "%.200s is not a knarr backup. Is its disk mounted?", source->backup->place);
     return report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "%.200s is not a knarr backup. Is its disk mounted? If files are there: " CMD
         "knarr recover --from %s --unlisted" CMD_END,
@@ -641,29 +650,33 @@ rewind_bucket(struct recovery_run *self, struct recovery_source *source, struct 
 }
 
 enum outcome
-source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
+source_reach(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
+    struct report *report)
 {
-    struct recovery_run *self = run;
-    struct recovery_source *source = arg;
     uint64_t until_ms = 0;
     enum outcome outcome;
 
-    source->has_rows = false;
-    source->is_rewound = source == self->named && run_time(self) && self->destination->can_rewind;
-    if (self->destination && (self->destination->without >> source_index(self, source) & 1)) {
-        report_set(report, REFUSED, CAUSE_CONFIG, "you have left it out");
-        give_up(self, source, report);
-        return DONE;
-    }
-    if (self->worker_failure && backup_has_worker(source->backup)) {
-        report_set(report, REFUSED, CAUSE_CONFIG, "%s", self->worker_failure);
-        give_up(self, source, report);
-        return DONE;
-    }
+    if (self->destination && (self->destination->without >> source_index(self, source) & 1))
+        return report_set(report, REFUSED, CAUSE_CONFIG, "you have left it out");
+    if (self->worker_failure && backup_has_worker(source->backup))
+        return report_set(report, REFUSED, CAUSE_CONFIG, "%s", self->worker_failure);
     do
         outcome = read_marker(self, source, fiber, report);
     while (outcome != DONE && source_await_retry(self, source, fiber, &until_ms, report));
     source->route.silence_ms = source->backup->bucket ? BUCKET_SILENCE_MS : SILENCE_MS;
+    return outcome;
+}
+
+enum outcome
+source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
+{
+    struct recovery_run *self = run;
+    struct recovery_source *source = arg;
+    enum outcome outcome;
+
+    source->has_rows = false;
+    source->is_rewound = source == self->named && run_time(self) && self->destination->can_rewind;
+    outcome = source_reach(self, source, fiber, report);
     if (outcome == DONE)
         outcome = check_guard(self, source, fiber, report);
     if (outcome == DONE && !run_reads_primary(self))

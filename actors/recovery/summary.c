@@ -204,6 +204,14 @@ meaning_of(const struct summary *self, size_t kind)
     return kinds[kind].meaning;
 }
 
+/* A promotion gets past an unseen backup only if the operator has given up its changes. */
+static bool
+is_ok(const struct recovery_run *run)
+{
+    return !summary_has_faults(&run->summary) &&
+        (run->summary.counts[NOTE_UNSEEN] == 0 || run_is_in_place(run));
+}
+
 static json_t *
 json_result(const struct recovery_run *run)
 {
@@ -219,7 +227,7 @@ json_result(const struct recovery_run *run)
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
-    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", !summary_has_faults(self), "key_copy",
+    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", is_ok(run), "key_copy",
         self->has_right_key_copy, "backups", read, "moment_ns", (json_int_t) self->moment_ns,
         "recovery_point_ns", (json_int_t) self->recovery_ns, "found", json_amount(self->found),
         "fetched", json_amount(self->fetched), "spent_ms",

@@ -13,6 +13,25 @@
 #include "actors/policy/rules.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
+#include "base/system/rights.h"
+#include "conf/service.h"
+
+#include <pwd.h>
+
+/* A backup of this machine's service has the right owner, and only the command has the wrong user. */
+enum outcome
+recovery_check_owner(const char *directory, bool writes, struct report *report)
+{
+    const struct advice advice = rights_advice_for_tree(directory, PLACE_MARKER, writes);
+    const struct passwd *service = *advice.text ? getpwnam(SERVICE_USER) : NULL;
+    struct stat found;
+
+    if (!*advice.text ||
+        (service && stat(directory, &found) == 0 && found.st_uid == service->pw_uid))
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+        "%.120s has another owner: Permission denied%s", directory, advice.text);
+}
 
 /* Return what the operator can do to let a recovery read this backup. The caller frees the text. */
 static char *
@@ -75,6 +94,9 @@ recovery_refuse_unseen(const struct conf *conf, uint64_t unseen, struct report *
     }
     if (!example)
         return DONE;
+    if (!example->bucket && !backup_has_worker(example) &&
+        recovery_check_owner(example->place, true, report) != DONE)
+        return REFUSED;
     way = print_way_to(example);
     report_set(report, REFUSED, CAUSE_NOT_FOUND,
         "the backup '%s' was not seen, and may have writes that no other backup has. To get them, "

@@ -482,7 +482,7 @@ run(struct offline_recovery *self, struct report *report)
 {
     const struct recovery_args args = { self->server.conf,
         .destination = self->options->is_drill ? NULL : &self->target,
-        .stopped_catalog = self->drilled_catalog,
+        .kit_search = self->options->kit_search, .stopped_catalog = self->drilled_catalog,
         .worker_failure = self->worker_failure.text[0] ? self->worker_failure.text : NULL };
     enum outcome outcome = DONE;
     struct body disk_keys;
@@ -561,7 +561,7 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         .begin = options->promoted ? begin_promotion : begin_changes };
     backend_args_of(result, &result->primary, &self->target.args);
     outcome = start(self, report);
-    if (outcome == DONE && options->is_drill)
+    if (outcome == DONE && options->is_drill && !options->kit_search)
         catalog_open_read_only(&self->drilled_catalog, self->server.workspace.directory,
             &(struct report){ .cause = CAUSE_NONE });
     if (outcome == DONE)

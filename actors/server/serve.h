@@ -29,7 +29,8 @@ enum outcome serve(struct conf **conf, struct serve_options, struct report *);
 struct recovery_options {
     const char *backup; /* to prefer; or "" */
     bool is_drill, reads_all;
-    uint64_t key_copy; /* as in DRILL */
+    uint64_t key_copy;             /* as in DRILL */
+    struct kit_search *kit_search; /* a drill does only this; or NULL */
     bool is_consistent, takes_unlisted;
     bool fences; /* takes `backup` from its server first, and pauses the other backups */
     struct extraction *extraction; /* as in struct recovery_destination */

@@ -324,6 +324,54 @@ rights_advice(int error, const char *path)
     return advice;
 }
 
+static bool
+is_denied_to_us(const char *path, int rights)
+{
+    return faccessat(AT_FDCWD, path, rights, AT_EACCESS) != 0 && errno == EACCES;
+}
+
+/* A directory with another owner than its sample may be shared, so the files of others stay theirs. */
+static void
+by_tree(struct advice *advice, const struct denial *top, uid_t owner)
+{
+    const struct name user = user_name(geteuid());
+    char at[PATH_BYTES + 2], from[NAME_BYTES] = "";
+
+    if (owner != top->stat.st_uid)
+        snprintf(from, sizeof from, "--from=%u ", (unsigned) owner);
+    if (!has_owners(top))
+        print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user.text,
+            user.text);
+    else if (quote(at, view_of(top->path)))
+        print_line(advice,
+            RIGHTS_ADVICE "%s; " ADVICE "if this is your backup, %srun: " CMD
+                          "sudo chown -R %s%s: %s" CMD_END,
+            user.text, mount_is_read_only(top->path) ? "mount its disk writable, and " : "", from,
+            user.text, at);
+}
+
+struct advice
+rights_advice_for_tree(const char *directory, const char *sample, bool writes)
+{
+    const int rights = writes && !mount_is_read_only(directory) ? R_OK | W_OK : R_OK;
+    char *tree = realpath(directory, NULL), file[2 * PATH_BYTES];
+    struct advice advice = { "" };
+    struct denial top = { .lacks = 0 };
+    struct stat found;
+
+    if (tree && strlen(tree) < PATH_BYTES)
+        strcpy(top.path, tree);
+    free(tree);
+    if (geteuid() == 0 || stat(top.path, &top.stat) != 0)
+        return advice;
+    snprintf(file, sizeof file, "%s%s", top.path, sample);
+    if (stat(file, &found) != 0)
+        found.st_uid = errno == EACCES ? top.stat.st_uid : geteuid();
+    if (found.st_uid != geteuid() && is_denied_to_us(file, rights))
+        by_tree(&advice, &top, found.st_uid);
+    return advice;
+}
+
 /* ---- secrets ---------------------------------------------------------------------- */
 
 bool

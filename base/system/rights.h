@@ -32,6 +32,11 @@ struct advice {
  * if the permissions are sufficient, or if the command would be too long.
  */
 struct advice rights_advice(int error, const char *path);
+/*
+ * Advice for a backup that has come from another machine, so that all its files have the wrong owner.
+ * `sample` is one of them, with a slash at its start. The advice is empty if we can use both.
+ */
+struct advice rights_advice_for_tree(const char *directory, const char *sample, bool writes);
 
 /*
  * Return true if the mode of a secret file, which we have opened, lets strangers use it. Its group

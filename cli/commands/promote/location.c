@@ -138,6 +138,26 @@ check_and_preview(struct promote *self)
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
+/* An OpenViking on knarr has another file than the named one. */
+static void
+use_file(const struct recovery *machine)
+{
+    free(options.config);
+    options.config = memory_print("%s", machine->file);
+    service_set_reader(FOR_CALLER, options.config, NULL);
+}
+
+/* A promotion cannot be repeated with a better key, so it refuses to leave newer settings behind. */
+static bool
+has_newest_settings(const struct recovery *machine)
+{
+    const char *failure = machine->newest.failure.text;
+
+    if (*failure)
+        call_failed("%s. To give up its settings and its changes, name it with --without", failure);
+    return !*failure;
+}
+
 static enum exit_code
 begin(struct promote *self, const struct conf *present)
 {
@@ -154,14 +174,20 @@ begin(struct promote *self, const struct conf *present)
     if (recovery_plan(machine) != DONE)
         return admin_end(REFUSED, &machine->report);
     self->conf = machine->conf;
-    self->is_confirmed = take_name(self, machine->draft.name) && check_and_preview(self);
+    self->is_confirmed = take_name(self, machine->draft.name) && has_newest_settings(machine) &&
+        check_and_preview(self);
     self->conf = NULL;
     if (!self->is_confirmed)
         return EXIT_FAILED;
     if (recovery_set_up(machine) != DONE)
         return admin_end(REFUSED, &machine->report);
+    self->name = machine->draft.name;
+    use_file(machine);
     fault_point("promotion_set_up");
-    return loss_run(self);
+    if (recovery_refuse_unseen(machine->conf, newest_kit_unanswered(machine), &machine->report) !=
+        DONE)
+        return admin_end(REFUSED, &machine->report);
+    return has_newest_settings(machine) ? loss_run(self) : EXIT_FAILED;
 }
 
 static enum exit_code
@@ -195,9 +221,7 @@ choose_way(struct promote *self)
     struct promotion record;
     enum exit_code code;
 
-    free(options.config); /* an OpenViking on knarr has another file than the named one */
-    options.config = memory_print("%s", machine->file);
-    service_set_reader(FOR_CALLER, machine->file, NULL);
+    use_file(machine);
     if (present && promotion_is_recorded(present, &record))
         code = resume(self, present, &record);
     else if (present && !machine->place.marker.name[0] &&
@@ -217,6 +241,7 @@ location_run(struct promote *self)
 
     self->new_machine = machine;
     machine->promotes = true;
+    machine->without = self->without;
     machine->config = options.config ? memory_print("%s", options.config) : NULL;
     machine->draft.directory = self->directory ? memory_print("%s", self->directory) : NULL;
     self->directory = NULL; /* the new ov.conf will have it */

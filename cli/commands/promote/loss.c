@@ -160,8 +160,10 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
     if (promotion_close_record(next, &report) != DONE)
         return admin_end(REFUSED, &report);
     fault_point("promotion_ended");
-    if (self->new_machine)
+    if (self->new_machine) {
         recovery_note_key_copy(self->new_machine);
+        attempt_end(self->new_machine);
+    }
     preview_print_result(self, next);
     if (code != EXIT_DONE)
         text_line(stdout,

@@ -284,6 +284,8 @@ suited_check(struct promote *promote)
     if (outcome == DONE)
         outcome = (backup->bucket ? check_bucket : check_disk)(&self, &report);
     self.kind->close(&self.backend);
+    if (outcome != DONE && report.cause == CAUSE_PERMISSION_DENIED && !backup->bucket)
+        recovery_check_owner(backup->place, true, &report);
     if (outcome != DONE && report.cause == CAUSE_UNSUPPORTED)
         return promote_refuse(promote, report.text);
     if (outcome == DONE)

@@ -9,6 +9,7 @@
 
 #include "actors/backup/manifest.h"
 #include "actors/server/places/identity.h"
+#include "actors/server/places/timed_place.h"
 #include "base/disk.h"
 #include "base/names/uri.h"
 
@@ -42,13 +43,13 @@ note_accounts(void *accounts, const struct message_segment *head, struct view it
 }
 
 static json_t *
-read_accounts(const struct conf *probe)
+read_accounts(const struct conf *conf, const struct conf_backend *backup)
 {
     struct blocking place = { backend_kind_find("local"), NULL, NULL };
     json_t *accounts = json_object();
     struct report ignored;
 
-    if (place_open_reader(probe, probe->backups, place.kind, &place.backend, &ignored) == DONE)
+    if (place_open_reader(conf, backup, place.kind, &place.backend, &ignored) == DONE)
         manifest_each_segment(place, note_accounts, accounts, &ignored);
     place.kind->close(&place.backend);
     return accounts;
@@ -125,7 +126,7 @@ give_if_ours(void *self, int top, const char *name)
 
 /* The top comes last, so that an interrupted change goes on. */
 static bool
-give_place(const struct recovery *recovery, int top)
+give_place(const struct recovery *recovery, const struct conf_backend *backup, int top)
 {
     struct owner_change self = { .next_owner = recovery->owner };
     struct stat marker, found;
@@ -136,28 +137,62 @@ give_place(const struct recovery *recovery, int top)
     self.former_owner = marker.st_uid != self.next_owner ? marker.st_uid : found.st_uid;
     if (self.former_owner == self.next_owner)
         return false;
-    self.accounts = read_accounts(recovery->probe);
+    self.accounts = read_accounts(recovery->conf, backup);
     is_given = files_each(top, give_if_ours, &self) && change_owner(&self, top, &found);
     json_decref(self.accounts);
     return is_given;
 }
 
+/*
+ * Return true if a directory that only the settings name is an idle backup of the same server. An
+ * intruder who has written the kit can plant a marker, too, but not one of the directory's owner.
+ */
+static bool
+is_other_backup(const struct recovery *self, const struct conf_backend *backup,
+    const struct pinned *top)
+{
+    struct stat marker, found;
+    struct report ignored;
+    struct place place;
+
+    if (disk->stat(top->fd, &found) != 0 || disk->statat(top->fd, PLACE_MARKER + 1, &marker) != 0 ||
+        marker.st_uid != found.st_uid || found.st_uid == self->owner ||
+        install_is_locked(top->path, ""))
+        return false;
+    return place_inspect_timed(self->conf, backup, PLACE_TIMEOUT_MS, &place, &ignored) == DONE &&
+        place.marker.name[0] && strcmp(place.marker.workspace, self->place.marker.workspace) == 0;
+}
+
 /* exFAT has no owners, so a failure is left to the recovery. */
+static void
+give_backup(const struct recovery *self, const struct conf_backend *backup)
+{
+    struct report ignored;
+    struct pinned top;
+
+    if (pinned_open(&top, backup->place, &ignored) == DONE &&
+        (settings_lead_here(self, backup) || is_other_backup(self, backup, &top)) &&
+        give_place(self, backup, top.fd)) {
+        const struct passwd *user = getpwuid(self->owner);
+
+        recovery_say(self, "The %s in %s belongs to the user %s now.",
+            backup == &self->conf->primary ? "primary" : "backup", backup->place,
+            user ? user->pw_name : "of the server");
+    }
+    pinned_close(&top, DONE, &ignored);
+}
+
 void
 backup_owner_change(const struct recovery *self)
 {
-    const char *place = self->probe->backups->place;
-    const int top =
-        geteuid() == 0 && self->owner != 0 ? open(place, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
-
-    if (top < 0)
+    if (geteuid() != 0 || self->owner == 0)
         return;
-    if (give_place(self, top)) {
-        const struct passwd *user = getpwuid(self->owner);
+    if (recovery_has_primary(self) && self->draft.disk)
+        give_backup(self, &self->conf->primary);
+    for (size_t b = 0; b < self->conf->backup_count; b++) {
+        const struct conf_backend *backup = &self->conf->backups[b];
 
-        fprintf(recovery_out(self), "The %s in %s belongs to the user %s now.\n",
-            recovery_has_primary(self) ? "primary" : "backup", place,
-            user ? user->pw_name : "of the server");
+        if (strcmp(backup->kind, "local") == 0 && !recovery_leaves_out(self, backup->name))
+            give_backup(self, backup);
     }
-    close(top);
 }

@@ -298,8 +298,10 @@ save_content(void *context, const char *entry, struct view content)
     const mode_t mode =
         entry && !strstr(entry, "_secret") ? 0640 : 0600; /* public keys are for the group */
 
-    if (is_last == self->saves_last && !places_exists(path))
+    if (is_last == self->saves_last && !places_exists(path)) {
+        attempt_note_file(self->recovery, path, text);
         self->outcome = files_create(self->recovery, path, text, mode, self->recovery->owner);
+    }
     free(path);
     free(text);
     return self->outcome == DONE;
@@ -402,6 +404,8 @@ files_save(struct recovery *self)
     struct placing placing = { .recovery = self,
         .outcome = saves_key(self) ? save_key(self) : DONE };
 
+    if (!self->keeps_file && self->kit.settings)
+        attempt_remove_files(self); /* an older kit may have had a key that was revoked since */
     conf_named_files(self->conf, save_named, &placing);
     return placing.outcome == DONE && self->replaces_worker ? replace_lost_key(self)
                                                             : placing.outcome;

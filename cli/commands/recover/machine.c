@@ -83,6 +83,13 @@ machine_keeps_catalog(const struct recovery *self)
     return keeps;
 }
 
+/* Return true if an earlier attempt has checked the workspace, and may have written to it since. */
+static bool
+continues_attempt(const struct recovery *self)
+{
+    return self->attempt.conf && strcmp(self->attempt.conf->workspace, self->conf->workspace) == 0;
+}
+
 /* Refuse to follow the kit into the workspace of a server that does not know this backup. */
 static enum outcome
 check_catalog(struct recovery *self)
@@ -97,7 +104,8 @@ check_catalog(struct recovery *self)
             ? machine_keeps_catalog(self)
             : self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
         catalog_open_read_only(&catalog, state, &ignored);
-    is_foreign = catalog && !catalog_backup_by_place(catalog, self->place.marker.id, &known);
+    is_foreign = catalog && !continues_attempt(self) &&
+        !catalog_backup_by_place(catalog, self->place.marker.id, &known);
     catalog_close(&catalog);
     free(state);
     return is_foreign
@@ -131,7 +139,7 @@ check_primary(struct recovery *self)
             : recovery_refuse(self, "%.200s has other files. %s", primary->place,
                   primary->bucket ? "Move them away, or get only the files with --to DIR"
                                   : "Name a new or empty directory with --dir");
-    if (self->is_consistent && !found.is_empty && !primary->bucket)
+    if (self->is_consistent && !continues_attempt(self) && !found.is_empty && !primary->bucket)
         return recovery_refuse(self,
             "%.200s has the server's files, and --consistent would set them back. Name a new "
             "directory with --dir, or add --to DIR",
@@ -158,7 +166,8 @@ check_workspace(struct recovery *self)
     if (!draft_can_create(workspace))
         return recovery_refuse(self,
             "%.200s cannot be written. Name another directory for the files with --dir", workspace);
-    if (!self->keeps_file && !has_backup && !owner_may_take_workspace(workspace))
+    if (!self->keeps_file && !continues_attempt(self) && !has_backup &&
+        !owner_may_take_workspace(workspace))
         return recovery_refuse(self,
             "%.200s has other files. Name a new or empty directory with --dir", workspace);
     if (!replaces_workspace(self) && install_server_runs(workspace))
@@ -221,7 +230,7 @@ machine_prepare(struct recovery *self)
 
     if (replaces_server(self) && remove_server(self) != DONE)
         return REFUSED;
-    if (self->draft.disk)
+    if (self->probe)
         backup_owner_change(self);
     outcome =
         pinned_make(&workspace, self->conf->workspace, DIRECTORY_MODE, self->owner, &self->report);

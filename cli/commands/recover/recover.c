@@ -160,6 +160,14 @@ can_start(const struct recovery *self)
 static void
 conclude(struct recovery *self, int status, bool could_start)
 {
+    if (status == EXIT_DONE)
+        attempt_end(self);
+    else if (!can_start(self) && self->attempt.conf && !attempt_survivor(self) &&
+        !self->conf->primary.bucket)
+        recovery_say(self,
+            "Remove the cause, and repeat the command. If the files need another disk than that of "
+            "%s, add --dir DIR.",
+            self->conf->primary.place);
     if (!can_start(self))
         return;
     recovery_note_key_copy(self);
@@ -172,7 +180,8 @@ conclude(struct recovery *self, int status, bool could_start)
         survivor_advise(self);
     if (status != EXIT_DONE)
         recovery_say(self,
-            "Some files may be missing or old, as listed above. If you accept that:");
+            "Some files or settings may be missing or old, as listed above. If a backup was not "
+            "seen, connect it and repeat the command. If you accept the result:");
     if (status != EXIT_DONE || recovery_suspects_kit(self) ||
         !install_control_service(self->file, "start"))
         recovery_advise_start(self, self->conf);
@@ -187,6 +196,18 @@ conclude(struct recovery *self, int status, bool could_start)
 
 /* ---- with --location ----------------------------------------------------------------------- */
 
+/* With sudo, the command gives the disk to the service itself. */
+static enum outcome
+check_owner(struct recovery *self)
+{
+    if (recovery_check_owner(self->location, !self->to, &self->report) == DONE)
+        return DONE;
+    return install_is_service(self->file)
+        ? recovery_refuse(self, "%.200s has another owner, so run the command with sudo",
+              self->location)
+        : REFUSED;
+}
+
 enum outcome
 recovery_open_backup(struct recovery *self)
 {
@@ -194,6 +215,8 @@ recovery_open_backup(struct recovery *self)
     struct conf *present = outcome == DONE ? settings_load(self->file) : NULL;
 
     log_setup(LEVEL_ERROR, false);
+    if (outcome == DONE)
+        outcome = check_owner(self);
     if (outcome == DONE)
         outcome = pinned_check_way(self->location, &self->report); /* a URL has no links */
     if (outcome == DONE)
@@ -209,6 +232,8 @@ recovery_plan(struct recovery *self)
 {
     enum outcome outcome = settings_prepare(self);
 
+    if (outcome == DONE && !self->is_set_up && newest_kit_take(self))
+        outcome = settings_prepare(self);
     if (outcome == DONE)
         outcome = machine_check(self);
     if (outcome == DONE)
@@ -218,21 +243,37 @@ recovery_plan(struct recovery *self)
     return outcome;
 }
 
-enum outcome
-recovery_set_up(struct recovery *self)
+static enum outcome
+save_all(struct recovery *self)
 {
     enum outcome outcome = machine_prepare(self);
 
     if (outcome == DONE)
         outcome = files_save(self);
-    return outcome == DONE ? settings_save(self) : outcome;
+    if (outcome == DONE)
+        outcome = settings_save(self);
+    attempt_load(self);
+    return outcome;
+}
+
+enum outcome
+recovery_set_up(struct recovery *self)
+{
+    const enum outcome outcome = save_all(self);
+
+    self->is_set_up = outcome == DONE;
+    while (self->is_set_up && newest_kit_take(self))
+        if (recovery_plan(self) != DONE || save_all(self) != DONE)
+            return REFUSED;
+    return outcome;
 }
 
 void
 recovery_fini(struct recovery *self)
 {
     char *texts[] = { self->location, self->from, self->to, self->key, self->vault_settings,
-        self->config, self->at, self->file, self->text, self->suspect_text };
+        self->config, self->at, self->file, self->text, self->suspect_text, self->old_primary,
+        self->own_item, self->newest.backup };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
@@ -243,6 +284,8 @@ recovery_fini(struct recovery *self)
     conf_free(&self->conf);
     keys_free(&self->keys);
     kit_fini(&self->kit);
+    json_decref(self->newest.answers);
+    attempt_fini(&self->attempt);
 }
 
 static enum exit_code
@@ -259,8 +302,10 @@ recover_from_location(struct recovery *self)
         outcome = recovery_set_up(self);
     if (outcome != DONE || self->to)
         return admin_end(outcome, &self->report);
-    could_start = can_start(self);
-    status = could_start && self->conf->backup_count == 0 ? EXIT_DONE : recover_files(self);
+    could_start = can_start(self) && !self->attempt.conf;
+    status = can_start(self) && self->conf->backup_count == 0 ? EXIT_DONE : recover_files(self);
+    if (!newest_kit_confirm(self, status == EXIT_DONE) && status == EXIT_DONE)
+        status = EXIT_FAILED;
     conclude(self, status, could_start);
     return (enum exit_code) status;
 }

@@ -7,8 +7,11 @@
  *     recover.c       the options, and the order of the steps
  *     origin.c        the backup: its marker, the key, and the kit
  *     suspect.c       a kit that an intruder may have written: saves its text, and says what to do
+ *     newest_kit.c    the kit of another backup, if that is newer
+ *     attempt.c       what an unfinished recovery has written
  *     settings.c      the ov.conf for this machine
  *     survivor.c      a primary in the place of the backup
+ *     primary_dir.c   the directory of the new primary
  *     files.c         the root key and the other files that ov.conf names
  *     machine.c       the package's service, and the workspace
  *     backup_owner.c  the owner of the backup's directory
@@ -28,6 +31,7 @@
 #include "cli/setup/install.h"
 #include "cli/setup/pinned.h"
 
+#include <jansson.h>
 #include <popt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,6 +42,19 @@
 
 enum { DIRECTORY_MODE = 0750 }; /* of those that we make for the server */
 
+struct newest_kit {
+    json_t *answers; /* by name: whether an asked backup has answered; null if the search failed */
+    char *backup;    /* whose kit we have taken; NULL: that of --location */
+    struct report failure; /* newer settings were not taken; or an empty text */
+};
+
+struct earlier_attempt {
+    json_t *record;    /* or NULL */
+    struct conf *conf; /* the present ov.conf, if it is as that attempt wrote it; else NULL */
+    bool has_dir;      /* --dir and --port, of that attempt or of this one */
+    int port;
+};
+
 struct recovery {
     /* The options. The draft has the place, --dir and --port. */
     struct draft draft;
@@ -45,8 +62,9 @@ struct recovery {
     int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites;
     int fences, wants_json;
     uint64_t at_ns;
-    const char *only; /* the PATH of --to, as typed; or NULL */
-    bool promotes;    /* the backup will be the primary, so the old primary does not matter */
+    const char *only;     /* the PATH of --to, as typed; or NULL */
+    bool promotes;        /* the backup will be the primary, so the old primary does not matter */
+    const char **without; /* the backups that a promotion does not read; or NULL */
 
     /* origin.c */
     struct conf *probe;        /* has the place as its only backup; NULL in a join */
@@ -66,6 +84,12 @@ struct recovery {
     struct conf *extended; /* the present ov.conf, if its primary gets this backup; or NULL */
     uid_t owner;           /* the user of the server */
 
+    char *old_primary; /* the kit's directory for the primary; or NULL */
+    char *own_item;    /* the backup's item in the first kit; or NULL */
+
+    struct newest_kit newest;
+    struct earlier_attempt attempt;
+    bool is_set_up; /* the keys and ov.conf are in place */
     struct report report;
 };
 
@@ -83,6 +107,15 @@ static inline bool
 recovery_has_primary(const struct recovery *self)
 {
     return self->probe && self->place.marker.id[0] && !self->place.marker.name[0];
+}
+
+static inline bool
+recovery_leaves_out(const struct recovery *self, const char *backup)
+{
+    for (const char **each = self->without; each && *each; each++)
+        if (strcmp(*each, backup) == 0)
+            return true;
+    return false;
 }
 
 /* Return the stream for explanations. With --json, standard output has only the result. */
@@ -111,12 +144,32 @@ enum outcome origin_unlock(struct recovery *, const struct conf *present);
 /* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */
 enum outcome origin_check_kit(struct recovery *, const struct conf *);
 
+/* newest_kit.c */
+/* Ask the backups that can answer by now. True: we have another kit, so prepare the settings again. */
+bool newest_kit_take(struct recovery *);
+uint64_t newest_kit_unanswered(
+    const struct recovery *); /* the backups that we have asked in vain */
+/* Return false, and say why, if newer settings were left behind. `has_read_all`: the recovery has. */
+bool newest_kit_confirm(struct recovery *, bool has_read_all);
+
+/* attempt.c */
+void attempt_load(struct recovery *); /* its --dir and --port count, unless they are given again */
+uint64_t attempt_kit_ns(const struct recovery *); /* the date of its kit; or 0 */
+/* Return the settings for a surviving primary that it has written or extended; or NULL. */
+const char *attempt_survivor(const struct recovery *);
+void attempt_remove_files(const struct recovery *); /* those from its kit, but not ov.conf */
+void attempt_note_file(struct recovery *, const char *path, const char *text);
+enum outcome attempt_save(struct recovery *, const char *settings); /* before ov.conf itself */
+void attempt_end(const struct recovery *);
+void attempt_fini(struct earlier_attempt *);
+
 /* suspect.c */
 enum outcome suspect_save(struct recovery *); /* beside the new ov.conf */
 void suspect_advise(const struct recovery *);
 
 /* settings.c */
 struct conf *settings_load(const char *file); /* NULL: missing or invalid */
+struct conf *settings_parse_quietly(const char *text, const char *file); /* NULL: invalid */
 /* Return the kit's settings; without them, this machine's ov.conf if it has the backup; or NULL. */
 struct conf *settings_of_old_server(const struct recovery *);
 /* Return true if this primary or backup lies at the place of the recovery's backup. */
@@ -142,6 +195,10 @@ bool survivor_awaits_backup(const struct recovery *, const struct conf *present)
 enum outcome survivor_adapt_settings(struct recovery *); /* gives the new text that primary */
 enum outcome survivor_save_settings(struct recovery *);  /* those that a kit replaces */
 void survivor_advise(const struct recovery *);
+
+/* primary_dir.c */
+enum outcome primary_dir_adapt(struct recovery *, const char *workspace); /* changes the new text */
+void primary_dir_explain(const struct recovery *); /* if the operator may expect another disk */
 
 /* files.c */
 enum outcome files_choose_paths(struct recovery *); /* may change the settings */

@@ -5,6 +5,7 @@
  *     ----------------------------------   -----------------------------------------------------
  *     no ov.conf, or that of the package   the kit's text, with this backup at its present place;
  *                                          without a kit or with a suspect one, a minimal text
+ *     that of an unfinished attempt        the same, unless that attempt had a newer kit
  *     an ov.conf with this backup          that file, unchanged
  *     one with it as a remote backup       that file, with the worker's directory as a local backup
  *     one for a surviving primary          see survivor.c
@@ -31,7 +32,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PRIMARY_DIR_SETTING "storage.agfs.knarr." PRIMARY_DIR
+#define ITEMS_SETTING "storage.agfs.backups.items"
 #define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
 
 EMBED_FILE(package_conf, "packaging/ov.conf");
@@ -64,9 +65,8 @@ settings_load(const char *file)
     return conf;
 }
 
-/* Return NULL if the text is invalid. */
-static struct conf *
-parse_quietly(const char *text, const char *file)
+struct conf *
+settings_parse_quietly(const char *text, const char *file)
 {
     struct conf_problems problems;
     struct conf *conf = NULL;
@@ -80,7 +80,7 @@ parse_quietly(const char *text, const char *file)
 static struct conf *
 settings_of_kit(const struct recovery *self)
 {
-    return self->kit.settings ? parse_quietly(self->kit.settings, self->kit.file) : NULL;
+    return self->kit.settings ? settings_parse_quietly(self->kit.settings, self->kit.file) : NULL;
 }
 
 bool
@@ -156,22 +156,29 @@ find_in_role(const struct recovery *self, const struct conf *conf)
     return settings_lead_here(self, &conf->primary) ? &conf->primary : NULL;
 }
 
-static enum outcome
-keep_file(struct recovery *self, const struct conf *present)
+static bool
+contradicts_options(const struct recovery *self, const struct conf *present)
 {
-    const struct conf_backend *backup = find_in_role(self, present);
     char *directory = self->draft.directory ? places_absolute(self->draft.directory) : NULL;
     const bool differs = (directory && strcmp(directory, present->workspace) != 0) ||
         (self->draft.port >= 0 && (uint64_t) self->draft.port != present->http.port);
 
     free(directory);
-    if (differs)
+    return differs;
+}
+
+static enum outcome
+keep_file(struct recovery *self, const struct conf *present)
+{
+    const struct conf_backend *backup = find_in_role(self, present);
+
+    if (contradicts_options(self, present))
         return recovery_refuse(self,
             "%.200s has this backup, but another directory or port. Leave out --dir and --port, or "
             "name a new file with --config",
             self->file);
     self->replaces_worker = backup_has_worker(backup);
-    if (!self->replaces_worker && kit_has_more(self, present))
+    if (!self->replaces_worker && attempt_kit_ns(self) == 0 && kit_has_more(self, present))
         return recovery_refuse(self,
             "%.200s has fewer backups, redirects or folders than the settings in the backup. Move "
             "that file away, and repeat the command. To keep the file, run: " CMD
@@ -179,10 +186,25 @@ keep_file(struct recovery *self, const struct conf *present)
             self->file, self->promotes ? "promote" : "recover --from", backup->name,
             self->promotes ? "" : " --fence");
     self->keeps_file = true;
+    free(self->text);
     self->text = memory_print("%s", present->text);
     free(self->draft.name);
     self->draft.name = memory_print("%s", backup->name);
     return DONE;
+}
+
+/* An earlier attempt may have had the key, or have reached a backup that does not answer now. */
+static bool
+replaces_attempt(const struct recovery *self)
+{
+    const struct conf *earlier = self->attempt.conf;
+
+    if (earlier && attempt_survivor(self) &&
+        (self->promotes || (recovery_has_primary(self) && earlier->backup_count > 0)))
+        return false;
+    return earlier &&
+        (self->newest.backup || self->kit.read_ns >= attempt_kit_ns(self) ||
+            contradicts_options(self, earlier) || !find_in_role(self, earlier));
 }
 
 /* Decide about the ov.conf that this machine has. */
@@ -190,7 +212,7 @@ static enum outcome
 examine_file(struct recovery *self)
 {
     struct conf *present = install_may_exist(self->file) ? settings_load(self->file) : NULL;
-    struct conf *package = parse_quietly(package_conf_begin, self->file);
+    struct conf *package = settings_parse_quietly(package_conf_begin, self->file);
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
@@ -352,11 +374,23 @@ move_backup(struct recovery *self)
 {
     const struct conf_backend *backup = settings_find_backup(self, self->conf);
 
+    if (!backup && self->own_item) { /* it was removed while its disk was away */
+        if (edit_text(&self->text, ITEMS_SETTING "[]", self->own_item, &self->report) != DONE ||
+            settings_parse(self) != DONE)
+            return REFUSED;
+        backup = settings_find_backup(self, self->conf);
+    }
     if (!backup)
         return recovery_refuse(self, "the old settings have no backup '%s'%s", self->draft.name,
             recovery_hint(self));
     free(self->draft.name);
     self->draft.name = memory_print("%s", backup->name);
+    if (!self->own_item) {
+        char *key = memory_print(ITEMS_SETTING "['%s']", backup->name);
+
+        self->own_item = edit_get(self->text, key);
+        free(key);
+    }
     if (backup == find_place(self, self->conf) && is_reachable(self, backup))
         return DONE;
     return backup->bucket && self->draft.bucket ? update_bucket(self, backup)
@@ -399,56 +433,6 @@ avoid_bad_key_file(struct recovery *self)
     return outcome;
 }
 
-/*
- * Give up the kit's directory for the primary. The usual one may be taken, because the old primary
- * has stayed there as a backup.
- */
-static enum outcome
-move_primary_into(struct recovery *self, const char *workspace)
-{
-    char *second = places_below(workspace, "primary");
-    enum outcome outcome = DONE;
-    struct conf *usual;
-
-    remove_if_present(self, PRIMARY_DIR_SETTING);
-    usual = parse_quietly(self->text, self->file);
-    if (!usual)
-        outcome = settings_set(self, PRIMARY_DIR_SETTING, second);
-    conf_free(&usual);
-    free(second);
-    return outcome;
-}
-
-/*
- * A promotion may have left the primary in a directory of its own. The files return there only if
- * that directory still exists, because its disk is probably lost. It must belong to the server's
- * user already: otherwise a kit could make root give any empty directory away.
- */
-static enum outcome
-adapt_primary_dir(struct recovery *self, const char *workspace)
-{
-    const struct conf_backend *primary = &self->conf->primary;
-    char *given = edit_get(self->text, PRIMARY_DIR_SETTING);
-    const bool is_given = given && strcmp(primary->kind, "local") == 0;
-    struct stat found;
-
-    free(given);
-    if (!is_given || self->extended)
-        return DONE;
-    if (!self->probe || strcmp(workspace, self->kit.workspace) != 0 ||
-        stat(primary->place, &found) != 0 ||
-        (self->draft.disk &&
-            resolved_path_compare(&primary->resolved, &self->probe->backups->resolved) != APART))
-        return move_primary_into(self, workspace);
-    if (self->promotes || found.st_uid == install_owner(self->conf))
-        return DONE;
-    return recovery_refuse(self,
-        "the old server had its files in %.150s, which does not belong to the server's user. "
-        "Change "
-        "its owner with chown -R, or name another directory with --dir",
-        primary->place);
-}
-
 static enum outcome
 adapt_kit(struct recovery *self, const char *workspace)
 {
@@ -469,7 +453,7 @@ adapt_kit(struct recovery *self, const char *workspace)
         outcome = settings_set(self, "storage.workspace", workspace);
     if (outcome == DONE && self->draft.port >= 0)
         outcome = set_json(self, "server.port", json_integer(self->draft.port));
-    return outcome == DONE ? adapt_primary_dir(self, workspace) : outcome;
+    return outcome == DONE ? primary_dir_adapt(self, workspace) : outcome;
 }
 
 static enum outcome
@@ -540,7 +524,7 @@ static bool
 replaces_file(const struct recovery *self)
 {
     return self->replaces_package || self->extended || self->replaces_worker ||
-        (self->keeps_file && self->promotes);
+        (self->keeps_file ? self->promotes : self->attempt.conf != NULL);
 }
 
 enum outcome
@@ -548,15 +532,21 @@ settings_prepare(struct recovery *self)
 {
     enum outcome outcome = settings_choose_file(self);
 
+    self->keeps_file = self->replaces_package = self->replaces_worker = false;
+    conf_free(&self->extended);
     if (outcome == DONE)
+        attempt_load(self);
+    if (outcome == DONE && !replaces_attempt(self))
         outcome = examine_file(self);
+    else if (outcome == DONE && attempt_survivor(self) && !recovery_has_primary(self))
+        self->extended = settings_parse_quietly(attempt_survivor(self), self->file);
     if (outcome == DONE && !self->keeps_file)
         outcome = make_text(self);
     if (outcome == DONE)
         outcome = settings_parse(self);
     if (outcome == DONE && self->replaces_worker)
         outcome = move_backup(self) == DONE ? settings_parse(self) : REFUSED;
-    if (outcome == DONE && !self->keeps_file && self->probe)
+    if (outcome == DONE && !self->keeps_file && self->probe && !self->newest.backup)
         outcome = origin_check_kit(self, self->conf);
     if (outcome == DONE && replaces_file(self))
         outcome = conf_check_replaceable(self->file, self->text, &self->report);
@@ -598,7 +588,7 @@ void
 settings_show(const struct recovery *self)
 {
     const struct conf *conf = self->conf;
-    char *usual = places_default_primary(conf->workspace), time[TEXT_FIELD_BYTES];
+    char time[TEXT_FIELD_BYTES];
 
     if (self->replaces_worker)
         recovery_say(self, "In %s, the worker's backup '%s' becomes a local one:", self->file,
@@ -607,6 +597,10 @@ settings_show(const struct recovery *self)
         recovery_say(self, "%s has this %s%s:", self->file,
             recovery_has_primary(self) ? "primary" : "backup",
             self->promotes ? "" : ", and stays as it is");
+    else if (self->newest.backup)
+        recovery_say(self,
+            "The backup '%s' is newer, and has the settings of %s:", self->newest.backup,
+            text_time(self->kit.read_ns, time));
     else if (self->kit.settings)
         recovery_say(self,
             "The backup has the settings of %s:", text_time(self->kit.read_ns, time));
@@ -621,7 +615,7 @@ settings_show(const struct recovery *self)
         recovery_say(self,
             "Other backups, rules and folders do not come back. The new settings are:");
     recovery_say(self, "    workspace   %s", conf->workspace);
-    if (!self->promotes && strcmp(conf->primary.place, usual) != 0)
+    if (!self->promotes)
         recovery_say(self, "    primary     %s", conf->primary.place);
     recovery_say(self, "    encryption  %s%s", conf->encrypts ? "on" : "off",
         conf->allows_plain ? "; plain and encrypted files are both accepted" : "");
@@ -631,7 +625,7 @@ settings_show(const struct recovery *self)
         recovery_say(self, "    redirects   %zu", conf->redirect_count);
     for (size_t i = 0; i < conf->folder_count; i++)
         recovery_say(self, "    folder      %s", conf->folders[i].path);
-    free(usual);
+    primary_dir_explain(self);
     fflush(recovery_out(self));
     settings_show_warnings(self);
 }
@@ -640,9 +634,10 @@ settings_show(const struct recovery *self)
 static enum outcome
 save_text(struct recovery *self, const char *text)
 {
-    if (suspect_save(self) != DONE || survivor_save_settings(self) != DONE)
+    if (suspect_save(self) != DONE || survivor_save_settings(self) != DONE ||
+        (self->probe && attempt_save(self, text) != DONE))
         return REFUSED;
-    if (self->replaces_package || self->extended)
+    if (replaces_file(self))
         return conf_replace(self->file, text, &self->report);
     return files_create(self, self->file, text, self->is_service ? 0640 : 0600,
         self->is_service ? OWNER_UNCHANGED : self->owner);

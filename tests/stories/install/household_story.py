@@ -120,9 +120,10 @@ def suffer(ann, original):
 def recover(ann, original):
     """The disk `second` has burnt with the machine. Besides the recipe, ann types only what the command prints."""
     ann.installs()
-    output = ann.types("sudo knarr recover --location /mnt/usb/knarr --key /mnt/stick/knarr.key")
+    output = ann.types("sudo knarr recover --location /mnt/usb/knarr --key /mnt/stick/knarr.key", status=1)
     print(output, flush=True)
-    has(output, "encryption  on", "backup 'second' was not seen", "The service is running")
+    has(output, "encryption  on", "backup 'second' was not seen", "If you accept the result", "Start the server: sudo systemctl start knarr")
+    ann.does("sudo systemctl start knarr")
     assert "backup 'eu' was not seen" not in output and "backup 'cloud' was not seen" not in output
     for command in re.findall(r"^    ((?:sudo )?knarr .*)", output, re.M):
         print("$", command, flush=True)

@@ -191,7 +191,7 @@ def test_a_kit_with_the_primarys_directory_serves_a_drill_a_recovery_and_a_promo
     key = copy_key(old)
     until(lambda: "kit" not in json.loads(old.knarr("drill", "--key", key, "--json"))["notes"], "the kits have the new settings")
     assert old.stop() == 0
-    for lost, primary in (["machine/data/.knarr", "new/default"], "new"), (["machine/data/.knarr", "new"], "machine/data/primary"):
+    for lost, primary in (["machine/data/.knarr", "new/default"], "new"), (["machine/data/.knarr", "new"], "new"):
         for path in lost:
             shutil.rmtree(old.path(path))
         os.remove(old.conf)

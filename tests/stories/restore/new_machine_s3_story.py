@@ -6,7 +6,7 @@ import signal
 import time
 
 from services import Ceph
-from support import content_of, has, tree, until
+from support import backup, content_of, has, tree, until
 from support.buckets import VERSIONING, set_up
 from support.new_machine import RESOURCES, Region, burn, configure, copy_key
 from support.promotion import fill, serves_files
@@ -96,3 +96,20 @@ def test_a_versioned_bucket_gives_the_settings_from_before_an_attack(site):
         site.start()
         assert site.knarr("cat", "x") == "mine"
         site.write("y", "y", "--wait")
+
+
+def test_a_disk_that_was_away_gets_the_settings_from_the_bucket(site):
+    with Ceph() as service:
+        configure(site, backup("a", site.path("a")), cloud(service, "four"), encrypts=True)
+        site.start()
+        site.write("x", "old", "--wait")
+        site.knarr("backup", "pause", "a")
+        site.knarr("config", "set", "backup.a.away_days", "3")
+        site.write("x", "new")
+        site.knarr("wait", "--on", "cloud")
+        until(lambda: b"other settings" not in site.run("drill", "cloud").stdout, "the kit has the change")
+        key, text = copy_key(site), content_of(site.conf)
+        burn(site)
+        site.knarr("recover", "--location", site.path("a"), "--key", key)
+        site.start()
+        assert (site.knarr("cat", "x"), content_of(site.conf).strip()) == ("new", text.strip())

@@ -13,10 +13,8 @@ import subprocess
 import pytest
 
 from services import free_ports
-from support import (backup, content_of, has, needs_private_mounts, needs_root, project_path, replace, terminate_or_kill, tree,
-                     until)
-from support.envelope import decrypt, encrypt_v1, key_id
-from support.new_machine import RESOURCES, burn, configure, copy_key, everything, recover
+from support import backup, content_of, has, needs_private_mounts, needs_root, project_path, replace, tree, until
+from support.new_machine import RESOURCES, burn, configure, copy_key, everything, joined_worker, kit_of, recover, store_kit
 from support.vault_server import VaultServer
 from support.versions import moment
 
@@ -25,18 +23,6 @@ ZIP_TO_B = {"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"],
 
 def kits_in(place):
     return sorted(name for name in os.listdir(place) if name.startswith(".knarr-kit-"))
-
-
-def kit_of(site, place):
-    """Open the kit as docs/reference/manifest.md says."""
-    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
-    return json.loads(decrypt(key, "/.knarr-kit/kit", content_of(site.path(place, ".knarr-kit-" + key_id(key).hex()))))
-
-
-def store_kit(site, place, kit):
-    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
-    with open(site.path(place, ".knarr-kit-" + key_id(key).hex()), "wb") as file:
-        file.write(encrypt_v1(key, "/.knarr-kit/kit", json.dumps(kit).encode()))
 
 
 def forge_kit(site, place, change):
@@ -125,7 +111,7 @@ def test_paths_ports_and_variables_differ_on_the_new_machine(site):
     has(recover(site, *words, source="usb/knarr", stdin=key, code=1), "$DAYS is not set", "--to DIR")
     assert not os.path.exists(site.path("home"))
     os.environ["DAYS"] = "9"
-    has(recover(site, *words, source="usb/knarr", stdin=key), "$TOPIC is not set", "unseen (1)", "backup 'b' was not seen")
+    has(recover(site, *words, source="usb/knarr", stdin=key, code=1), "$TOPIC is not set", "unseen (1)", "backup 'b' was not seen")
     has(content_of(site.conf).decode(), "// my own comment", "$DAYS", str(port), site.path("home/master.key"))
     site.start()
     assert site.knarr("cat", "x") == "x"
@@ -350,7 +336,7 @@ def test_trust_kit_takes_the_settings_whose_paths_replace_no_file(site):
         replace(victim, "mine")
     with socket.create_server(site.path("k.sock"), family=socket.AF_UNIX):
         has(recover(site, "--key", key, code=1), "a program listens at")
-    said = recover(site, "--key", key, "--at", before, "--trust-kit")
+    said = recover(site, "--key", key, "--at", before, "--trust-kit", code=1)  # `b` is not seen
     assert "gone??2J" in said and "\x9b" not in said and not os.path.exists(site.conf + ".from-backup"), said
     has(site.run(name="knarrd").stderr.decode(), "cannot listen", "w.sock")
     site.knarr("config", "unset", "knarr.worker_endpoint")
@@ -449,24 +435,6 @@ def test_the_key_may_be_in_vault(site):
 
 
 # ---- workers -----------------------------------------------------------------------------------
-
-@contextlib.contextmanager
-def joined_worker(site, *items):
-    """Start a server with the backup `eu`, whose worker has joined with an invitation."""
-    configure(site, *items, {"name": "eu", "backend": "remote"}, encrypts=True, knarr={
-        "worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("machine/workers")})
-    site.knarr("access", "keygen", site.path("machine/workers/server"))
-    line = site.knarr("backup", "invite", "eu", "--host", "127.0.0.1").strip()
-    site.start()
-    site.knarr("join", line, "--dir", site.path("eu"), "--config", site.path("eu.conf"), name="knarr-worker")
-    worker = subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
-                              stdout=site.log, stderr=site.log)
-    try:
-        site.write("x", "x", "--wait")
-        yield
-    finally:
-        terminate_or_kill(worker)
-
 
 def test_the_kit_has_the_present_keys_of_the_workers(site):
     with joined_worker(site, backup("a", site.path("a"))):

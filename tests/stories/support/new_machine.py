@@ -1,5 +1,6 @@
 """new_machine - lose a whole machine, and go on with another one."""
 
+import base64
 import contextlib
 import json
 import os
@@ -7,7 +8,9 @@ import shutil
 import signal
 import subprocess
 
+from services import free_ports
 from support import Site, backup, content_of, has, replace, same, terminate_or_kill, until
+from support.envelope import decrypt, encrypt_v1, key_id
 
 RESOURCES = "default/resources"
 EU = {"name": "eu", "backend": "remote"}
@@ -35,11 +38,27 @@ def burn(site, how=signal.SIGTERM):
     shutil.rmtree(site.path("machine"))
 
 
-def recover(site, *words, code=0, source="a", stdin=None):
-    done = site.run("recover", "--location", site.path(source), *words, stdin=stdin)
+def recover(site, *words, code=0, source="a", stdin=None, **more):
+    done = site.run("recover", "--location", site.path(source), *words, stdin=stdin, **more)
     said = (done.stdout + done.stderr).decode()
     same(done.returncode, code, said)
     return said
+
+
+def kit_of(site, place):
+    """Open the kit as docs/reference/manifest.md says."""
+    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    return json.loads(decrypt(key, "/.knarr-kit/kit", content_of(site.path(place, ".knarr-kit-" + key_id(key).hex()))))
+
+
+def store_kit(site, place, kit):
+    key = bytes.fromhex(content_of(site.path("machine/keys/master.key")).decode())
+    with open(site.path(place, ".knarr-kit-" + key_id(key).hex()), "wb") as file:
+        file.write(encrypt_v1(key, "/.knarr-kit/kit", json.dumps(kit).encode()))
+
+
+def settings_in(site, place):
+    return base64.b64decode(kit_of(site, place)["settings"])
 
 
 def everything(directory):
@@ -59,6 +78,24 @@ def worker(old):
         yield
     finally:
         terminate_or_kill(process)
+
+
+@contextlib.contextmanager
+def joined_worker(site, *items):
+    """Start a server with the backup `eu`, whose worker has joined with an invitation."""
+    configure(site, *items, {"name": "eu", "backend": "remote"}, encrypts=True, knarr={
+        "worker_endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0], "worker_curve_dir": site.path("machine/workers")})
+    site.knarr("access", "keygen", site.path("machine/workers/server"))
+    line = site.knarr("backup", "invite", "eu", "--host", "127.0.0.1").strip()
+    site.start()
+    site.knarr("join", line, "--dir", site.path("eu"), "--config", site.path("eu.conf"), name="knarr-worker")
+    worker = subprocess.Popen([os.path.join(site.programs, "knarr-worker"), "--config", site.path("eu.conf")],
+                              stdout=site.log, stderr=site.log)
+    try:
+        site.write("x", "x", "--wait")
+        yield
+    finally:
+        terminate_or_kill(worker)
 
 
 def other_machine(old):

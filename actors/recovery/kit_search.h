@@ -1,0 +1,25 @@
+#ifndef ACTORS_RECOVERY_KIT_SEARCH_H
+#define ACTORS_RECOVERY_KIT_SEARCH_H
+
+/*
+ * kit_search - a run that only finds out whose recovery kit a new machine must take.
+ *
+ * The disk that survives a fire is the one that was away, so its settings may be old. We want those
+ * of the backup whose changes a recovery would follow. No clock can tell which one that is. But
+ * settings also change while no file does, so the kits' dates decide among backups that have
+ * verified the same changes.
+ */
+
+#include "backends/place/place.h"
+
+/* The results have no pointers, so that another process can fill them in. */
+struct kit_search {
+    uint64_t seen;         /* the backups that have answered */
+    bool has_newer;        /* than the kit of the named backup. Then: */
+    unsigned backup;       /* the index of the backup that has it */
+    struct report failure; /* why we cannot read it; or an empty text */
+    size_t sealed_bytes;
+    char sealed[KIT_BYTES_MAX];
+};
+
+#endif
