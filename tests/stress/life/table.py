@@ -2,6 +2,7 @@
 
 import dataclasses
 
+import returns
 import steps
 
 
@@ -98,6 +99,12 @@ STEPS = [
     Row("disasters", 2, steps.lose_in_outage, "{backup} all"),
     Row("disasters", 1, steps.lose_in_outage, "{backup} files"),
     Row("disasters", 1, steps.lose_in_outage, "{backup} catalog"),
+    Row("returns", 2, returns.drop_primary, "{backup} {part} {way} {file}", later="return_primary"),
+    Row("returns", 0, returns.return_primary),
+    Row("returns", 2, returns.return_fresher, "{backup} {part} {way} {file}"),
+    Row("fires", 1, returns.burn_after_move, "{backup}"),
+    Row("fires", 1, returns.burn_while_away, "{backup} {file} machine"),
+    Row("fires", 1, returns.burn_while_away, "{backup} {file} backups"),
 ]
 IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
 IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "recover_torn", "mount_excluded", "mount_disk"]

@@ -1,0 +1,224 @@
+"""returns - what users meet after a loss. Each step leaves answered writes on a single disk, and the obedient user must get them back.
+
+    drop_primary, return_primary    the primary's disk drops out while the backups lag, and later turns out to be intact
+    return_fresher                  the only backup with the last writes misses the takeover, and then returns
+    burn_after_move                 the primary has moved to another disk, and only that disk survives the machine
+    burn_while_away                 the machine burns, and the user starts from a disk that has been away
+"""
+
+import contextlib
+import dataclasses
+import os
+import pathlib
+import shutil
+
+import checks
+import folder
+import healing
+import past
+import steps
+import user
+from disks import Directory
+from healing import heal, heal_and_apply_config
+from installation import poll
+from life import Life
+from model import Files
+from steps import require
+from support import Site
+
+FORMER = "o"  # the name of the former primary as a backup
+
+
+@dataclasses.dataclass
+class Dropped:
+    disk: Directory
+    files: dict  # that only this disk has
+    steps: int  # before it dropped out
+
+
+def take(life, step, *words):
+    """Runs another step as a part of this one. The checks ask which steps a life has had."""
+    life.done.append((step.__name__, *words))
+    step(life, *words)
+    life.note_state()
+
+
+def write_last_files(life, file):
+    """Writes a new file, and overwrites an old one. Returns their paths."""
+    paths = ["last/%d" % len(life.done), file if file in life.model.files else "note"]
+    for path in paths:
+        take(life, steps.write, path, "300")
+    return paths
+
+
+def await_backups(life, names):
+    life.real.knarr("wait", *(word for name in sorted(names) for word in ("--on", name)))
+
+
+def has_all_files(life, name):
+    return name in life.model.backups and life.model.excludes.get(name, "none") == "none" and not life.has_done("redirect")
+
+
+# ---- a disk returns --------------------------------------------------------------------------
+
+
+def drop_primary(life, name, part, way, file):
+    """The `way` back into service is to "recover", or to "promote" the backup."""
+    real = life.real
+    require("primary" in real.disks and not life.dropped and FORMER not in real.disks)
+    require(name in life.model.backups and not real.is_remote(name) and not life.has_done("exclude"))
+    heal_and_apply_config(life)
+    for other in sorted(life.model.backups):
+        steps.pause(life, other)
+    files = {path: life.model.files[path] for path in write_last_files(life, file) if not life.model.is_redirected(path)}
+    disk = Directory(real.site.path(FORMER))
+    with real.frozen():
+        real.disks["primary"].copy_to(disk.path)
+    if way == "promote":
+        take(life, steps.promote_after_loss, name, part, "lagging")
+    else:
+        take(life, steps.recover, part, "lagging")
+    life.dropped = Dropped(disk, files, len(life.done))
+
+
+def return_primary(life):
+    """The user adds the disk as a backup. Its last writes must reach her, unless a client has changed their paths since."""
+    require(life.dropped)
+    real, dropped, life.dropped = life.real, life.dropped, None
+    heal(life)
+    real.disks[FORMER] = dropped.disk
+    before = set(os.listdir(real.site.directory))
+    answer = user.ask(life, "backup", "add", FORMER, dropped.disk.path)
+    if FORMER not in real.states():
+        life.fail("the former primary is refused", answer.text)
+    life.model.backups.add(FORMER)
+    life.expect("backup_down files_unreplicated files_unknown", [FORMER])
+    heal(life)
+    rescued = [path.read_bytes() for name in set(os.listdir(real.site.directory)) - before
+               for path in pathlib.Path(real.site.path(name)).rglob("*") if path.is_file()]
+    for path, content in dropped.files.items():
+        is_replaced = any(past.may_write(step, path) for step in life.done[dropped.steps:])
+        if content not in [*rescued, life.model.files.get(path)] and not is_replaced:
+            life.fail("advice loses a write", path)
+
+
+def return_fresher(life, name, part, way, file):
+    """In the end, clients see the last writes, and also what they have written since the takeover."""
+    real, others = life.real, sorted(life.model.backups - {name})
+    require(others and has_all_files(life, name) and file in life.model.files)
+    heir = others[0]
+    require(way == "recover" or not real.is_remote(heir))
+    heal_and_apply_config(life)
+    for other in others:
+        steps.pause(life, other)
+    write_last_files(life, file)
+    await_backups(life, [name])
+    real.crash()
+    real.detach(name)
+    steps.erase(life, part)
+    life.uploads.clear()
+    life.done.append(("recover",) if way == "recover" else ("promote_after_loss", heir))
+    if way == "recover":
+        real.run("recover")
+    else:
+        real.run("promote", heir, "--without", name, "--yes")
+        steps.note_takeover(life, heir)
+    real.start()
+    take(life, steps.write, "note", "9")
+    life.expect("backup_down files_lost", [name])
+    heal(life)
+    if way == "promote":
+        steps.add_backup(life, heir)
+
+
+# ---- the machine burns -----------------------------------------------------------------------
+
+
+def copy_key(life):
+    """Returns the user's copy of the root key. The settings reach the backups only if there is such a key."""
+    key = life.real.site.path("keys/root")
+    if not os.path.exists(key):
+        life.real.knarr("key", "init")
+        life.real.knarr("config", "reload")
+    return shutil.copy(key, life.real.site.path("stick"))
+
+
+def await_settings(life, names):
+    for name in sorted(names):
+        poll(lambda: "kit (" not in life.real.run("drill", name)[1], "the backup has the settings")
+
+
+def burn_after_move(life, name):
+    """The settings are lost, so a copy of the disk goes to a new machine, and this life goes on with the old one."""
+    real = life.real
+    require(has_all_files(life, name) and real.is_local(name))
+    heal_and_apply_config(life)
+    take(life, steps.promote, name, "settled")
+    require("primary" in real.disks)
+    write_last_files(life, "note")
+    os.mkdir(real.site.path("new"))
+    with contextlib.closing(Site(real.site.programs, real.site.path("new"))) as site:
+        with real.frozen():
+            real.disks["primary"].copy_to(site.path("disk"))
+        new = Life(site, None, False, life.transcript)
+        new.model.files = life.model.files
+        key = ["--key", copy_key(life)] if life.model.is_encrypted else []
+        answer = user.ask(new, "recover", "--location", site.path("disk"), "--dir", site.path("data"), *key)
+        if not os.path.exists(site.conf):
+            life.fail("the surviving primary is refused", answer.text)
+        new.real.knarr("config", "set", "knarr.http", "false")  # other lives would want the same port
+        new.real.start()
+        new.real.knarr("backup", "add", "new", site.path("backup"))
+        heal(new)
+    shutil.rmtree(site.directory)
+
+
+def burn_while_away(life, name, file, extent):
+    """If only the "machine" burns, the other backups give the newest files and settings. If these "backups" burn too, everything is
+    as it was when the disk left."""
+    real, others = life.real, life.model.backups - {name}
+    require(others and all(has_all_files(life, one) for one in life.model.backups) and real.is_local(name))
+    require(not any(disk.path.startswith(real.workspace.path) for one, disk in real.disks.items() if one != "primary"))
+    require(extent == "machine" or all(map(real.is_local, others)))
+    key = copy_key(life)
+    heal_and_apply_config(life)
+    await_settings(life, [name])
+    files, conf = Files(life.model.files), real.conf()
+    real.stop()
+    real.detach(name)
+    real.knarr("config", "set", "knarr.scan_interval_s", str(10**6 + len(life.done)))
+    real.start()
+    write_last_files(life, file)
+    if extent == "machine":
+        await_backups(life, others)
+        await_settings(life, others)
+        files, conf = life.model.files, real.conf()
+    burn(life, others if extent == "backups" else ())
+    healing.attach(life, name)
+    life.done.append(("recover", "all", "lagging" if extent == "backups" else "settled"))
+    answer = user.ask(life, "recover", "--location", real.disk(name), "--key", key)
+    if answer.code != 0 and extent == "machine":
+        life.fail("complete recovery fails", answer.text)
+    if real.conf() != conf:
+        life.fail("settings differ", "%s instead of %s" % (real.conf(), conf))
+    real.start()
+    for advice in answer.advice:
+        user.follow(life, *advice)
+    life.model.files = files
+    checks.clients_see_the_model(life)
+    folder.settle(life)
+    heal(life)
+
+
+def burn(life, backups):
+    """Empty disks take the place of these backups."""
+    real = life.real
+    real.crash()
+    steps.erase(life, "all")
+    os.unlink(real.site.conf)
+    shutil.rmtree(real.site.path("keys"))
+    life.uploads.clear()
+    for name in backups:
+        real.disks[name].replace()
+        life.forget_past_of(name)
+    life.expect("new_disk", backups)
