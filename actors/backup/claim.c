@@ -242,7 +242,7 @@ inspect_place(struct backup *self, struct place *place, struct report *report)
     enum outcome outcome = place_inspect(self->args.kind, &self->args.backend, place, report);
 
     if (outcome != DONE || !found->name[0] ||
-        !ownership_is_from_before_recovery(&claim->places, found))
+        !ownership_is_from_before_recovery(&claim->places.primary, found))
         return outcome;
     if (strcmp(claim->returned.id, found->id) == 0) {
         found->seq = MAX(found->seq, claim->returned.seq);

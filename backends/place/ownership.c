@@ -105,22 +105,22 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
 }
 
 bool
-ownership_is_from_before_recovery(const struct known_places *places, const struct marker *found)
+ownership_is_from_before_recovery(const struct marker *primary, const struct marker *found)
 {
     const struct server_run *last = marker_last_run(found);
-    const struct server_run *known = last ? marker_find_run(&places->primary, last->id) : NULL;
+    const struct server_run *known = last ? marker_find_run(primary, last->id) : NULL;
 
     return known && known->until > 0;
 }
 
 /* A recovery hands the id on to the new disk, but ends the last run only in that disk's marker. */
 bool
-ownership_is_primary(const struct known_places *places, const struct marker *found)
+ownership_is_primary(const struct marker *primary, const struct marker *found)
 {
     const bool is_replaced =
-        ownership_is_from_before_recovery(places, found) && marker_last_run(found)->until == 0;
+        ownership_is_from_before_recovery(primary, found) && marker_last_run(found)->until == 0;
 
-    return found->id[0] && strcmp(found->id, places->primary.id) == 0 && !is_replaced;
+    return found->id[0] && strcmp(found->id, primary->id) == 0 && !is_replaced;
 }
 
 /*
@@ -138,7 +138,7 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
     switch (compare(&self->known->primary, found)) {
     case SAME_HISTORY:
         if (!self->backup->may_have_missing ||
-            !ownership_is_from_before_recovery(self->known, found))
+            !ownership_is_from_before_recovery(&self->known->primary, found))
             return if_same;
         UNUSABLE("'%s' may have the files that the last recovery reported as missing. " ADVICE
                  "To get them, stop the server" HOW_TO_STOP ", run " CMD "knarr recover" CMD_END
@@ -189,7 +189,7 @@ classify_marked(const struct candidate *self, struct report *report)
         ownership_refuse_replaced(backup->name, report);
         return PLACE_PROMOTED;
     }
-    if (ownership_is_primary(self->known, found))
+    if (ownership_is_primary(&self->known->primary, found))
         return UNUSABLE("%.200s belongs to the primary", self->where);
     if (!found->name[0])
         return UNUSABLE(

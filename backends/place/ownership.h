@@ -46,9 +46,9 @@ enum ownership ownership_of_backup(const struct known_places *, unsigned backup,
     const struct place *, bool has_others, struct report *);
 
 /* True if no server has used the place since the last recovery. */
-bool ownership_is_from_before_recovery(const struct known_places *, const struct marker *found);
+bool ownership_is_from_before_recovery(const struct marker *primary, const struct marker *found);
 /* True for the present primary, and false for a disk that a recovery has replaced. */
-bool ownership_is_primary(const struct known_places *, const struct marker *found);
+bool ownership_is_primary(const struct marker *primary, const struct marker *found);
 
 /* Returns REFUSED, with the sentence for PLACE_PROMOTED. */
 enum outcome ownership_refuse_replaced(const char *backup, struct report *);

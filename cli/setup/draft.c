@@ -3,6 +3,7 @@
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/server/places/workspace.h"
+#include "backends/place/ownership.h"
 #include "backends/place/place.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"
@@ -181,7 +182,7 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
             backup->bucket ? "prefix" : "directory", backup->place);
     if (place_inspect_timed(conf, &conf->primary, PLACE_TIMEOUT_MS, &primary, report) != DONE)
         return REFUSED;
-    if (strcmp(place.marker.id, primary.marker.id) == 0)
+    if (ownership_is_primary(&primary.marker, &place.marker))
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is the primary, or a copy of the primary", backup->place);
     /* A standby's marker does not name the leader's workspace. The leader checks the owner. */

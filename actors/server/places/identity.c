@@ -429,7 +429,7 @@ check_free(const struct known_places *places, const struct conf_backend *backend
             "%.200s is now the primary of another server. To return to this machine, add a backup "
             "here to that server, and promote it",
             backend->place);
-    if (ownership_is_primary(places, found))
+    if (ownership_is_primary(&places->primary, found))
         owner = "primary";
     for (unsigned b = 0; b < places->count && found->id[0]; b++)
         if (strcmp(places->backups[b].name, backend->name) != 0 &&

@@ -203,3 +203,18 @@ def test_a_returning_backup_is_judged_by_its_manifest(site):
     site.start()
     assert site.knarr("cat", "a") == "new"
     is_healthy(site)
+
+
+@pytest.mark.slow
+def test_backup_add_takes_the_disk_that_a_recovery_has_replaced_but_no_copy_of_the_new_one(site):
+    begin(site)
+    site.write("last", "late")
+    lose_primary(site, with_catalog=False)
+    site.knarr("recover", code=1)
+    site.start()
+    with site.frozen():
+        shutil.copytree(site.path("data/viking"), site.path("copy"))
+    has(site.refused("backup", "add", "copy", site.path("copy")), "a copy of the primary")
+    has(site.refused("backup", "add", "home", site.path("home")), "knarr backup accept home")
+    accept(site)
+    assert rescue(site, 1) == {"last": "late"}
