@@ -27,6 +27,7 @@ from steps import require
 from support import Site
 
 FORMER = "o"  # the name of the former primary as a backup
+LAST_SIZES = ["300", "300", "200000"]  # a journal that survives has only the small ones
 
 
 @dataclasses.dataclass
@@ -47,7 +48,7 @@ def write_last_files(life, file):
     """Writes a new file, and overwrites an old one. Returns their paths."""
     paths = ["last/%d" % len(life.done), file if file in life.model.files else "note"]
     for path in paths:
-        take(life, steps.write, path, "300")
+        take(life, steps.write, path, LAST_SIZES[len(life.done) % len(LAST_SIZES)])
     return paths
 
 
@@ -97,7 +98,7 @@ def return_primary(life):
     rescued = [path.read_bytes() for name in set(os.listdir(real.site.directory)) - before
                for path in pathlib.Path(real.site.path(name)).rglob("*") if path.is_file()]
     for path, content in dropped.files.items():
-        is_replaced = any(past.may_write(step, path) for step in life.done[dropped.steps:])
+        is_replaced = any(past.may_write(step, path) for step in life.done[dropped.steps:] if step[0] not in ("chmod", "mkdir"))
         if content not in [*rescued, life.model.files.get(path)] and not is_replaced:
             life.fail("advice loses a write", path)
 
@@ -135,12 +136,7 @@ def return_fresher(life, name, part, way, file):
 
 
 def copy_key(life):
-    """Returns the user's copy of the root key. The settings reach the backups only if there is such a key."""
-    key = life.real.site.path("keys/root")
-    if not os.path.exists(key):
-        life.real.knarr("key", "init")
-        life.real.knarr("config", "reload")
-    return shutil.copy(key, life.real.site.path("stick"))
+    return shutil.copy(life.real.site.path("keys/root"), life.real.site.path("stick"))
 
 
 def await_settings(life, names):

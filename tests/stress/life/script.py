@@ -26,7 +26,7 @@ FIRST_WRITES = 5
 STEPS_MAX = {"begin_upload": 2, "bad_day": 2, "clear_out": 1, "drop_primary": 1, "return_fresher": 2, "burn_after_move": 1,
              "burn_while_away": 2}  # these are costly, or give every later check much more to read
 
-# Three lives that have every step between them, so that a short run does not depend on luck.
+# Four lives that have every step between them, so that a short run does not depend on luck.
 TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
@@ -42,6 +42,10 @@ TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
     cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
     promote a lagging; promote_after_loss a all racing
+"""
+TOUR_OF_RETURNS = """
+    begin ab plain; write 1.txt 10; burn_while_away a 1.txt backups; return_fresher a all recover 1.txt;
+    drop_primary a all promote 1.txt; return_primary; burn_after_move o
 """
 
 # Short lives that have failed before.
