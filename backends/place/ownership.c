@@ -104,23 +104,22 @@ classify_unmarked(const struct candidate *self, bool has_others, struct report *
     return PLACE_NEW;
 }
 
+/* A marker that knows where its last run has ended was written by that recovery, or after it. */
 bool
 ownership_is_from_before_recovery(const struct marker *primary, const struct marker *found)
 {
     const struct server_run *last = marker_last_run(found);
     const struct server_run *known = last ? marker_find_run(primary, last->id) : NULL;
 
-    return known && known->until > 0;
+    return known && known->until > 0 && last->until == 0;
 }
 
-/* A recovery hands the id on to the new disk, but ends the last run only in that disk's marker. */
+/* A recovery hands the id on to the new disk. */
 bool
 ownership_is_primary(const struct marker *primary, const struct marker *found)
 {
-    const bool is_replaced =
-        ownership_is_from_before_recovery(primary, found) && marker_last_run(found)->until == 0;
-
-    return found->id[0] && strcmp(found->id, primary->id) == 0 && !is_replaced;
+    return found->id[0] && strcmp(found->id, primary->id) == 0 &&
+        !ownership_is_from_before_recovery(primary, found);
 }
 
 /*

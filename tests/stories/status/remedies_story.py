@@ -120,8 +120,11 @@ def test_a_remedy_that_removes_files_lists_them_first_and_then_has_yes(site):
     site.write("viking://resources/a", "x", "--wait")
     site.steer("b1/default/resources/foreign", "x")
     site.knarr("verify", code=1)
-    listing, removal = remedy(site, "files_unknown", "b1")
-    has(shell(site, listing), "foreign", removal)
+    listing, = remedy(site, "files_unknown", "b1")
+    listed = shell(site, listing)
+    rescue, removal, _ = COMMAND.findall(listed)
+    has(listed, "foreign", "give them up")
+    has(shell(site, rescue), "foreign")
     shell(site, removal)
     ends_ok(site)
 
@@ -134,7 +137,7 @@ def test_the_remedy_clears_a_directory_that_is_in_the_way_of_a_copy(site):
     site.write("a", "a file")
     scan, listing = remedy(site, "copies_failing", "b1")
     has(shell(site, scan, code=1), "a/foreign")
-    shell(site, COMMAND.findall(shell(site, listing))[0])
+    shell(site, COMMAND.findall(shell(site, listing))[1])
     ends_ok(site)
     assert content_of(site.path("b1/default/resources/a")) == b"a file"
 
