@@ -170,23 +170,41 @@ real_has_unnamed(int dir)
             found.f_type == TMPFS_MAGIC);
 }
 
+static unsigned long
+type_of(int fd)
+{
+    struct statfs found;
+
+    return fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
+}
+
+static bool
+copies_on_write(unsigned long type)
+{
+    const unsigned long bcachefs = 0xca451a4e;
+
+    return type == BTRFS_SUPER_MAGIC || type == bcachefs || type == ZFS_MAGIC;
+}
+
 bool
 disk_may_clone(int fd)
 {
-    const unsigned long bcachefs = 0xca451a4e;
-    struct statfs found;
-    const unsigned long type = fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
+    const unsigned long type = type_of(fd);
 
-    return type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC || type == bcachefs ||
-        type == ZFS_MAGIC;
+    return type == XFS_SUPER_MAGIC || copies_on_write(type);
+}
+
+bool
+disk_may_compress(int fd)
+{
+    return copies_on_write(type_of(fd));
 }
 
 bool
 disk_keeps_holes(int fd)
 {
     const unsigned long exfat = 0x2011bab0;
-    struct statfs found;
-    const unsigned long type = fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
+    const unsigned long type = type_of(fd);
 
     return type != MSDOS_SUPER_MAGIC && type != exfat;
 }

@@ -80,6 +80,8 @@ bool disk_is_marked(int fd);
 
 /* Return true if files on this kind of file system can share blocks. */
 bool disk_may_clone(int fd);
+/* Return true if it can compress them. */
+bool disk_may_compress(int fd);
 /* Return false on FAT and exFAT, which write a hole as zeros. */
 bool disk_keeps_holes(int fd);
 

@@ -12,6 +12,7 @@
 
 #include "base/disk.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sys/param.h>
 
@@ -148,6 +149,17 @@ limits_least_bytes(struct recovery_run *self, const char *path, uint64_t size)
     return 0;
 }
 
+static bool
+may_compress(const char *place)
+{
+    const int fd = disk->openat(AT_FDCWD, place, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const bool may = fd >= 0 && disk_may_compress(fd);
+
+    if (fd >= 0)
+        disk->close(fd);
+    return may;
+}
+
 bool
 limits_may_fit(struct recovery_run *self, uint64_t needed_bytes, uint64_t room_bytes)
 {
@@ -155,10 +167,11 @@ limits_may_fit(struct recovery_run *self, uint64_t needed_bytes, uint64_t room_b
 
     if (needed_bytes <= room_bytes)
         return true;
-    if (inventory_least_bytes(self->inventory, room_bytes) > room_bytes)
+    if (!may_compress(self->destination->args.place) &&
+        inventory_least_bytes(self->inventory, room_bytes) > room_bytes)
         return false;
-    text = memory_print("the disk is %" PRIu64 " MiB too small, unless some files are sparse. If "
-                        "it fills up, make room and repeat the command",
+    text = memory_print("the disk is %" PRIu64 " MiB too small, unless some files are sparse "
+                        "or get compressed. If it fills up, make room and repeat the command",
         ((needed_bytes - room_bytes) >> 20) + 1);
     if (self->destination->warn)
         self->destination->warn(text);

@@ -160,3 +160,18 @@ def test_huge_files_in_the_intake_log_do_not_fill_the_disk(site, names, code):
         site.knarr("recover", "--to", "small/out", code=code)
         for name in ["old"] if code else ["old", "a"]:
             assert content_of(site.path("small/out", RESOURCES, name)) == name.encode()
+
+
+def test_a_disk_that_compresses_is_not_refused(site):
+    needs_root()
+    text = b"a line of a log\n" * (6 * MIB)
+    configure(site, encrypts=False)
+    site.start()
+    site.knarr("put", "-", "log", stdin=text)
+    site.in_sync()
+    burn(site)
+    site.disk("btrfs", site.path("small"))
+    subprocess.run(["mount", "-o", "remount,compress=zstd", site.path("small")], check=True)
+    subprocess.run(["fallocate", "-l", str(shutil.disk_usage(site.path("small")).free - 80 * MIB), site.path("small/filler")], check=True)
+    has(recover(site, "--to", "small/out"), "or get compressed")
+    assert content_of(site.path("small/out", RESOURCES, "log")) == text
