@@ -20,6 +20,7 @@
 #include "base/names/shell.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
+#include "conf/service.h"
 #include "conf/text/edit.h"
 
 #define AGFS "storage.agfs"
@@ -88,14 +89,20 @@ survivor_open(struct recovery *self)
         return recovery_refuse(self,
             "%.200s is a primary, which has only its present files. Leave out %s, or name a backup",
             place, self->at ? "--at" : "--consistent");
-    if (!self->draft.disk || self->draft.directory || self->to || install_is_service(self->file))
+    if (!self->draft.disk || self->draft.directory || self->to)
         return DONE;
     parent = view_dup(path_parent(view_of(place)));
-    if (has_own_catalog(self, parent)) /* its journal may have writes that the files lack */
-        self->draft.directory = parent;
-    else
+    if (!has_own_catalog(self, parent)) {
         free(parent);
-    return DONE;
+        return DONE;
+    }
+    self->draft.directory = parent; /* its journal may have writes that the files lack */
+    if (!install_is_service(self->file) || strcmp(parent, SERVICE_WORKSPACE) == 0)
+        return DONE;
+    return recovery_refuse(self, /* root would give that directory to the service */
+        "the primary's catalog and journal have survived, too. To use them, repeat the command "
+        "with --dir %s",
+        shell_word(parent).text);
 }
 
 enum outcome

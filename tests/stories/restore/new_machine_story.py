@@ -697,6 +697,13 @@ def test_a_service_gets_the_default_workspace_if_this_machine_lacks_the_old_one(
         recover(site, "--key", key)
         assert content_of("/var/lib/knarr/viking/" + RESOURCES + "/x") == b"x"
         assert not os.path.exists(site.path("machine"))
+        # That machine burns, too, but the disk with its workspace survives.
+        shutil.move("/var/lib/knarr", site.path("disk"))
+        os.remove(site.conf)
+        has(recover(site, "--key", key, source="disk/viking", code=1), "--dir " + site.path("disk"))
+        recover(site, "--key", key, "--dir", site.path("disk"), source="disk/viking")
+        site.start()
+        assert site.knarr("cat", "x") == "x"
 
 
 # ---- the drill ---------------------------------------------------------------------------------
