@@ -717,8 +717,7 @@ handle_leftovers(struct recovery_run *self, struct fiber *fiber, struct report *
         return DONE;
     if (!run_is_in_place(self))
         return destination_walk(self, primary_of(self, fiber), "/", handle_leftover, report);
-    in_place_hide_rows(self);
-    return in_place_walk(self, fiber, handle_leftover, report);
+    return in_place_renew_rows(self, fiber, handle_leftover, report);
 }
 
 /*

@@ -83,8 +83,9 @@ open_reader(const struct recovery_run *self, struct fiber *fiber, struct blockin
     return stored->kind->open(&stored->backend, &args, report);
 }
 
-enum outcome
-in_place_walk(struct recovery_run *self, struct fiber *fiber, walk_callback *callback,
+/* Walk the files as they are stored, which needs no extra request for each of them. */
+static enum outcome
+walk_stored(struct recovery_run *self, struct fiber *fiber, walk_callback *callback,
     struct report *report)
 {
     struct blocking stored;
@@ -252,8 +253,8 @@ show_released(void *context, const struct catalog_redirected *file)
         renew_row(released->catalog, &row);
 }
 
-void
-in_place_hide_rows(struct recovery_run *self)
+static void
+hide_rows(struct recovery_run *self)
 {
     struct released released = { self->destination->catalog, 0 };
 
@@ -280,4 +281,59 @@ in_place_show_row(struct recovery_run *self, const struct walk *walk)
     if (row.kind == MKDIR && row.mtime_ns == 0)
         row.mtime_ns = walk->entry.mtime_ns;
     renew_row(catalog, &row);
+}
+
+struct hidden_row {
+    uint64_t position, until;
+    char path[PATH_BYTES_MAX + 1]; /* "": there is no further one */
+};
+
+static bool
+find_hidden_row(void *context, const struct catalog_row *row)
+{
+    struct hidden_row *hidden = context;
+
+    hidden->position = row->position;
+    if (row->position <= hidden->until && row->kind != REMOVE)
+        strcpy(hidden->path, row->path);
+    return row->position <= hidden->until && !hidden->path[0];
+}
+
+/* A bucket's listing may leave objects out, so we ask for each remaining row by its name. */
+static enum outcome
+show_unlisted_rows(struct recovery_run *self, struct fiber *fiber, uint64_t until,
+    struct report *report)
+{
+    struct catalog *catalog = self->destination->catalog;
+    struct hidden_row hidden = { .until = until };
+    struct lookup found = { .path = hidden.path };
+    enum outcome outcome = DONE;
+    struct catalog_row row;
+
+    while (outcome != RETRY) {
+        hidden.path[0] = '\0';
+        catalog_outline_after(catalog, hidden.position, find_hidden_row, &hidden);
+        if (!hidden.path[0])
+            return DONE;
+        outcome =
+            blocking_lookup(source_place(&self->sources[SOURCE_PRIMARY], fiber), &found, report);
+        if (outcome == DONE && catalog_row_get(catalog, hidden.path, &row) &&
+            found.entry.is_directory == (row.kind == MKDIR))
+            renew_row(catalog, &row);
+    }
+    return outcome;
+}
+
+enum outcome
+in_place_renew_rows(struct recovery_run *self, struct fiber *fiber, walk_callback *callback,
+    struct report *report)
+{
+    const uint64_t last_hidden = catalog_head(self->destination->catalog);
+    enum outcome outcome;
+
+    hide_rows(self);
+    outcome = walk_stored(self, fiber, callback, report);
+    return outcome == DONE && self->named->backup->bucket
+        ? show_unlisted_rows(self, fiber, last_hidden, report)
+        : outcome;
 }

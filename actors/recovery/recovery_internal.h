@@ -530,8 +530,6 @@ bool limits_may_fit(struct recovery_run *, uint64_t needed_bytes, uint64_t room_
 
 /* in_place.c */
 enum outcome in_place_check(struct recovery_run *, struct report *); /* before any change */
-/* Walk the files as they are stored, which needs no extra request for each of them. */
-enum outcome in_place_walk(struct recovery_run *, struct fiber *, walk_callback *, struct report *);
 /* Add the backup's files to the inventory. Refuse foreign files, and a disk that is too small. */
 enum outcome in_place_list(struct recovery_run *, struct fiber *, uint64_t needed_bytes,
     struct report *);
@@ -539,8 +537,9 @@ enum outcome in_place_list(struct recovery_run *, struct fiber *, uint64_t neede
 bool in_place_vouches(struct attempt *);
 /* Return the name under which a promotion sets a file aside. The caller frees it. */
 char *in_place_aside_name(const struct recovery_run *, const char *path);
-/* Hide all rows before the last walk, which then shows each row whose file it finds. */
-void in_place_hide_rows(struct recovery_run *);
+/* Hide all rows, and take the last walk. Its callback shows each row whose file it finds. */
+enum outcome in_place_renew_rows(struct recovery_run *, struct fiber *, walk_callback *,
+    struct report *);
 void in_place_show_row(struct recovery_run *, const struct walk *);
 
 /* adopted.c */

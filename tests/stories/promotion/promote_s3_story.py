@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 
@@ -345,3 +346,19 @@ def test_the_last_writes_of_a_lost_primary_in_a_bucket_are_rescued(site, bucket)
     site.knarr("backup", "rescue", "old", "out")
     assert [content_of(file.path) for file in os.scandir(site.path("out/default/resources"))] == [b"late"] * 2
     is_healthy(site)
+
+
+def test_a_file_that_no_listing_shows_survives_the_promotion(site, bucket):
+    def hide(ask):
+        status, _, body = ask()
+        return status, [], re.sub(rb"<Contents><Key>[^<]*large</Key>.*?</Contents>", b"", body)
+
+    configure(site, bucket)
+    site.start()
+    fill(site)
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    bucket.choose_fault = lambda method, path: hide if "list-type" in path else None
+    site.knarr("promote", "new", "--yes")
+    site.start()
+    serves_files(site)
