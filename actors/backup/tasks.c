@@ -110,6 +110,22 @@ remove_special(struct job *job, struct report *report)
     return outcome;
 }
 
+/*
+ * A lost primary's manifest may be from its earlier time as a backup. Hash the file, or we might keep
+ * it as the version that a client has overwritten since.
+ */
+static enum outcome
+correct_record(struct job *job, struct report *report)
+{
+    struct lookup found = { .path = job->item.path };
+    enum outcome outcome;
+
+    if (job->task.kind != TASK_SET_ASIDE || job->facts.lost_seq == 0 || !job->old.copy.exists)
+        return DONE;
+    outcome = blocking_lookup(job_place(job), &found, report);
+    return outcome == DONE ? moved_identify(job, &found.entry, report) : outcome;
+}
+
 static enum outcome
 set_aside(struct job *job, struct report *report)
 {
@@ -157,7 +173,9 @@ task_run(struct job *job, struct report *report)
     manifest_get(&job->backup->manifest, job->item.path, &job->old);
     if (is_in_use(job))
         return DONE;
-    outcome = prior_keep_extra_file(job, &job->old, report);
+    outcome = correct_record(job, report);
+    if (outcome == DONE)
+        outcome = prior_keep_extra_file(job, &job->old, report);
     if (outcome == DONE && job->task.kind == TASK_SET_ASIDE)
         outcome = set_aside(job, report);
     if (outcome == DONE)

@@ -218,3 +218,44 @@ def test_backup_add_takes_the_disk_that_a_recovery_has_replaced_but_no_copy_of_t
     has(site.refused("backup", "add", "home", site.path("home")), "knarr backup accept home")
     accept(site)
     assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
+def test_a_rescued_file_is_not_taken_for_the_version_in_an_old_manifest(site):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    site.configure([disk(site, "b"), disk(site, "first", keep_days=30)])
+    site.start()
+    site.write("a", "old", "--wait")
+    site.knarr("promote", "first", "--yes")
+    site.in_sync()
+    for name in "b", "former-primary":
+        site.knarr("backup", "pause", name)
+    site.write("a", "new")
+    assert site.stop() == 0
+    os.rename(site.path("first"), site.path("home"))
+    shutil.rmtree(site.path("data/.knarr"))
+    site.knarr("recover")
+    site.start()
+    site.knarr("rm", "a")
+    site.in_sync()
+    assert site.stop() == 0  # forgets the tombstone
+    site.start()
+    site.run("backup", "add", "home", site.path("home"))
+    accept(site)
+    assert rescue(site, 1) == {"a": "new"}
+    site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
+def test_a_crash_after_the_rescue_does_not_bring_the_problem_back(site):
+    begin(site)
+    site.write("last", "late")
+    recover(site)
+    bring_back(site)
+    site.in_sync()
+    site.knarr("verify", code=1)  # saves the finding
+    assert rescue(site, 1) == {"last": "late"}
+    until(lambda: b"\nlost " not in content_of(site.path("home/.knarr-place")), "the rescue has ended")
+    site.stop(signal.SIGKILL)
+    site.start()
+    ends_ok(site, "files_set_aside")

@@ -93,7 +93,7 @@ def return_primary(life):
     if FORMER not in real.states():
         life.fail("the former primary is refused", answer.text)
     life.model.backups.add(FORMER)
-    life.expect("backup_down files_unreplicated files_unknown", [FORMER])
+    life.expect("backup_down files_unreplicated", [FORMER])
     heal(life)
     rescued = [path.read_bytes() for name in set(os.listdir(real.site.directory)) - before
                for path in pathlib.Path(real.site.path(name)).rglob("*") if path.is_file()]
