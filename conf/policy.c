@@ -223,6 +223,28 @@ policies_digest(const struct policies *self)
         (self->limit_count > 0 ? self->limits[self->limit_count - 1].max_bytes + 1 : 0);
 }
 
+static uint64_t
+key_digest(const struct policy *rule, size_t end, const char *key)
+{
+    return rule->index < end ? XXH3_64bits_withSeed(key, strlen(key), rule->index) : 0;
+}
+
+uint64_t
+policies_ordered_digest(const struct policies *self, size_t end)
+{
+    uint64_t sum = 0;
+
+    if (!self)
+        return 0;
+    for (const struct row *row = self->extensions; row; row = row->hh.next)
+        sum += key_digest(&self->rules[row->rule], end, row->key);
+    for (const struct row *row = self->paths; row; row = row->hh.next)
+        sum += key_digest(&self->rules[row->rule], end, row->key);
+    for (const struct limit *at = self->limits; at && at < self->limits + self->limit_count; at++)
+        sum += key_digest(&self->rules[at->rule], end, "") * (at->max_bytes + 1);
+    return sum;
+}
+
 /* ---- paths, extensions and limits ------------------------------------------------------- */
 
 size_t

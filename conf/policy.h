@@ -44,6 +44,8 @@ bool policies_equal(const struct policies *, const struct policies *);
  * this number.
  */
 uint64_t policies_digest(const struct policies *);
+/* The same for the rules with an index below `end`. It also changes with the rule that matches. */
+uint64_t policies_ordered_digest(const struct policies *, size_t end);
 
 /* Return false if each file below a renamed directory certainly keeps its rule. */
 bool policies_distinguish(const struct policies *, const char *directory, const char *to);

@@ -190,12 +190,8 @@ check_holds_nothing(struct journal *self, unsigned b, struct report *report)
 }
 
 /*
- * Refuse while a file may be only on the old primary because of a redirect. An earlier rule leaves
- * no trace in the rows, and no scan finds its effect:
- *
- *     1. A rule redirects *.zip, so the backup records a.zip as excluded.
- *     2. The rule is removed. Only a `config apply` or a write would send a.zip now.
- *     3. The backup is idle and has no findings, but it lacks a.zip.
+ * Refuse while a file may be only on the old primary because of a redirect. After a change of
+ * the rules, the backups are filled up, but only `config apply` settles which files the primary keeps.
  */
 static enum outcome
 check_redirects(struct journal *self, struct report *report)

@@ -10,6 +10,7 @@
 #include "actors/journal/rows/census.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/journal/sessions.h"
+#include "actors/policy/rules.h"
 #include "base/memory.h"
 #include "conf/changes.h"
 #include "conf/policy.h"
@@ -108,6 +109,16 @@ gets_same_files(const struct conf_backend *was, const struct conf_backend *is,
     return keeps_history && !may_lack_excluded;
 }
 
+/* Return true if the next redirects may give the backup files that the old ones kept from it. */
+static bool
+may_lack_redirected(const struct conf *old, unsigned b, const struct conf_backend *is)
+{
+    const uint64_t withheld = rules_withheld_digest(old, b);
+
+    return is->receives && !is->is_volatile && withheld != NOTHING_WITHHELD &&
+        withheld != rules_withheld_digest(old->next, (unsigned) (is - old->next->backups));
+}
+
 /*
  * Find the old index of a backup's actor and of its feed; BACKUPS_MAX if that begins anew. A backup
  * that is down gets a new actor, which reads certificates again and knows the other places. A
@@ -127,7 +138,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
     if (!was || !catalog_backup_find(self->catalog, is->name, &row) || row.id != self->ids[b])
         return;
     keeps_place = conf_same_place(was, is) && !row.retired && !feed_down_reason(self, b);
-    if (keeps_place && gets_same_files(was, is, backup) &&
+    if (keeps_place && gets_same_files(was, is, backup) && !may_lack_redirected(old, b, is) &&
         !root_keys_have_changed(old->keys, old->next->keys))
         *actor = *feed = b;
     else if (was->receives && is->receives && !backup->is_fresh && !self->backups[b].is_fresh)
@@ -169,7 +180,7 @@ open_backups(struct journal *self, const unsigned actors[], struct report *repor
         if (actors[b] == BACKUPS_MAX)
             outcome = feed_load(self, b, report);
         else
-            feed_note_excludes(self, b);
+            feed_note_rules(self, b);
     if (outcome == DONE)
         outcome = feeds_retire_others(self, report);
     feeds_save(self);

@@ -150,6 +150,18 @@ rules_has_excludes(const struct conf *conf, unsigned backup)
     return conf->backups[backup].excludes;
 }
 
+/* The first rule that matches decides, so each rule counts together with those before it. */
+uint64_t
+rules_withheld_digest(const struct conf *conf, unsigned backup)
+{
+    uint64_t digest = NOTHING_WITHHELD;
+
+    for (size_t i = 0; i < conf->redirect_count && !conf->backups[backup].is_standby; i++)
+        if (!(conf->redirect_targets[i].set >> backup & 1))
+            digest += policies_ordered_digest(conf->redirects, i + 1);
+    return digest;
+}
+
 bool
 rules_may_exclude_everywhere(const struct conf *conf)
 {

@@ -55,6 +55,14 @@ const char *rules_exclusion(const struct conf *, unsigned backup, const char *pa
 const char *rules_cache_exclusion(const struct conf *, unsigned backup, const char *path,
     uint64_t size);
 bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */
+
+enum { NOTHING_WITHHELD = 1 };
+/*
+ * Return a number that changes with the set of files that the redirects send only to other backups,
+ * or NOTHING_WITHHELD. The catalog stores this number.
+ */
+uint64_t rules_withheld_digest(const struct conf *, unsigned backup);
+
 bool rules_may_exclude_everywhere(const struct conf *); /* there are backups, all with excludes */
 
 /* Return the rule that redirects a file, and the targets. NULL: the file stays on the primary. */

@@ -22,6 +22,8 @@
 #define NEXT_PAUSES "pause:"      /* and the name of a backup that the next start pauses */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
+#define HAD_REDIRECTS \
+    "redirects/earlier" /* 1: other rules have been in force since the last `config apply` */
 
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"

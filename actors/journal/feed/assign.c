@@ -8,6 +8,8 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/policy/rules.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -18,7 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NAMES_BYTES_MAX = 512 << 10 };
+enum { NAMES_BYTES_MAX = 512 << 10, PAGE_FILES = 256 };
 
 struct place_names {
     struct bytes packed;
@@ -215,13 +217,68 @@ feeds_renumber(struct journal *self, const struct conf *next, const unsigned old
 }
 
 void
-feed_note_excludes(struct journal *self, unsigned b)
-{
-    self->feeds->at[b].record.excludes = policies_digest(self->conf->backups[b].excludes);
-}
-
-void
 feed_unassign(struct journal *self, unsigned b)
 {
     self->feeds->at[b].assignment = self->feeds->at[b].received_ms = 0;
+}
+
+/* ---- new rules ------------------------------------------------------------------------------- */
+
+struct withheld_search {
+    struct journal *journal;
+    unsigned backup;
+    uint64_t last_id;
+    bool is_found;
+};
+
+static void
+find_withheld(void *context, const struct catalog_redirected *file)
+{
+    struct withheld_search *search = context;
+    struct journal *self = search->journal;
+    const unsigned b = search->backup;
+    struct catalog_row row;
+
+    search->last_id = file->content_id;
+    if (file->is_released && !catalog_is_holder(file->holders, self->ids[b]) &&
+        catalog_row_get(self->catalog, file->path, &row) && !feed_excludes(self, b, &row))
+        search->is_found |= row.position <= self->feeds->at[b].record.cursor;
+}
+
+/*
+ * Version 1.0 did not record under which redirects a backup got its rows. An upgrade should not make
+ * every backup read all its files, so we look for a sign that those rules have changed.
+ */
+static bool
+shows_earlier_redirects(struct journal *self, unsigned b)
+{
+    struct withheld_search search = { self, b,
+        .is_found = catalog_number(self->catalog, HAD_REDIRECTS) > 0 };
+
+    while (!search.is_found &&
+        catalog_redirected_files(self->catalog, ALL_REDIRECTED, search.last_id, PAGE_FILES,
+            find_withheld, &search) == PAGE_FILES)
+        ;
+    return search.is_found;
+}
+
+bool
+feed_has_new_rules(struct journal *self, unsigned b)
+{
+    const struct place_record *record = &self->feeds->at[b].record;
+    const struct conf_backend *backup = &self->conf->backups[b];
+
+    if (record->excludes != 0 && record->excludes != policies_digest(backup->excludes))
+        return true;
+    if (record->withheld == 0)
+        return record->series != 0 && !backup->is_standby && shows_earlier_redirects(self, b);
+    return record->withheld != NOTHING_WITHHELD &&
+        record->withheld != rules_withheld_digest(self->conf, b);
+}
+
+void
+feed_note_rules(struct journal *self, unsigned b)
+{
+    self->feeds->at[b].record.excludes = policies_digest(self->conf->backups[b].excludes);
+    self->feeds->at[b].record.withheld = rules_withheld_digest(self->conf, b);
 }

@@ -50,7 +50,9 @@ void feed_unassign(struct journal *, unsigned backup); /* ignore messages until 
 void feed_end_session(struct journal *, unsigned backup);
 void feed_note_address(struct journal *, unsigned backup, struct view address);
 void feeds_renumber(struct journal *, const struct conf *next, const unsigned old_index[]);
-void feed_note_excludes(struct journal *, unsigned backup); /* of a backup that outlives a reload */
+/* Return true if earlier excludes or redirects may have kept files from the backup that it now gets. */
+bool feed_has_new_rules(struct journal *, unsigned backup);
+void feed_note_rules(struct journal *, unsigned backup); /* its rows now follow the present rules */
 
 /* places.c */
 #define PROMOTED_NAME "primary" /* of the retired row of a backup that has become the primary */

@@ -9,7 +9,7 @@
  *     a new catalog, an import, a recovery             begins a new series: all rows again, as
  *     `knarr backup accept`; a damaged manifest                comparisons, and then a search for
  *     the catalog has dropped a missed tombstone        files without a row
- *     its excludes change, so it may lack files
+ *     the rules change, so it may lack files
  *
  * Each disk has its own row in the table of backups, so its failed paths and its redirected content
  * stay with the disk. The disk in use has the name of the backup.
@@ -24,7 +24,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mtime.h"
-#include "conf/policy.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -53,7 +52,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[RECORD_NUMBERS] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "recovery_seq", "recovery_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "promoted", "excludes", "kit_key" };
+        "older_files", "failed", "promoted", "excludes", "kit_key", "withheld" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -270,7 +269,6 @@ feed_load(struct journal *self, unsigned b, struct report *report)
 {
     const struct journal_backup *backup = &self->backups[b];
     const bool leaves_older = !backup->has_history && !backup->serves_reads;
-    const uint64_t excludes = policies_digest(self->conf->backups[b].excludes);
     struct feed *feed = &self->feeds->at[b];
     struct place_record *record = &feed->record;
     struct catalog_backup row = { 0 };
@@ -282,11 +280,10 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     is_new = row.retired || record->series == 0;
     if (row.retired)
         record->promoted_s = 0;
-    may_lack_files = (record->older_seq > 0 && !leaves_older) ||
-        (record->excludes != 0 && record->excludes != excludes);
+    may_lack_files = (record->older_seq > 0 && !leaves_older) || feed_has_new_rules(self, b);
     if (is_new || !backup->receives || may_lack_files)
         begin_new_lineage(self->catalog, lineage_name(self->ids[b], name));
-    record->excludes = excludes;
+    feed_note_rules(self, b);
     if (is_new || !leaves_older)
         record->older_files = record->older_seq = 0;
     /* A backup that is older than the catalog may have any file, and must get its changes. */

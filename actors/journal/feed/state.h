@@ -34,6 +34,7 @@ struct place_record {
     uint64_t promoted_s; /* the marker of the place has at least this number */
     uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
     uint64_t kit_key;    /* as in PROGRESS, when the place last said so */
+    uint64_t withheld;   /* like `excludes`, from rules_withheld_digest(); 0: recorded by 1.0 */
 };
 
 struct file_count {

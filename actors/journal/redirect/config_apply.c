@@ -1,8 +1,9 @@
 /*
  * config_apply - moves existing files to where the current rules put them.
  *
- * A reload moves no files: each stays where it is until its next write. `knarr config apply` asks
- * us to move them now. We then check every file of the catalog, page by page:
+ * A reload only fills up the backups: no file leaves a place, or returns to the primary, until its
+ * next write. `knarr config apply` asks us to move them now. We then check every file of the
+ * catalog, page by page:
  *
  *     wanted                    found                     action
  *     ----------------------    ----------------------    -------------------------------------
@@ -31,6 +32,7 @@
 #include "actors/journal/redirect/redirect_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/rows.h"
@@ -56,8 +58,6 @@ enum {
 
 #define REQUESTED "config_apply" /* a number in the catalog: 1 until the work is complete */
 #define REDIRECTS "redirects"    /* the digest of the present rules; 0: there are none */
-#define HAD_REDIRECTS \
-    "redirects/earlier" /* 1: other rules have been in force since the last completed apply */
 
 #define ALL_RENEWED UINT64_MAX
 

@@ -4,13 +4,17 @@ import ctypes
 import json
 import os
 import signal
+import sqlite3
+from contextlib import closing
 
-from support import backup, content_of, files_in, flaky, has, until
+import pytest
+
+from support import backup, content_of, encryption, files_in, flaky, has, until
 from support.config_apply import FILES, apply, begin, configure
 from support.damage import rot
 from support.marks import with_each_primary
 from support.reads import reading
-from support.redirects import ZIP, await_both_hold, content_count, extensions, files, has_only, put, rule
+from support.redirects import ZIP, await_both_hold, await_released, content_count, extensions, files, has_only, put, rule
 
 NO_TMP = {"type": "FileExtensionPolicy", "extensions": ["tmp"]}
 
@@ -51,6 +55,60 @@ def test_files_move_to_the_places_that_new_rules_name_and_back(site):
     places_have(site, primary=everything, one=everything, two=everything, rest=everything)
     await_both_hold(site, 0)
     assert apply(site, "--wait") == {"status": "done", "moved": 0}
+
+
+def restart(site, *redirects):
+    assert site.stop() == 0
+    configure(site, *redirects)
+    site.start()
+
+
+def upgrade(site, *redirects):
+    """Restart with a catalog as 1.0 leaves it, which does not know the redirects of each backup."""
+    assert site.stop() == 0
+    with closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as catalog, catalog:
+        catalog.execute("DELETE FROM numbers WHERE name LIKE 'place/%/withheld'")
+    configure(site, *redirects)
+    site.start()
+
+
+@pytest.mark.parametrize("change", [reload, restart, upgrade])
+def test_new_redirects_fill_up_the_backups_without_config_apply(site, change):
+    def refilled_by(*redirects):
+        site.in_sync()
+        before = len(site.logged())
+        change(site, *redirects)
+        site.in_sync()
+        return [name for name in ("one", "two", "rest") if "backup_filled backup=" + name in site.logged()[before:]]
+
+    everything = " ".join(FILES)
+    begin(site, rule(extensions("zip"), "one"))
+    await_released(site, "a.zip", "d/b.zip")
+    assert refilled_by(rule(extensions("zip"), "one")) == []
+    with open(site.path("two/default/resources/c.txt")) as copy:
+        assert refilled_by(ZIP) == ["two"]
+        assert os.fstat(copy.fileno()).st_nlink == 1, "a file that the backup has is not copied again"
+    places_have(site, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt e.tmp")
+    assert refilled_by() == ["rest"]
+    places_have(site, primary="c.txt e.tmp", one=everything, two=everything, rest=everything)
+    for command in ("drill", "two"), ("drill", "rest"), ("verify", "--content"), ("status", "--check"):
+        site.knarr(*command)
+
+
+def test_a_new_order_of_the_rules_fills_up_an_encrypted_backup_once_the_only_holder_is_back(site):
+    items = [flaky("one", site.path("one"), site.steer("control", "")), backup("two", site.path("two"))]
+    rules = [rule(extensions("zip"), "one"), rule(extensions("zip", "iso"), "two")]
+    encryption.begin(site, *items, agfs={"redirects": rules})
+    put(site, "a.zip", 3)
+    await_released(site, "a.zip")
+    site.steer("control", "all down")
+    encryption.configure(site, *items, agfs={"redirects": rules[::-1]})
+    site.knarr("config", "reload")
+    assert site.run("wait", "--on", "two", "--timeout", "5").returncode != 0
+    site.steer("control", "")
+    has_only(site, "two", "a.zip")
+    site.in_sync()
+    has(site.knarr("drill", "two"), "verified 1 file")
 
 
 def test_config_apply_survives_a_kill_and_a_target_that_is_down(site):
