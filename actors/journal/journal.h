@@ -128,6 +128,8 @@ void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
 void journal_hide_rows(struct catalog *);
 /* The backup at this place becomes the primary. The caller commits. */
 enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
+/* Before that, in a planned promotion: note that the old primary has all files, unless it has faults. */
+void journal_note_intact(struct catalog *, const char *place_id);
 /* After a planned promotion, the former primary becomes a backup of `conf`. The caller commits. */
 enum outcome journal_note_demoted(struct catalog *, const struct conf *,
     const struct conf_backend *, const char *place_id, struct report *);

@@ -1,6 +1,7 @@
 #include "actors/journal/promotion.h"
 
 #include "actors/journal/changes/changes.h"
+#include "actors/journal/core/numbers.h"
 #include "actors/journal/core/op.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
@@ -396,6 +397,17 @@ journal_note_promoted(struct catalog *catalog, const char *place_id, struct repo
     strcpy(row.name, PROMOTED_NAME);
     row.retired = true;
     return catalog_backup_note(catalog, &row, report);
+}
+
+void
+journal_note_intact(struct catalog *catalog, const char *place_id)
+{
+    bool is_intact = catalog_number(catalog, UNVERIFIED) == 0;
+
+    for (enum finding_kind kind = 0; kind <= FINDING_NO_KEY; kind++)
+        is_intact &= catalog_finding_count(catalog, 0, kind) == 0;
+    if (is_intact)
+        journal_note_inherited(catalog, row_of_place(catalog, place_id).id);
 }
 
 struct release {

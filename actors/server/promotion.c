@@ -247,6 +247,7 @@ commit_catalog(struct swap *self, const char *backup, struct report *report)
         return outcome;
     primary_note_id(catalog, self->place.marker.id);
     primary_forget_older_backup(catalog, backup);
+    journal_note_intact(catalog, self->known.id);
     outcome = journal_note_promoted(catalog, self->place.marker.id, report);
     if (outcome == DONE)
         outcome = journal_note_demoted(catalog, self->conf, self->old, self->known.id, report);

@@ -165,3 +165,22 @@ journal_has_unlisted_directories(struct catalog *catalog)
 {
     return catalog_number(catalog, NEXT_SCAN) != SCAN_NONE;
 }
+
+#define INHERITED "inherited"
+#define INHERITED_BY "inherited/place"
+
+void
+journal_note_inherited(struct catalog *catalog, uint32_t place)
+{
+    catalog_note_number(catalog, INHERITED, catalog_head(catalog));
+    catalog_note_number(catalog, INHERITED_BY, place);
+}
+
+uint64_t
+journal_take_inherited(struct catalog *catalog, uint32_t place)
+{
+    if (catalog_number(catalog, INHERITED_BY) != place)
+        return 0;
+    catalog_note_number(catalog, INHERITED_BY, 0);
+    return catalog_number(catalog, INHERITED);
+}

@@ -47,5 +47,9 @@ bool journal_is_accepted(struct journal *, unsigned backup);
 bool journal_was_seen(struct journal *, unsigned backup);
 /* Return true if the last start could not list some directories of the primary. */
 bool journal_has_unlisted_directories(struct catalog *);
+/* Note that this place, as the primary, has a right file for every row. */
+void journal_note_inherited(struct catalog *, uint32_t place);
+/* Return the catalog's head at the time of that note, but only once; otherwise 0. */
+uint64_t journal_take_inherited(struct catalog *, uint32_t place);
 
 #endif

@@ -18,6 +18,7 @@ enum {
     COUNTED_ROWS = 20000, /* a longer count is used again */
     COUNT_SHARE = 100,    /* so counts take at most this part of the journal's time */
     RENAMES_MAX = 16,     /* of one file, that a count follows back */
+    ARRIVAL_S = 5,        /* a new file may take this long to reach a former primary */
 };
 
 /* ---- pending files that no other backup has -------------------------------------------------- */
@@ -130,6 +131,24 @@ note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
     strcpy(backlog->oldest, path);
 }
 
+/*
+ * Return true if the row is pending only because a former primary is being read. That place has the
+ * files from before the promotion, and gets a moment for each new one.
+ */
+static bool
+awaits_only_reading(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    const uint64_t inherited = self->feeds->at[b].record.inherited;
+    struct catalog_row whole;
+
+    if (inherited == 0 || limits_is_paused(self, b))
+        return false;
+    if (row->position <= inherited)
+        return true;
+    catalog_row_get(self->catalog, row->path, &whole);
+    return (clock_wall_ns() - whole.changed_ns) / 1000000000 < ARRIVAL_S;
+}
+
 static bool
 count_row(void *context, const struct catalog_row *row)
 {
@@ -149,7 +168,8 @@ count_row(void *context, const struct catalog_row *row)
         feed->backlog.hides_change = whole.previous_seq > feed->record.complete_seq;
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
-    count_if_unprotected(self, count->backup, row);
+    if (!awaits_only_reading(self, count->backup, row))
+        count_if_unprotected(self, count->backup, row);
     return true;
 }
 

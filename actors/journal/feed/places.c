@@ -52,7 +52,7 @@ number_name(uint32_t id, size_t number, char name[NAME_BYTES])
 {
     static const char *const names[RECORD_NUMBERS] = { "series", "since", "cursor", "saved",
         "complete", "complete_seq", "recovery_seq", "recovery_ns", "listed", "seen", "older_seq",
-        "older_files", "failed", "promoted", "excludes", "kit_key", "withheld" };
+        "older_files", "failed", "promoted", "excludes", "kit_key", "withheld", "inherited" };
 
     snprintf(name, NAME_BYTES, "place/%" PRIu32 "/%s", id, names[number]);
     return name;
@@ -295,6 +295,8 @@ feed_load(struct journal *self, unsigned b, struct report *report)
         is_valid(self, b, record->series) && !backup->is_fresh ? EVERY_SESSION : 0);
     if (feed->failed < record->failed) /* after a failover, until the backup reports */
         record->cursor = record->complete = record->complete_seq = 0;
+    if (!is_valid(self, b, record->series))
+        record->inherited = journal_take_inherited(self->catalog, self->ids[b]);
     if (backup->is_fresh)
         begin_cache(self, b);
     else if (!is_valid(self, b, record->series))

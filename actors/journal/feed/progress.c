@@ -121,6 +121,7 @@ feed_note_filled(struct journal *self, unsigned b)
     struct feed *feed = &self->feeds->at[b];
 
     feed->record.listed = feed->record.series;
+    feed->record.inherited = 0;
     LOG(INFO, "backup_filled",
         "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " unknown=%" PRIu64 " missing=%" PRIu64,
         self->backups[b].name, feed->counts.bytes, feed->failed,

@@ -35,6 +35,7 @@ struct place_record {
     uint64_t excludes;   /* policies_digest() of the rules under which the place got its rows */
     uint64_t kit_key;    /* as in PROGRESS, when the place last said so */
     uint64_t withheld;   /* like `excludes`, from rules_withheld_digest(); 0: recorded by 1.0 */
+    uint64_t inherited;  /* in its first pass, a former primary has the rows up to this position */
 };
 
 struct file_count {

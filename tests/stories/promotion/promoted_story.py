@@ -10,11 +10,13 @@ import subprocess
 import sys
 import threading
 
+import pytest
+
 from proxy import Proxy
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, gateway, has, needs_root, s3_api, tree, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, gateway, has, needs_private_mounts, needs_root, s3_api, tree, until
 from support.buckets import bucket, store
 from support.damage import Clients, at, put
-from support.disks import use_up
+from support.disks import Hanging, use_up
 from support.health import codes, doctor, ends_ok, expect, follow, poll
 
 sys.dont_write_bytecode = True
@@ -353,3 +355,29 @@ def test_a_full_primary_beside_an_empty_workspace_only_refuses_writes(site):
     shutil.rmtree(site.path("disk/filler"))
     put(site, "b", b"b")
     ends_ok(site)
+
+
+# ---- the former primary ----------------------------------------------------------------------
+
+@pytest.mark.parametrize("is_intact", [True, False])
+def test_a_former_primary_that_is_being_read_is_a_problem_only_if_a_file_is_at_risk(site, is_intact):
+    """The old primary's disk is so slow that it is still being read when the story ends."""
+    needs_private_mounts()
+    site.configure(knarr=NO_SCANS)
+    site.start()
+    fill(site, {"large": 24 << 20})
+    assert site.stop() == 0
+    with Hanging(site, "--read-rate=2M") as slow:
+        os.rename(site.path("data/viking"), site.path("behind/viking"))
+        os.symlink(slow.disk + "/viking", site.path("data/viking"))
+        if not is_intact:  # and no repair succeeds
+            os.remove(at(site, "data/viking", "large.twin"))
+            site.server_environment = {"KNARR_FAULT": "call=rename,link path=large.twin do=EIO"}
+        site.start()
+        site.knarr("promote", "b1", "--yes")
+        if is_intact:
+            assert codes(site) == ["backup_filling"]
+            site.knarr("status", "--check")
+            site.knarr("backup", "pause", "former-primary")
+        expect(site, "pause_unsafe" if is_intact else "first_copy_pending", "former-primary", "2 files")
+        site.stop()
