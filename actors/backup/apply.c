@@ -28,6 +28,7 @@
  *     no change (c)        -                  -                           -
  *
  *     (a) If the file is unchanged, and only the rule is new, it stays until `config apply`.
+ *         A repair removes a damaged copy at once.
  *     (b) If nothing explains why the primary lacks the file, it stays, and we report it.
  *     (c) These rows are a file that a recovery could not bring back, an excluded directory,
  *         and an object that OpenViking has redirected, which stays at its path.
@@ -432,7 +433,10 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
     if (outcome != DONE || !may_be_occupied(job, &here->occupant))
         return outcome;
     job->result.moved_copy = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
-    return remove_path(job, removal_of(job, &here->occupant), report);
+    outcome = remove_path(job, removal_of(job, &here->occupant), report);
+    if (outcome == DONE && row_repairs_excluded_copy(&job->facts))
+        repair_old_copy(job);
+    return outcome;
 }
 
 /* Show redirected content at its path, if a hard link can do so. Otherwise clear the path. */

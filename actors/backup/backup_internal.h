@@ -636,6 +636,8 @@ void prune_advise(const struct backup *, struct report *); /* adds the remedy fo
 /* history/repair.c */
 enum outcome repair_version(struct job *, bool may_give_up,
     struct report *); /* at the task's path */
+/* Try to repair the version that a damaged copy has just become. A scan reports a failure. */
+void repair_old_copy(struct job *);
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -183,6 +183,13 @@ may_be_from_last_attempt(const struct row_facts *f, const struct occupant *here)
         occupant_resembles(here, here->entry.size, f->row->mtime_ns);
 }
 
+bool
+row_repairs_excluded_copy(const struct row_facts *f)
+{
+    return is_repair(f) && f->row->kind == PUT && f->row->excluded && f->row->hash.length > 0 &&
+        !f->row->holds && !f->offer->lost && f->old->copy.exists;
+}
+
 enum identification
 decide_identification(const struct row_facts *f, const struct occupant *here)
 {
@@ -190,6 +197,8 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
         return IDENTIFY_NOT;
     if (trusts_manifest(f, here))
         return IDENTIFY_BY_MANIFEST;
+    if (row_repairs_excluded_copy(f))
+        return IDENTIFY_BY_HASH;
     if (f->row->kind == NO_ROW || (f->row->excluded && !f->offer->evicts && !f->row->holds))
         return IDENTIFY_NOT;
     if (!row_is_comparison(f) && !hash_may_save_transfer(f) && !may_be_from_last_attempt(f, here))
@@ -290,12 +299,18 @@ is_known_absent(const struct row_facts *f, const struct occupant *here)
     return here->kind == NOT_LOOKED_UP && had_no_file && !f->old->copy.exists && !f->head->compares;
 }
 
-/* Return true if a new rule excludes an unchanged file. The copy stays until `config apply`. */
+/*
+ * Return true if a new rule excludes an unchanged file. The copy stays until `config apply`, unless
+ * a repair finds it damaged.
+ */
 static bool
 awaits_config_apply(const struct row_facts *f, const struct occupant *here)
 {
     const bool is_excluded_file = f->row->kind == PUT && f->row->excluded;
 
+    if (row_repairs_excluded_copy(f) && here->kind == A_FILE && !here->is_right &&
+        !is_recorded_copy(f, here))
+        return false;
     return is_excluded_file && row_is_comparison(f) && !f->offer->evicts &&
         here->kind != A_DIRECTORY;
 }

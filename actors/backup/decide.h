@@ -70,6 +70,8 @@ bool row_precedes_demotion(const struct row_facts *);
 bool row_follows_demotion(const struct row_facts *);
 /* True if the backup has applied this very row before, and no work remains. */
 bool row_is_done(const struct row_facts *);
+/* True if the row asks us to check a copy that we have only because it is older than an exclude. */
+bool row_repairs_excluded_copy(const struct row_facts *);
 /* In a bucket: the manifest shows that the path already equals the row, so it needs no lookup. */
 bool row_is_left_to_scan(const struct row_facts *);
 

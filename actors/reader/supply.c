@@ -40,7 +40,8 @@ struct supply {
     bool passes_stored;    /* the primary's encrypted bytes pass unchanged */
     struct stream *stream; /* NULL: plain bytes pass, and the backup checks them */
     bool is_resumable, is_old;
-    struct { /* the stored bytes that the backup has already */
+    bool tries_primary; /* for an old row that no backup could supply */
+    struct {            /* the stored bytes that the backup has already */
         uint64_t left;
         uint8_t claimed[CONTENT_HASH_BYTES];
         struct content_hash *hash; /* NULL: no such bytes */
@@ -180,6 +181,13 @@ read_wanted(struct supply *self, struct reading *reading, struct report *report)
     return read_at(self, pin, reading, report);
 }
 
+/* Return true if a backup of this server repairs a version. It may do so despite a later exclude. */
+static bool
+is_trusted_repair(const struct supply *self)
+{
+    return self->is_old && !backup_has_worker(&self->conf->backups[self->backup]);
+}
+
 /*
  * Read the content of an old row. A worker knows the hashes of excluded files, too. So its hash does
  * not select the content: another backup must have the same change of the same path.
@@ -188,7 +196,7 @@ static enum outcome
 read_old(struct supply *self, struct reading *reading, struct report *report)
 {
     const struct message_item *row = &self->wanted.row;
-    const bool is_trusted = !backup_has_worker(&self->conf->backups[self->backup]);
+    const bool is_trusted = is_trusted_repair(self);
 
     return source_read_version(self->all->sources, self->fiber,
         &(struct message_item){ .path = row->path,
@@ -214,8 +222,9 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     reading->length = left < CHUNK_BYTES ? (size_t) left : CHUNK_BYTES;
     into->length = 0;
     reading->into = bytes_more(into, reading->length + 1);
-    outcome = self->stage ? read_at(self, self->stage, reading, report)
-                          : (self->is_old ? read_old : read_wanted)(self, reading, report);
+    outcome = self->stage
+        ? read_at(self, self->stage, reading, report)
+        : (self->is_old && !self->tries_primary ? read_old : read_wanted)(self, reading, report);
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
@@ -411,7 +420,8 @@ may_supply(const struct supply *self)
 
     if (self->kind != PULL_CONTENT) /* else a worker could guess a file byte by byte */
         return size == self->wanted.row.size;
-    if (rules_exclusion(self->conf, self->backup, self->wanted.path, size))
+    if (rules_exclusion(self->conf, self->backup, self->wanted.path, size) &&
+        !is_trusted_repair(self))
         return false;
     return size >= self->wanted.row.size;
 }
@@ -428,6 +438,9 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     struct reading reading = { .shows_damage = !is_content || self->offset > 0 };
     enum outcome outcome = read_first(self, &reading, read, report);
 
+    self->tries_primary = outcome != DONE && is_trusted_repair(self);
+    if (self->tries_primary)
+        outcome = read_first(self, &reading, read, report);
     if (outcome != DONE || self->kind == PULL_PRESENCE)
         return outcome;
     if (row->hash.length == 0)

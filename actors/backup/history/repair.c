@@ -132,3 +132,26 @@ repair_version(struct job *job, bool may_give_up, struct report *report)
     }
     return outcome;
 }
+
+void
+repair_old_copy(struct job *job)
+{
+    struct manifest *manifest = &job->backup->manifest;
+    struct item other = { .path = NULL }, prior = { .path = NULL };
+    struct bytes found = { NULL, 0, 0 };
+    struct report ignored;
+
+    if (backup_keeps_versions(job->backup) && job_await_index(job))
+        manifest_find(manifest, &job->old.copy, 0, CANDIDATES_MAX, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
+        if (!item_is_prior(&other))
+            continue;
+        job_await_source(job, other.path);
+        job_hold_source(job, other.path);
+        if (manifest_get(manifest, other.path, &prior) && prior.copy.exists)
+            repair(job, &prior, &ignored);
+        job_drop_source(job);
+    }
+    item_fini(&prior);
+    bytes_free(&found);
+}

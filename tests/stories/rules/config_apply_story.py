@@ -11,10 +11,11 @@ import pytest
 
 from support import backup, content_of, encryption, files_in, flaky, has, until
 from support.config_apply import FILES, apply, begin, configure
-from support.damage import rot
+from support.damage import repair, rot, sync_and_restart, verify
 from support.marks import with_each_primary
 from support.reads import reading
 from support.redirects import ZIP, await_both_hold, await_released, content_count, extensions, files, has_only, put, rule
+from support.versions import moment
 
 NO_TMP = {"type": "FileExtensionPolicy", "extensions": ["tmp"]}
 
@@ -67,7 +68,7 @@ def upgrade(site, *redirects):
     """Restart with a catalog as 1.0 leaves it, which does not know the redirects of each backup."""
     assert site.stop() == 0
     with closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as catalog, catalog:
-        catalog.execute("DELETE FROM numbers WHERE name LIKE 'place/%/withheld'")
+        catalog.execute("DELETE FROM number WHERE name LIKE 'place/%/withheld'")
     configure(site, *redirects)
     site.start()
 
@@ -211,3 +212,32 @@ def test_an_unreadable_directory_does_not_delay_other_files(site):
     site.in_sync(60)
     assert set(files_in(site.path("new/default/resources"))) == {"a", "shut/b", "z/c"}
     assert apply(site, "--wait") == {"status": "done", "moved": 0}
+
+
+@pytest.mark.parametrize("encrypts", [False, True])
+@pytest.mark.parametrize("applies", [False, True])
+def test_a_repair_ends_the_damage_of_a_copy_that_a_new_rule_excludes(site, applies, encrypts):
+    """The first version is the head of the damaged copy. Only the primary has the right bytes."""
+    encryption.configure(site, backup("b1", site.path("b1"), keep_days=30), on=encrypts)
+    site.start()
+    site.write("a.tmp", "x" * 5000, "--wait")
+    first = moment(site)
+    site.write("a.tmp", "y" * 100, "--append", "--wait")
+    sync_and_restart(site)
+    second = moment(site)
+    rot(site.path("b1/default/resources/a.tmp"), 200)
+    encryption.configure(site, backup("b1", site.path("b1"), keep_days=30, excludes=[NO_TMP]), on=encrypts)
+    site.knarr("config", "reload")
+    if applies:
+        apply(site, "--wait")
+    if os.environ.get("KNARR_STORY_WORKERS"):  # a worker gets no excluded content
+        site.run("verify", "--repair")
+        has(site.knarr("verify", "--content", code=1), "knarr backup prune b1 --yes")
+        site.knarr("backup", "prune", "b1", "--yes")
+    else:
+        assert len(repair(site)) == 1
+        site.knarr("rm", "a.tmp", "--wait")
+        assert [site.knarr("cat", "a.tmp", "--at", time) for time in (first, second)] == ["x" * 5000, "x" * 5000 + "y" * 100]
+    has_only(site, "b1")
+    assert verify(site, "--content") == {}
+    assert "damaged" not in site.knarr("drill", "b1")
