@@ -87,10 +87,10 @@ def test_new_redirects_fill_up_the_backups_without_config_apply(site, change):
     await_released(site, "a.zip", "d/b.zip")
     assert refilled_by(rule(extensions("zip"), "one")) == []
     with open(site.path("two/default/resources/c.txt")) as copy:
-        assert refilled_by(ZIP) == ["two"]
+        assert refilled_by(rule(extensions("zip"), "one", "two")) == ["two"]
         assert os.fstat(copy.fileno()).st_nlink == 1, "a file that the backup has is not copied again"
     places_have(site, primary="c.txt e.tmp", one=everything, two=everything, rest="c.txt e.tmp")
-    assert refilled_by() == ["rest"]
+    assert refilled_by() == (["one", "two", "rest"] if change is upgrade else ["rest"])
     places_have(site, primary="c.txt e.tmp", one=everything, two=everything, rest=everything)
     for command in ("drill", "two"), ("drill", "rest"), ("verify", "--content"), ("status", "--check"):
         site.knarr(*command)
