@@ -240,6 +240,7 @@ struct reading {
     void *into;
     size_t length;
     uint64_t if_version; /* another version is a CONFLICT; 0: any version */
+    uint64_t plain_size; /* of the wanted content, or 0; see encrypted.h */
     bool shows_damage;   /* compare no checksums */
     bool wants_stored;   /* the bytes as stored, without decoding */
     bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */

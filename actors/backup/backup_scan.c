@@ -257,6 +257,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     expected->object.etag =
         backup_is_bucket(self) ? item.copy.etag : 0; /* a disk may be a download */
     expected->object.checked_s = self->scan.checked_s;
+    expected->is_encrypted = !copy_is_plain(&item.copy) || item.copy.label == LABEL_UNKNOWN;
     expected->is_explained =
         item_is_explained(&item, &self->manifest.head) || is_own_aside(path, &item);
     if (path_is_internal(view_of(path)))

@@ -257,6 +257,23 @@ files_lookup(struct catalog *self, struct blocking primary, const char *path, st
 }
 
 bool
+files_is_recorded(void *catalog, const char *path, uint64_t size, uint64_t mtime_ns)
+{
+    struct catalog *self = catalog;
+    sqlite3_stmt *row = self->statements[SHOWN_GET];
+    struct report ignored;
+    struct entry entry;
+    bool fits;
+
+    lock(&self->sharing);
+    catalog_bind_path(row, 1, path);
+    fits = catalog_step(row) && read_entry(self, row, &entry) && entry.size == size &&
+        mtime_is_near(entry.mtime_ns, mtime_ns) && catalog_column_bytes(row, HASH).length > 0 &&
+        !catalog_column_number(row, UNCERTAIN);
+    return leave(self, row, &ignored) == DONE && fits;
+}
+
+bool
 file_fits(const struct file *self, const struct entry *stored)
 {
     const bool is_certain_file =

@@ -4,7 +4,7 @@
 
 enum outcome
 file_header_read(struct file_header *self, struct blocking place, const char *path,
-    struct report *report)
+    uint64_t plain_size, struct report *report)
 {
     struct reading reading = { .path = path,
         .into = self->bytes,
@@ -12,9 +12,11 @@ file_header_read(struct file_header *self, struct blocking place, const char *pa
         .shows_damage = true,
         .wants_stored = true };
     const enum outcome outcome = blocking_read(place, &reading, report);
+    const bool is_plain = reading.stored_size == 0 && reading.entry.size == plain_size;
 
     self->view = (struct view){ self->bytes, reading.got };
-    if (outcome != DONE || reading.got < CIPHER_HEADER || !cipher_is_encrypted(self->view))
+    if (outcome != DONE || is_plain || reading.got < CIPHER_HEADER ||
+        !cipher_is_encrypted(self->view))
         self->view.length = 0;
     return outcome;
 }

@@ -17,9 +17,12 @@ struct file_header {
     struct view view; /* of `bytes`; empty unless the file is encrypted */
 };
 
-/* Read the header of a file, also of a damaged file. The view never shows plain content. */
+/*
+ * Read the header of a file, also of a damaged file. The view never shows plain content. A file that
+ * is stored with `plain_size` bytes is plain, however it begins; 0: that size is unknown.
+ */
 enum outcome file_header_read(struct file_header *, struct blocking, const char *path,
-    struct report *);
+    uint64_t plain_size, struct report *);
 
 /*
  * Return the number of the root key that decrypts the file, or KEY_UNKNOWN. Without a header,

@@ -27,6 +27,7 @@ struct transfer {
     struct stream *stream;
     uint64_t left; /* plain bytes */
     struct upload upload;
+    bool is_taken_as_plain, seems_encrypted;
 };
 
 static void
@@ -111,9 +112,9 @@ open_copy(struct transfer *self, struct report *report)
     struct catalog_row *row = &self->attempt->row;
     const bool has_hash = self->attempt->version->hash.length > 0;
     uint64_t size = entry->size;
-    bool is_encrypted = false;
 
-    if (backup && !form_examine_copy(conf, backup, bytes_view(&self->piece), &is_encrypted, &size))
+    if (backup && !self->is_taken_as_plain &&
+        !form_examine_copy(conf, backup, bytes_view(&self->piece), &self->seems_encrypted, &size))
         return refuse(self, report);
     if (!has_hash && row->size == SIZE_UNKNOWN) {
         row->mtime_ns = entry->mtime_ns;
@@ -128,7 +129,7 @@ open_copy(struct transfer *self, struct report *report)
         .fiber = self->attempt->fiber,
         .path = row->path,
         .size = row->size,
-        .is_encrypted = is_encrypted,
+        .is_encrypted = self->seems_encrypted,
         .form = form_plain(conf->keys) });
     return DONE;
 }
@@ -263,12 +264,37 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
             NULL);
 }
 
+static enum outcome
+transfer_copy(struct transfer *self, const struct copy_address *copy, struct report *report)
+{
+    struct attempt *attempt = self->attempt;
+    const bool has_hash = attempt->version->hash.length > 0;
+    const size_t length =
+        (size_t) MIN(form_size_max(MIN(attempt->version->size, PIECE_BYTES)), PIECE_BYTES);
+    enum outcome outcome;
+
+    self->reading = (struct reading){ .path = copy->path,
+        .owner = attempt->path,
+        .length = length,
+        .plain_size = has_hash ? attempt->version->size : 0,
+        .shows_damage = has_hash,
+        .ahead_key = ahead_key_new(),
+        .attributes = attempt->version->excluded ? &self->attributes : NULL };
+    attempt_fill_row(attempt);
+    outcome = read_piece(self, report);
+    if (outcome == DONE)
+        outcome = open_copy(self, report);
+    if (outcome == DONE)
+        outcome = attempt->writes ? write_all(self, report) : pass_all(self, report);
+    stream_free(&self->stream);
+    bytes_free(&self->piece);
+    return outcome;
+}
+
 bool
 fetch_from(struct attempt *attempt, const struct copy_address *copy)
 {
     const bool has_hash = attempt->version->hash.length > 0;
-    const size_t length =
-        (size_t) MIN(form_size_max(MIN(attempt->version->size, PIECE_BYTES)), PIECE_BYTES);
     struct transfer self = { .attempt = attempt, .source = &attempt->run->sources[copy->source] };
     const bool needs_hash = strcmp(copy->path, attempt->path) != 0 ||
         source_has_forked(self.source) || !is_believed(&self);
@@ -280,18 +306,13 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
         return false;
     if (!self.source->answers || attempt->run->outcome != DONE || (!has_hash && needs_hash))
         return false;
-    self.reading = (struct reading){ .path = copy->path,
-        .owner = attempt->path,
-        .length = length,
-        .shows_damage = has_hash,
-        .ahead_key = ahead_key_new(),
-        .attributes = attempt->version->excluded ? &self.attributes : NULL };
-    attempt_fill_row(attempt);
-    outcome = read_piece(&self, &report);
-    if (outcome == DONE)
-        outcome = open_copy(&self, &report);
-    if (outcome == DONE)
-        outcome = attempt->writes ? write_all(&self, &report) : pass_all(&self, &report);
+    outcome = transfer_copy(&self, copy, &report);
+    /* Plain content may begin like an encrypted file. Its hash will tell. */
+    if (outcome == REFUSED && report.cause == CAUSE_DAMAGED && self.seems_encrypted && has_hash &&
+        attempt->run->conf->allows_plain) {
+        self = (struct transfer){ attempt, self.source, .is_taken_as_plain = true };
+        outcome = transfer_copy(&self, copy, &report);
+    }
     if (outcome != DONE)
         note_failure(&self, copy->is_recorded, &report);
     else if (!has_hash && self.source->backup)
@@ -299,8 +320,6 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
     else if (attempt->writes && self.attributes.length > 0 && attempt->row.attributes.length == 0)
         summary_note(attempt->run, NOTE_ATTRIBUTES, attempt->path, self.source->name);
     self.source->has_supplied |= outcome == DONE;
-    stream_free(&self.stream);
-    bytes_free(&self.piece);
     return outcome == DONE;
 }
 

@@ -246,8 +246,8 @@ classify_content(struct comparison *self)
 static enum finding_kind
 read_header(struct comparison *self)
 {
-    const enum outcome outcome =
-        file_header_read(&self->header, self->place, self->path, &self->report);
+    const enum outcome outcome = file_header_read(&self->header, self->place, self->path,
+        self->expected.is_encrypted ? 0 : self->expected.content.size, &self->report);
 
     if (outcome != DONE)
         return classify_failure(self->scanner, outcome, &self->report);

@@ -15,7 +15,10 @@
 
 enum { BACKUP_TIMEOUT_MS = 3000 };
 
-/* Find out whether the place has encrypted files, or an encrypted guard. */
+/*
+ * Find out whether the place is encrypted. Its files count only if it has no guard, because a client
+ * may have stored encrypted files in a plain place.
+ */
 static enum outcome
 look_for_encryption(const struct conf *conf, const struct conf_backend *backend, int timeout_ms,
     bool *is_encrypted, struct report *report)
@@ -28,8 +31,7 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
     outcome = timed_place_call(kind, &args, NULL, timeout_ms, &place, report);
-    if (outcome == DONE && place.shape != SHAPE_ENCRYPTED && !place.is_empty &&
-        (args.is_primary || place.shape == SHAPE_UNKNOWN))
+    if (outcome == DONE && place.shape == SHAPE_UNKNOWN && !place.is_empty)
         outcome = place_read_shape(kind, &args, &place, report);
     *is_encrypted = place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED;
     return outcome;

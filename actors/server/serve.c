@@ -1,6 +1,7 @@
 #include "actors/server/serve.h"
 
 #include "actors/catalog/catalog.h"
+#include "actors/catalog/files.h"
 #include "actors/encryption/encryption.h"
 #include "actors/encryption/worker_keys.h"
 #include "actors/policy/policy.h"
@@ -328,6 +329,8 @@ start(struct server *s, struct report *report)
         outcome = places_load(s->conf, s->workspace.directory, &s->places, report);
     if (outcome == DONE)
         outcome = catalog_open(&s->catalog, s->workspace.directory, report);
+    s->primary.encrypted.is_recorded = files_is_recorded;
+    s->primary.encrypted.records = s->catalog;
     if (outcome == DONE)
         outcome = start_reader(s, report);
     if (outcome == DONE)

@@ -233,11 +233,14 @@ verification_job(struct fiber *fiber, void *handle, void *arg, struct report *re
 {
     struct backup_handle *self = handle;
     struct question *question = arg;
-    struct verification verification = { .path = question->path, .owner = question->wanted.path };
+    struct verification verification = { .path = question->path,
+        .owner = question->wanted.path,
+        .plain_size = question->wanted.row.size };
     struct fingerprint found = { .size = question->wanted.row.size };
     struct file_header header;
-    enum outcome outcome = file_header_read(&header,
-        (struct blocking){ &proxy_kind, self->route.handle, fiber }, question->path, report);
+    enum outcome outcome =
+        file_header_read(&header, (struct blocking){ &proxy_kind, self->route.handle, fiber },
+            question->path, found.size, report);
 
     if (outcome == DONE)
         outcome = verify_copy((struct blocking){ self->kind, self->backend, fiber }, &verification,

@@ -41,6 +41,20 @@ encrypted_plain_attributes(const struct backend *self, const char *owner,
 
 /* ---- sizes ---------------------------------------------------------------------------- */
 
+bool
+encrypted_is_known_plain(const struct backend *self, const struct reading *reading,
+    const struct entry *stored)
+{
+    const struct encrypted_args *args = &self->args;
+    const char *path = reading->owner ? reading->owner : reading->path;
+
+    if (!args->allows_other)
+        return false;
+    return stored->size == reading->plain_size ||
+        (args->is_recorded &&
+            args->is_recorded(args->records, path, stored->size, stored->mtime_ns));
+}
+
 static bool
 has_old_key(struct backend *self, const char *path, const char *header)
 {
@@ -88,7 +102,7 @@ examine_header(struct backend *self, struct fiber *fiber, const char *path, uint
 
     if (outcome != DONE)
         return outcome;
-    is_encrypted =
+    is_encrypted = !encrypted_is_known_plain(self, &reading, &read) &&
         cipher_plain_size((struct view){ header, got }, read.size, &entry->size, &ignored) == DONE;
     if (is_outdated)
         *is_outdated = has_other_form(self, is_encrypted, header) ||
@@ -303,7 +317,8 @@ encrypted_renew(struct blocking place, const char *path, struct report *report)
         &entry, report);
     if (outcome != DONE)
         return outcome;
-    is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got });
+    is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got }) &&
+        !encrypted_is_known_plain(self, &reading, &entry);
     if (has_other_form(self, is_encrypted, header))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s: it has to be written again",
             self->name);

@@ -17,8 +17,11 @@
  * a write or a read, also on a disk. But a handle that also changes a disk decrypts in its own
  * thread, unless the read `may_yield`: its owner decides about a file from what a read has found.
  *
- * With `allows_other`, a place may contain both encrypted and plain files. The file itself shows
- * its form.
+ * With `allows_other`, a place may contain both encrypted and plain files. The first bytes usually
+ * show the form, but a client may have stored an encrypted file as plain content. The keys cannot
+ * decide that: they may open such a file, and they fail on one of ours with a damaged header. The
+ * size can, because encryption always adds bytes. So a file is plain if it has the size of its
+ * content, which we learn from a reading's `plain_size`, or from `is_recorded`.
  *
  * The attributes of a file are encrypted like a small file, and are always presented as plain. A
  * change may bring attributes in either form.

@@ -24,6 +24,9 @@ struct encrypted_args {
     bool is_plain;          /* files arrive encrypted, but are stored unencrypted here */
     bool allows_other;      /* also accept files with different or no encryption */
     uint64_t segments_from; /* larger files can be read in parts; at least SEGMENTS_MIN */
+    /* Return true if the path's content is recorded with this size and time. May be NULL. */
+    bool (*is_recorded)(void *records, const char *path, uint64_t size, uint64_t mtime_ns);
+    void *records;
 };
 
 static inline bool

@@ -50,6 +50,9 @@ const char *encrypted_owner(const struct backend *, const char *path, const char
 void encrypted_plain_attributes(const struct backend *, const char *owner, struct attributes *);
 /* Return true for the path of a marker, which no place encrypts. */
 bool encrypted_is_marker(const char *path);
+/* Return true if the stored size shows that the file is plain, however it begins. */
+bool encrypted_is_known_plain(const struct backend *, const struct reading *,
+    const struct entry *stored);
 
 /*
  * Change the stored size in the entry to the plain size. CONFLICT: the file was replaced.

@@ -59,7 +59,7 @@ read_stored(struct backend *self, struct fiber *fiber, struct reading *reading,
         reading->into, reading->length, &reading->got, &reading->entry, report);
     struct view begin = { reading->into, reading->got };
 
-    if (outcome != DONE)
+    if (outcome != DONE || encrypted_is_known_plain(self, reading, &reading->entry))
         return outcome;
     if (reading->offset == 0 && reading->length >= CIPHER_OVERHEAD && !cipher_is_encrypted(begin))
         return self->args.allows_other ? DONE : not_encrypted(self, reading, report);
@@ -447,6 +447,7 @@ read_content(struct content *c, struct report *report)
     const uint64_t end = reading->offset + reading->length;
     const size_t wanted = end <= FIRST_MAX ? (size_t) end + CIPHER_OVERHEAD : CIPHER_HEADER;
     enum outcome outcome;
+    bool has_magic;
     size_t got;
 
     c->scratch.length = 0;
@@ -455,7 +456,10 @@ read_content(struct content *c, struct report *report)
     if (outcome != DONE)
         return outcome;
     c->scratch.length = got;
-    if (!cipher_is_encrypted((struct view){ c->scratch.at, got }))
+    has_magic = cipher_is_encrypted((struct view){ c->scratch.at, got });
+    /* One of our own files may have that size by damage, so the caller must compare the hash. */
+    reading->is_unchecked = has_magic && encrypted_is_known_plain(self, reading, &reading->entry);
+    if (!has_magic || reading->is_unchecked)
         return self->args.allows_other
             ? encrypted_read_raw(self, c->fiber, reading, reading->offset, reading->into,
                   reading->length, &reading->got, &reading->entry, report)

@@ -277,6 +277,7 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     struct place *place, struct report *report)
 {
     const enum shape wanted = shape_wanted(args);
+    const bool was_plain = place->shape == SHAPE_PLAIN;
     struct bytes guard = { NULL, 0, 0 };
     enum outcome outcome = DONE;
 
@@ -284,6 +285,12 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
         return DONE;
     if (!place->is_empty && !place->has_old_guard)
         outcome = place_find_shape(kind, backend, args, place, report);
+    /* Under a plain guard, files with a foreign key are content that clients have stored. */
+    if (was_plain && place->has_other_key) {
+        place->has_other_key = false;
+        if (!args->encrypted.allows_other)
+            place->shape = SHAPE_PLAIN;
+    }
     if (outcome != DONE || place->has_other_key)
         return outcome;
     if (place->shape != SHAPE_UNKNOWN && place->shape != wanted)

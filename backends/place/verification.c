@@ -81,6 +81,7 @@ read_piece(struct blocking place, struct verification *self, size_t length, uint
         .into = memory_resize(NULL, length),
         .length = length,
         .if_version = self->entry.version,
+        .plain_size = self->plain_size,
         .shows_damage = self->shows_damage,
         .is_paced = true,
         .ahead_key = ahead_key };
@@ -131,8 +132,11 @@ verify_copy(struct blocking place, struct verification *self, const struct finge
     const bool is_known = fingerprint_is_known(wanted);
     const uint64_t ahead_key = ahead_key_new();
     const size_t first = wanted->size < PIECE_BYTES ? (size_t) wanted->size + 1 : PIECE_BYTES;
-    enum outcome outcome = self->hash ? DONE : read_piece(place, self, first, ahead_key, report);
+    enum outcome outcome;
 
+    if (is_known)
+        self->plain_size = wanted->size;
+    outcome = self->hash ? DONE : read_piece(place, self, first, ahead_key, report);
     if (outcome == DONE && is_known && self->entry.size != wanted->size)
         return refuse(self, report);
     if (outcome == DONE)

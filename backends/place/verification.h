@@ -15,8 +15,9 @@
 /* One copy, and the progress of its hash. Start with the first fields, and zeros. */
 struct verification {
     const char *path;
-    const char *owner; /* as in a reading; or NULL */
-    bool shows_damage; /* as in a reading */
+    const char *owner;   /* as in a reading; or NULL */
+    bool shows_damage;   /* as in a reading */
+    uint64_t plain_size; /* as in a reading; verify_copy() sets it if the hash is known */
 
     struct entry entry; /* of the copy; valid from the first byte on */
     uint64_t hashed;    /* bytes */

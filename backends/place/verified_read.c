@@ -86,6 +86,7 @@ renew(struct verified_copy *copy, const struct reading *reading, const struct fi
         copy->result = UNVERIFIED;
     memcpy(copy->hash, wanted->hash, sizeof copy->hash);
     verification->owner = reading->owner;
+    verification->plain_size = wanted->size;
 }
 
 /*
@@ -160,6 +161,7 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     struct verified_copy *copy;
     enum outcome outcome;
 
+    reading->plain_size = wanted->size;
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
         return read_and_verify(place, reading, wanted, report);
     copy = find_copy(self, reading->path);

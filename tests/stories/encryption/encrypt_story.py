@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import knarr
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, hammer, has, needs_root, replace, s3_api, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, envelope, flaky, hammer, has, needs_root, replace, s3_api, until
 from support.buckets import store
 from support.encryption import SECRET, finds_nothing, follow_advice
 from support.health import expect
@@ -427,3 +427,102 @@ def test_the_root_key_may_be_in_vault(site):
     has(site.knarr("key", "encrypt"), "The root key is in Vault", DONE)
     has(site.knarr("key", "rotate"), DONE)
     is_encrypted(site, "b1")
+
+
+# ---- plain files that begin like encrypted ones ----------------------------------------------
+
+FOREIGN = envelope.encrypt_v1(bytes(32), "/default/a", b"from another workspace")
+
+
+def store_lookalikes(site, *items, **more):
+    """Start a plain server, and store files that only seem encrypted. Our own key even opens two of them."""
+    encryption.configure(site, backup("b1", site.path("b1"), keep_days=30), *items, on=False, **more)
+    site.knarr("key", "init")
+    own = [envelope.encrypt_v1(encryption.key_of(site), "/default/a", os.urandom(size)) for size in (10, 3 << 20)]
+    files = {"foreign": FOREIGN, "short": b"OVE1", "text": b"OVE1 is a format. " * 20, "own": own[0], "large": own[1],
+             "a.zip": FOREIGN + b"zip"}
+    site.start()
+    for name, content in files.items():
+        site.knarr("put", "-", name, "--wait", stdin=content)
+    return files
+
+
+def serves(site, files, *options):
+    assert [name for name, content in files.items() if site.run("cat", name, *options).stdout != content] == []
+
+
+def recovers(site, files, *command):
+    site.in_sync()
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data/viking"))
+    site.knarr(*command)
+    site.start()
+    serves(site, files)
+
+
+@pytest.mark.slow
+def test_files_and_versions_that_only_seem_encrypted_survive_the_encryption(site):
+    files = store_lookalikes(site, backup("open", site.path("open"), encryption={"enabled": False}),
+                             agfs={"redirects": [rule(extensions("zip"), "b1")]})
+    await_released(site, "a.zip")
+    site.knarr("put", "-", "gone", "--wait", stdin=FOREIGN + b"gone")
+    before = moment(site)
+    site.knarr("rm", "gone", "--wait")
+    has(site.knarr("key", "encrypt"), "not encrypted. To give up", DONE)
+    serves(site, files)
+    serves(site, {**files, "gone": FOREIGN + b"gone"}, "--at", before)
+    site.knarr("verify", "--content")
+    site.knarr("status", "--check")
+    assert site.status("b1")["set_aside"] == 0
+    recovers(site, files, "recover")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["recover", "promote b1 --yes", None])
+def test_files_that_only_seem_encrypted_survive_a_loss_or_a_change_before_their_conversion(site, command):
+    files = store_lookalikes(site, backup("b2", site.path("b2")))
+    site.in_sync()
+    assert site.stop() == 0
+    encryption.configure(site, backup("b1", site.path("b1"), keep_days=30), backup("b2", site.path("b2")),
+                         knarr={"legacy_plaintext": "allow"})
+    if command:
+        shutil.rmtree(site.path("data/viking"))
+        site.knarr(*command.split())
+    site.start()
+    for name in "large", "foreign":
+        site.knarr("mv", name, name + ".moved")
+        files[name + ".moved"] = files.pop(name)
+    site.write("own", "more", "--append")
+    files["own"] += b"more"
+    site.stop(signal.SIGKILL)
+    site.start()
+    serves(site, files)
+    if command == "promote b1 --yes":
+        until(lambda: "primary_verified" in site.logged(), "the primary is verified")
+        site.knarr("backup", "prune", "primary", "--yes")
+    has(site.knarr("key", "encrypt"), DONE)
+    serves(site, files)
+    site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
+def test_the_server_starts_if_its_only_file_seems_to_have_another_key(site):
+    site.configure([backup("b1", site.path("b1")), FAR])
+    site.start()
+    Worker(site, backup=backup("far", site.path("far"), keep_days=30))
+    site.knarr("put", "-", "foreign", "--wait", stdin=FOREIGN)
+    has(site.knarr("key", "encrypt"), DONE)
+    serves(site, {"foreign": FOREIGN})
+    site.in_sync()
+    site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
+def test_an_encrypted_file_that_is_cut_to_the_size_of_its_content_is_not_served_as_plain(site):
+    encryption.begin(site, knarr={"legacy_plaintext": "allow"})
+    site.write("a", "x" * 500, "--wait")
+    path = site.path("data/viking/default/resources/a")
+    mtime_ns = os.stat(path).st_mtime_ns
+    os.truncate(path, 500)
+    os.utime(path, ns=(mtime_ns, mtime_ns))
+    serves(site, {"a": b"x" * 500})
