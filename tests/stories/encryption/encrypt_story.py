@@ -19,6 +19,7 @@ from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, envel
 from support.buckets import store
 from support.encryption import SECRET, finds_nothing, follow_advice
 from support.health import expect
+from support.marks import with_each_primary
 from support.redirect_target import in_bucket
 from support.redirects import await_released, extensions, rule
 from support.vault_server import VaultServer
@@ -506,6 +507,7 @@ def test_files_that_only_seem_encrypted_survive_a_loss_or_a_change_before_their_
 
 
 @pytest.mark.slow
+@with_each_primary
 def test_the_server_starts_if_its_only_file_seems_to_have_another_key(site):
     site.configure([backup("b1", site.path("b1")), FAR])
     site.start()
