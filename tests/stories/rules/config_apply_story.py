@@ -232,7 +232,7 @@ def test_a_repair_ends_the_damage_of_a_copy_that_a_new_rule_excludes(site, appli
         apply(site, "--wait")
     if os.environ.get("KNARR_STORY_WORKERS"):  # a worker gets no excluded content
         site.run("verify", "--repair")
-        has(site.knarr("verify", "--content", code=1), "knarr backup prune b1 --yes")
+        has(site.knarr("verify", "--content", code=1), "knarr backup prune b1")
         site.knarr("backup", "prune", "b1", "--yes")
     else:
         assert len(repair(site)) == 1

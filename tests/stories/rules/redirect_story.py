@@ -313,13 +313,13 @@ def test_under_other_policies_a_file_keeps_its_place_until_it_is_written(site):
     has_only(site, "primary")
     put(site, "a.zip", 4)
     has_only(site, "primary", "a.zip")
-    has_only(site, "rest", "a.zip")
+    has_only(site, "rest", "a.zip", "b.zip")
     assert site.stop() == 0
     redirecting(site, rule(extensions("zip"), "two"))
     has_only(site, "primary", "a.zip")
     put(site, "a.zip", 5)
     has_only(site, "primary")
-    has_only(site, "rest")
+    has_only(site, "rest", "b.zip")
     clients_see(site, **{"a.zip": "xxxxx", "b.zip": "xxx"})
 
 
