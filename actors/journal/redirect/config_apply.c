@@ -361,19 +361,20 @@ static void
 check_released(struct journal *self, struct catalog_redirected *file)
 {
     const uint64_t targets = rules_redirect_targets(self->conf, file->path, file->size);
+    const uint64_t holders = journal_set_of_ids(self, file->holders);
 
     if (form_may_be_outdated(self->conf))
         map_changes(self, file->path); /* rewrite the map, so it needs no retired key */
-    if (targets != 0 && targets == journal_set_of_ids(self, file->holders))
+    if (targets != 0 && targets == holders)
         return;
     /*
-     * If we know no holder, ask the backups again. Without this:
+     * If no holder is in use, ask the backups again. Without this:
      *
-     *     1. After a recovery, holders_search() asks each backup once for the file.
-     *     2. A client's change gives the row a new position, so we ignore the answers.
+     *     1. After a recovery or a holder's removal, holders_search() asks each backup once.
+     *     2. A client or renew_rows() gives the row a new position, so we ignore the answers.
      *     3. No rule names a target any more, so nobody asks again, and no pass is ever clean.
      */
-    for (unsigned b = 0; b < self->backup_count && file->holders.length == 0; b++)
+    for (unsigned b = 0; b < self->backup_count && holders == 0; b++)
         if (holders_may_ask(self, b))
             feed_check(self, b, file->path);
     note_misplaced(self);

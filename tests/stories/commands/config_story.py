@@ -173,8 +173,13 @@ def test_a_worker_gets_a_port_keys_and_an_invitation(site):
     assert line.startswith("knarr1:eu@") and "\n" not in line, line
 
 
+def without_zip(site, name):
+    """A backup that does not fetch the redirected files when their rule is dropped."""
+    return backup(name, site.path(name), excludes=[{"type": "FileExtensionPolicy", "extensions": ["zip"]}])
+
+
 def redirected(site, *targets, more=()):
-    site.configure([backup(name, site.path(name)) for name in ("one", "two", "rest")],
+    site.configure([backup(name, site.path(name)) if name in targets else without_zip(site, name) for name in ("one", "two", "rest")],
                    agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": targets}]})
     site.start()
     for name in "a.zip", *more:
@@ -192,6 +197,7 @@ def test_the_only_holder_of_a_file_stays_until_the_file_has_moved(site):
     for words in ("backup", "remove", "one"), ("config", "unset", "backup.one"):
         has(unchanged(site, *words), "1 redirected file")
     site.knarr("backup", "remove", "two")
+    site.knarr("config", "unset", "backup.rest.excludes")
     site.start()
     site.knarr("config", "apply", "--wait")
     site.knarr("backup", "remove", "one")

@@ -96,6 +96,17 @@ def test_new_redirects_fill_up_the_backups_without_config_apply(site, change):
         site.knarr(*command)
 
 
+def test_a_file_survives_the_loss_of_its_former_target_once_the_rule_is_dropped(site):
+    begin(site, rule(extensions("zip"), "one"))
+    await_released(site, "a.zip", "d/b.zip")
+    reload(site)
+    site.in_sync()
+    site.steer("one.control", "all down")
+    site.knarr("backup", "remove", "one", "--lost", "--yes")
+    apply(site, "--wait")
+    places_have(site, primary=" ".join(FILES))
+
+
 def test_a_new_order_of_the_rules_fills_up_an_encrypted_backup_once_the_only_holder_is_back(site):
     items = [flaky("one", site.path("one"), site.steer("control", "")), backup("two", site.path("two"))]
     rules = [rule(extensions("zip"), "one"), rule(extensions("zip", "iso"), "two")]
@@ -234,6 +245,7 @@ def test_a_repair_ends_the_damage_of_a_copy_that_a_new_rule_excludes(site, appli
         site.run("verify", "--repair")
         has(site.knarr("verify", "--content", code=1), "knarr backup prune b1")
         site.knarr("backup", "prune", "b1", "--yes")
+        site.knarr("rm", "a.tmp", "--wait")
     else:
         assert len(repair(site)) == 1
         site.knarr("rm", "a.tmp", "--wait")

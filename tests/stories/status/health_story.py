@@ -238,8 +238,10 @@ def test_redirected_files_on_a_removed_backup_are_a_problem(site):
     begin(site, disk(site, "b1"), disk(site, "b2"), agfs=ZIP_TO_B1, knarr=QUICK_MAPS)
     put(site, "a.zip", b"x")
     await_holders(site, "a.zip", ["b1"])
+    site.knarr("backup", "pause", "b2")  # or it would fetch the file as soon as the rule is gone
     site.knarr("config", "unset", "storage.agfs.redirects")
     site.knarr("backup", "remove", "b1", "--lost", "--yes")
+    site.knarr("backup", "resume", "b2")
     has(expect(site, "redirects_unreachable", "primary", "b1", ROOT + "a.zip"), "bring that backup back")
     site.knarr("backup", "add", "b1", "b1")
     ends_ok(site)
