@@ -143,6 +143,8 @@ void journal_note_recovery(struct catalog *);
 void journal_take_plain_time(struct catalog *, const struct conf *, const struct marker *);
 /* Let the next start pause the backup. */
 void journal_note_paused(struct catalog *, const char *backup);
+/* End the pause of a promoted place, or it would be paused again when it next becomes a backup. */
+void journal_end_pause(struct catalog *, const char *place_id);
 /* The recovery has read all rows of this place, and has left out its other files on purpose. */
 void journal_note_seen(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);

@@ -733,6 +733,8 @@ note_backups(struct recovery_run *self)
         history_may_lack_older_file(self);
 
     journal_note_recovery(self->destination->catalog);
+    if (self->destination->is_in_place)
+        journal_end_pause(self->destination->catalog, self->named->marker.id);
     for (size_t b = 0; b < conf->backup_count && self->destination->pauses_others; b++)
         if ((conf_durable_receivers(conf) >> b & 1) && &conf->backups[b] != self->named->backup)
             journal_note_paused(self->destination->catalog, conf->backups[b].name);

@@ -88,6 +88,16 @@ journal_note_paused(struct catalog *catalog, const char *backup)
 }
 
 void
+journal_end_pause(struct catalog *catalog, const char *place_id)
+{
+    struct catalog_backup row;
+    char name[NAME_BYTES];
+
+    if (catalog_backup_by_place(catalog, place_id, &row))
+        catalog_note_number(catalog, number_name(row.id, LIMIT_IS_PAUSED, name), 0);
+}
+
+void
 limits_leave_cluster(struct journal *self)
 {
     for (unsigned b = 0; b < self->backup_count; b++)

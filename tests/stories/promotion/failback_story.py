@@ -259,3 +259,17 @@ def test_a_crash_after_the_rescue_does_not_bring_the_problem_back(site):
     site.stop(signal.SIGKILL)
     site.start()
     ends_ok(site, "files_set_aside")
+
+
+@pytest.mark.slow
+def test_a_promotion_after_a_loss_ends_the_pause_of_that_disk(site):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    begin(site)
+    lose_primary(site, with_catalog=False)
+    site.knarr("promote", "b", "--yes")
+    site.start()
+    site.knarr("backup", "resume", "c")
+    site.in_sync()
+    site.knarr("promote", "c", "--yes")
+    site.write("next", "x", "--wait")
+    assert content_of(stored(site, "b", "next")) == b"x"
