@@ -440,8 +440,8 @@ def edit(path, content):
 
 
 def test_a_newer_version_in_a_mirror_is_set_aside_listed_and_pruned(site):
-    """Differing copies are set aside, a newer file beside its path. A file stays if its name is too long for the
-    suffix."""
+    """Differing copies are set aside, a newer file beside its path. A name that is too long for the suffix is
+    shortened."""
     large = os.urandom(3 << 20)
     files = {"longer": b"one", "large": large + b"1", "touched": large, "older": b"one", "n" * 250: b"one"}
     os.makedirs(site.path("data/viking/default/resources"))
@@ -454,20 +454,16 @@ def test_a_newer_version_in_a_mirror_is_set_aside_listed_and_pruned(site):
     edit(site.path("data/viking/default/resources/older"), b"two")
     site.configure([backup("b", site.path("b"))], knarr=QUICK)
     site.start()
-    until(lambda: "is newer than on the primary, and stays" in site.logged(), "the long name fails")
-    assert content_of(site.path("b/default/resources", "n" * 250)) == b"two"
-    site.write(ROOT + "n" * 250, "three")
-    # A probe of the old version may fail after the write.  `wait` would then end at once.
-    until(lambda: site.status("b")["state"] == "idle", "the write replaces the newer file")
+    site.in_sync()
     older, *aside = held(site, "b")
     assert content_of(site.path("b") + older) == b"one"
-    assert [content_of(site.path("b/default/resources", uri[len(ROOT):])) for uri in aside] == [large + b"2", b"newer"]
+    assert [content_of(site.path("b/default/resources", uri[len(ROOT):])) for uri in aside] == [large + b"2", b"newer", b"two"]
     has(site.logged(), "version_set_aside place=b", aside[1][len(ROOT):])
     assert site.stop() == 0
     site.start()
     assert held(site, "b") == [older, *aside]
     site.in_sync()
-    has(site.knarr("backup", "prune", "b", "--yes"), "3 files were removed")
+    has(site.knarr("backup", "prune", "b", "--yes"), "4 files were removed")
     site.in_sync()
     assert tree(site.path("b")) == tree(site.path("data/viking"))
 
