@@ -5,8 +5,7 @@
  *
  * A sample that every backup or the folder itself excludes proves nothing: whoever excludes "tmp"
  * may never have such a file. In that case we look for a real file among the rows. We also do so if a
- * backup with versions has "history": false, and so leaves the older files out; and if there are
- * redirected files, because they stay where an earlier rule has sent them.
+ * backup with versions has "history": false, and so leaves the older files out.
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -69,26 +68,11 @@ try_sample(void *sampling, const char *path, uint64_t size)
         above);
 }
 
-/* Return the backups that have or will get the content of a released file. 0: it is no such file. */
-static uint64_t
-holders_of(const struct journal *self, const struct catalog_row *row)
-{
-    struct catalog_redirected file;
-
-    if (!catalog_redirected_get(self->catalog, row->path, &file) || !file.is_released)
-        return 0;
-    return journal_set_of_ids(self, file.holders) |
-        (file.is_open ? rules_redirect_targets(self->conf, row->path, row->size) : 0);
-}
-
 static uint64_t
 backups_of(const struct journal *self, const struct catalog_row *row)
 {
-    const uint64_t holders = holders_of(self, row);
     uint64_t set = conf_durable_receivers(self->conf);
 
-    if (holders)
-        return holders;
     for (unsigned b = 0; b < self->backup_count; b++)
         if (feed_excludes(self, b, row))
             set &= ~(UINT64_C(1) << b);
@@ -123,8 +107,7 @@ version_gap_find(struct journal *self, const struct conf_folder *folder, struct 
     if (conf_durable_receivers(self->conf) == 0) /* no_backup is a problem of its own */
         return false;
     if (!gap->is_sampled || gap->keeping != keeping) {
-        *gap = (struct version_gap){ true, .needs_search = catalog_has_redirected(self->catalog),
-            .keeping = keeping, .after = self->lost_position };
+        *gap = (struct version_gap){ true, .keeping = keeping, .after = self->lost_position };
         for (unsigned b = 0; b < self->backup_count; b++)
             gap->needs_search |= (keeping >> b & 1) && !self->conf->backups[b].has_history;
         rules_each_sample(self->conf, folder->target, try_sample, &sampling);

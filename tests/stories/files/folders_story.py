@@ -538,19 +538,22 @@ def test_each_rule_that_can_match_in_the_folder_needs_versions(site):
     has(verdict(excluding(extensions("iso"))), "such as b.iso", "every backup excludes")
 
 
-def test_a_file_that_an_earlier_rule_has_redirected_needs_versions_too(site):
-    """A redirected file stays on its target when the rule changes."""
+@pytest.mark.parametrize("redirects", [[], pytest.param([rule(extensions("pdf"), "b1")], marks=pytest.mark.slow)])
+def test_a_file_that_an_earlier_rule_has_redirected_gets_versions_too(site, redirects):
     items = keeping(site), backup("b2", site.path("b2"))
     make(site, {"a.pdf": b"a"})
     serve(site, *items, knarr=folder(site), agfs={"redirects": [rule(extensions("pdf"), "b2")]})
     site.in_sync()
     until(lambda: not os.path.exists(on(site, "primary", "a.pdf")), "the release")
-    for redirects in [rule(extensions("pdf"), "b1")], []:
-        site.configure(list(items), knarr=folder(site), agfs={"redirects": redirects})
-        site.knarr("config", "reload")
-        has(site.knarr("status", "--check", code=1), "such as a.pdf", "backup.b2.keep_days")
-    site.knarr("config", "apply", "--wait")
+    has(site.knarr("status", "--check", code=1), "backup.b2.keep_days")
+    site.configure(list(items), knarr=folder(site), agfs={"redirects": redirects})
+    site.knarr("config", "reload")
+    site.in_sync()
     await_ok(site)
+    before = moment(site)
+    make(site, {"a.pdf": b"changed"})
+    site.in_sync()
+    assert site.knarr("cat", URI + "/a.pdf", "--at", before) == "a"
 
 
 @pytest.mark.slow
