@@ -482,7 +482,11 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
     marker_apply_escaping(marker, source->backup->bucket);
     if (marker->workspace[0] && !marker->name[0] && !run_reads_primary(self))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s is a primary, and its list of files is out of date", source->backup->place);
+            "%.200s is a primary, and its list of files is out of date%s", source->backup->place,
+            self->destination && self->destination->pauses_others
+                ? ". If its server is lost, repeat the command with that --location before you "
+                  "start a new one"
+                : "");
     if (marker->id[0] ||
         (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_DAMAGED))
         return outcome;

@@ -305,6 +305,13 @@ ownership_decide_start(const struct known_primary *known, const char *where,
         return REFUSE_START("there is nothing at %.200s, where the primary's files were. " ADVICE
                             "Is the disk mounted? If they are lost: " CMD "knarr recover" CMD_END,
             where);
+    if (is_other_place && marker_find_run(found, known->run_id) &&
+        !is_known_run(known, marker_last_run(found)))
+        return REFUSE_START(
+            "the catalog is from before %.200s became the primary: has the old disk "
+            "returned? " ADVICE "Mount that disk elsewhere. If the newer catalog "
+            "is lost: " CMD "knarr recover" CMD_END,
+            where);
     if (is_other_place)
         return REFUSE_START("%.200s holds different files than before. " ADVICE
                             "Correct the path, or accept these files: " CMD

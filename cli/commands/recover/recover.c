@@ -302,7 +302,7 @@ recover_from_location(struct recovery *self)
         outcome = recovery_set_up(self);
     if (outcome != DONE || self->to)
         return admin_end(outcome, &self->report);
-    could_start = can_start(self) && !self->attempt.conf;
+    could_start = can_start(self) && !self->attempt.conf && !self->extended;
     status = can_start(self) && self->conf->backup_count == 0 ? EXIT_DONE : recover_files(self);
     if (!newest_kit_confirm(self, status == EXIT_DONE) && status == EXIT_DONE)
         status = EXIT_FAILED;

@@ -4,12 +4,14 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 
 import pytest
 
 from support import backup, content_of, encryption, has, replace, until
 from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
+from support.places import start_is_refused
 from support.promotion import is_healthy, stored
 
 LONG = "é" * 127
@@ -273,3 +275,51 @@ def test_a_promotion_after_a_loss_ends_the_pause_of_that_disk(site):
     site.knarr("promote", "c", "--yes")
     site.write("next", "x", "--wait")
     assert content_of(stored(site, "b", "next")) == b"x"
+
+
+def promote_without_workspace(site):
+    os.rename(site.path("data"), site.path("old"))
+    site.knarr("promote", "b", "--yes")
+    site.start()
+
+
+@pytest.mark.slow
+def test_a_write_that_only_the_old_journal_has_is_rescued(site):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    begin(site)
+    site.stop()
+    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
+    site.start()
+    site.write("last", "late")
+    site.stop(signal.SIGKILL)
+    os.remove(stored(site, "data/viking", "last"))  # it was only in the page cache
+    promote_without_workspace(site)
+    has(site.refused("backup", "add", "home", site.path("old")), "knarr backup add home " + site.path("old/viking"))
+    warning = site.refused("backup", "add", "home", site.path("old/viking"))
+    site.knarr(*re.search(r"knarr (recover .* old\.conf)", warning)[1].split())
+    site.knarr("config", "set", "knarr.http", "false", "--config", "old.conf")  # other stories may want the same port
+    with subprocess.Popen([os.path.join(site.programs, "knarrd"), "--config", site.path("old.conf")]) as old:
+        try:
+            until(lambda: site.run("stat", "last", "--config", "old.conf").returncode == 0, "the replay")
+        finally:
+            old.terminate()
+    site.knarr("backup", "remove", "home", "--force")
+    assert "journal" not in site.refused("backup", "add", "home", site.path("old/viking"))
+    accept(site)
+    assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
+def test_the_old_workspace_returns_at_its_path(site):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    begin(site)
+    site.stop()
+    promote_without_workspace(site)
+    site.write("after", "new", "--wait")
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    os.rename(site.path("old"), site.path("data"))
+    start_is_refused(site, "has the old disk returned?", "knarr recover")
+    site.knarr("recover")
+    site.start()
+    assert site.knarr("cat", "after") == "new"

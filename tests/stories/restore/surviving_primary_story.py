@@ -225,3 +225,24 @@ def test_a_damaged_file_is_named_and_a_half_encrypted_primary_opens(site):
     adopt(site, *key)
     site.start()
     serves(site, FILES)
+
+
+@pytest.mark.slow
+def test_a_disk_that_missed_the_move_leads_to_the_primary(site):
+    configure(site, *(backup(name, site.path(name)) for name in ("a", "new", "burnt")))
+    site.start()
+    site.write("x", "old")
+    site.in_sync()
+    site.knarr("backup", "pause", "a")
+    site.knarr("promote", "new", "--yes")
+    site.write("x", "late")
+    key = "--key", copy_key(site)
+    burn(site)
+    shutil.rmtree(site.path("burnt"))
+    has(recover(site, *key, code=1), "is a primary", "repeat the command with that --location")
+    adopt(site, *key)
+    site.start()
+    site.stop()
+    has(recover(site, *key, code=1), "Start the server", "knarr backup resume burnt")
+    site.start()
+    assert site.knarr("cat", "x") == "late"
