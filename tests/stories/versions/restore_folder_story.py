@@ -67,6 +67,7 @@ def test_a_deleted_directory_comes_back_as_it_was(site):
     has(site.knarr("restore", source(site, "2023")), "restored 5 files")
     same((tree(source(site, "2023")), attributes(source(site, "2023"), of_directories=False)), before)
     assert (os.readlink(source(site, "2023/link")), content_of(source(site, "note"))) == ("rome/a", b"2")
+    site.in_sync()  # the watcher would hold a large removal that it finds while it compares the directory
     remove(site, "2023")
     site.in_sync()
     site.knarr("restore", URI + "/2023/rome/a")  # with its parents
