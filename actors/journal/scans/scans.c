@@ -438,7 +438,7 @@ is_below_file(struct journal *self, const char *path)
     while (!catalog_row_get(self->catalog, parent, &row) && parent[1])
         parent[path_parent(view_of(parent)).length] = '\0';
     free(parent);
-    return row.kind == PUT;
+    return row_is_file(&row);
 }
 
 /*

@@ -64,10 +64,12 @@ def test_without_a_copy_that_is_known_to_be_right_nothing_changes(site):
     edit(at(site, PRIMARY, "tagged"), b"good, with tags")
     os.utime(at(site, PRIMARY, "tagged"), ns=(mtime_ns, mtime_ns))
     os.remove(at(site, "b1", "blocked"))
-    os.makedirs(at(site, "b1", "blocked/photos"))
+    os.mkdir(at(site, "b1", "blocked"))
+    site.steer("b1/default/resources/blocked/photo", "foreign")
     before = [tree(at(site, where)) for where in (PRIMARY, "b1", "b2")]
     left = {("all", "primary"): "damaged", ("all", "b1"): "damaged", ("all", "b2"): "damaged",
-            ("edited", "primary"): "changed", ("tagged", "primary"): "changed", ("blocked", "b1"): "blocked"}
+            ("edited", "primary"): "changed", ("tagged", "primary"): "changed", ("blocked", "b1"): "blocked",
+            ("blocked/photo", "b1"): "unknown"}
     assert repair(site, left) == {}
     assert [tree(at(site, where)) for where in (PRIMARY, "b1", "b2")] == before
     assert site.stop() == 0
