@@ -23,6 +23,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/rows/rows.h"
 #include "actors/journal/rows/unverified.h"
 #include "backends/place/aside.h"
 #include "backends/place/place.h"
