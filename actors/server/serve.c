@@ -510,7 +510,7 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
     struct server *s;
     int signals;
 
-    if (outcome == DONE)
+    if (outcome == DONE && !options.only_replays)
         outcome = keyring_open(*conf, report);
     if (outcome != DONE)
         return outcome;
@@ -525,7 +525,7 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
     outcome = node_take_role(s, options.node, report);
     if (outcome == DONE)
         outcome = start(s, report);
-    if (outcome == DONE)
+    if (outcome == DONE && !options.only_replays)
         outcome = run(s, report);
     if (stop(s, report) != DONE) {
         outcome = REFUSED;

@@ -16,6 +16,7 @@
 struct serve_options {
     const char *named, *node; /* the arguments of --config and --node; or NULL */
     bool is_private;          /* serves one command: no gateways, watchers or notifications */
+    bool only_replays;        /* stops as soon as the primary has all changes of the journal */
     pid_t helper;             /* a child process that must end before a restart; or 0 */
 };
 

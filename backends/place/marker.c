@@ -258,9 +258,10 @@ marker_includes(const struct marker *marker, const struct marker *other)
 uint64_t
 marker_first_seq_after(const struct marker *marker, const struct marker *other)
 {
-    const struct server_run *last = marker_last_run(other);
-    const struct server_run *known = last ? marker_find_run(marker, last->id) : NULL;
+    const struct server_run *known = NULL;
 
+    for (size_t i = other->run_count; i > 0 && !known; i--)
+        known = marker_find_run(marker, other->runs[i - 1].id);
     return known && known != marker_last_run(marker) ? known[1].since + 1 : DEMOTED_UNKNOWN;
 }
 

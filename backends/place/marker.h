@@ -33,8 +33,8 @@
  * manifest describes the files yet, although the place may have one from an earlier time as a backup.
  *
  * `lost` says that the place was a primary which another one has replaced after a loss, so it may
- * have answered writes that no backup got. The number is the first change that is certainly later
- * than all of them. We keep this here, because the catalog might not survive a second loss.
+ * have answered writes that no backup got. The number is the first change after that loss.
+ * We keep this here, because the catalog might not survive a second loss.
  *
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
@@ -110,7 +110,7 @@ const struct server_run *marker_find_run(const struct marker *, uint64_t id);
 const struct server_run *marker_last_run(const struct marker *); /* or NULL */
 /* True if the history in the first marker has every change that the other place may have. */
 bool marker_includes(const struct marker *, const struct marker *other);
-/* Return the first change of this history after the other place's last run, or DEMOTED_UNKNOWN. */
+/* Return the first change of this history after the last run that both have, or DEMOTED_UNKNOWN. */
 uint64_t marker_first_seq_after(const struct marker *, const struct marker *other);
 /* True if the place has gone on as the primary after this change, and has not been compared since. */
 bool marker_was_primary_after(const struct marker *, uint64_t seq);

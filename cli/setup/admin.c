@@ -3,11 +3,18 @@
 #include "actors/server/keyring.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
+#include "base/system/program.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
 #include "conf/places.h"
 #include "conf/service.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 const char *admin_program = "knarr";
 
@@ -74,4 +81,26 @@ admin_run(struct call *call, enum admin_user user,
 
     conf_free(&conf);
     return code;
+}
+
+enum exit_code
+admin_in_child(enum exit_code (*work)(void *context), void *context)
+{
+    const pid_t parent = getpid();
+    pid_t child;
+    int status;
+
+    fflush(NULL);
+    child = fork();
+    if (child == 0) {
+        /* If the command is killed, we must not go on unseen, and lock out its repetition. */
+        if (!program_end_with(parent, SIGKILL))
+            _exit(EXIT_FAILED);
+        status = (int) work(context);
+        fflush(NULL);
+        _exit(status);
+    }
+    if (child < 0 || waitpid(child, &status, 0) != child)
+        return call_failed("cannot start a process: %s", strerror(errno));
+    return status == 0 ? EXIT_DONE : EXIT_FAILED;
 }

@@ -30,4 +30,7 @@ enum exit_code admin_end(enum outcome, struct report *);
 enum exit_code admin_run(struct call *, enum admin_user,
     enum outcome (*work)(struct conf *, const struct call *, struct report *));
 
+/* Do the work in a child process, which may give up root or leave threads behind. */
+enum exit_code admin_in_child(enum exit_code (*work)(void *context), void *context);
+
 #endif

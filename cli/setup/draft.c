@@ -1,7 +1,6 @@
 #include "cli/setup/draft.h"
 
 #include "actors/server/places/identity.h"
-#include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/server/places/workspace.h"
 #include "backends/place/ownership.h"
@@ -13,7 +12,6 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
-#include "base/wal/wal.h"
 #include "cli/commands/doctor/doctor_checks.h"
 #include "cli/line/call.h"
 #include "cli/output/text.h"
@@ -192,14 +190,12 @@ refuse_unmarked(const struct conf_backend *backup, struct report *report)
 
 /* Refuse a place with foreign files.  An earlier backup of this workspace may return. */
 static enum outcome
-check_unused(const struct conf *conf, const struct conf_backend *backup, struct marker *found,
-    struct report *report)
+check_unused(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
     struct place place, primary;
 
     if (place_inspect_timed(conf, backup, PLACE_TIMEOUT_MS, &place, report) != DONE)
         return REFUSED;
-    *found = place.marker;
     if (!place.marker.id[0] && place.is_empty)
         return DONE;
     if (!place.marker.id[0])
@@ -219,61 +215,13 @@ check_unused(const struct conf *conf, const struct conf_backend *backup, struct 
     return advise_recovery(backup->place, backup->bucket, report);
 }
 
-/* Return true if the workspace belongs to this primary, and has records after its last checkpoint. */
-static bool
-needs_replay(const char *workspace, const struct marker *primary)
-{
-    char *state = places_below(workspace, INTERNAL_PREFIX), *path = places_below(state, "journal");
-    const int log = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    char id[PLACE_ID_BYTES] = "";
-    struct catalog *catalog = NULL;
-    struct wal_found found = { 0 };
-    struct report ignored;
-    bool needs;
-
-    if (log >= 0) {
-        wal_check(log, &found, &ignored);
-        disk->close(log);
-        catalog_open_read_only(&catalog, state, &ignored);
-    }
-    if (catalog)
-        primary_read_id(catalog, id);
-    needs =
-        catalog && strcmp(id, primary->id) == 0 && found.last_seq > catalog_checkpoint_seq(catalog);
-    catalog_close(&catalog);
-    free(path);
-    free(state);
-    return needs;
-}
-
-/*
- * Files become durable at a checkpoint. So if a disk has dropped out, only its journal has the last
- * answered writes, and the search for unreplicated files would miss them.
- */
-static void
-warn_of_old_journal(const struct conf *conf, const char *place, const struct marker *primary)
-{
-    char *parent = view_dup(path_parent(view_of(place)));
-
-    if (strcmp(parent, conf->workspace) != 0 && needs_replay(parent, primary))
-        text_advice(stderr,
-            "knarr: warning: the last writes of this former primary may be only in its journal. "
-            "Accepting it now gives them up. To keep them, run this as the server's user before "
-            "you accept it, and never afterwards: " CMD
-            "knarr recover --location %s --dir %s --config old.conf" CMD_END
-            ". Start that server once, and stop it as soon as it is ready",
-            shell_word(place).text, shell_word(parent).text);
-    free(parent);
-}
-
 static enum outcome
 check_added(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
-    struct marker found;
     char *point;
 
     if ((backup->bucket && owner_become(conf, false, report) != DONE) ||
-        check_unused(conf, backup, &found, report) != DONE)
+        check_unused(conf, backup, report) != DONE)
         return REFUSED;
     if (backup->bucket)
         return check_lifecycle(conf, backup, report);
@@ -282,11 +230,8 @@ check_added(const struct conf *conf, const struct conf_backend *backup, struct r
         fprintf(stderr, "knarr: warning: nothing is mounted at %s\n", point);
     free(point);
     owner_provide(conf, backup->place);
-    if (owner_become(conf, false, report) != DONE)
-        return REFUSED;
-    if (found.id[0] && !found.name[0])
-        warn_of_old_journal(conf, backup->place, &found);
-    return check_writable(backup->place, report);
+    return owner_become(conf, false, report) == DONE ? check_writable(backup->place, report)
+                                                     : REFUSED;
 }
 
 static enum outcome

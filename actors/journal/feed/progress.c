@@ -175,11 +175,11 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
         return;
     if (!feed->session.is_open)
         feed->failed = catalog_failed_keep(self->catalog, self->ids[b], feed->session.number);
+    /* Search a lost primary again: a new leader has no findings, and a crash leaves old ones. */
     if (!feed->session.is_open &&
         (m->lost_primary ||
             catalog_finding_count(self->catalog, self->ids[b], FINDING_UNREPLICATED) > 0))
-        record->listed =
-            0; /* search again: a new leader has no findings, and a crash leaves old ones */
+        record->listed = 0;
     feed->session.is_open = true;
     if (m->cursor != record->cursor)
         HASH_ITER(hh, feed->session.offers, offer, next)

@@ -7,6 +7,7 @@
 #include "actors/server/places/workspace.h"
 #include "actors/server/promotion.h"
 #include "base/health/remedy.h"
+#include "cli/commands/backup/old_journal.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -85,6 +86,8 @@ run_backup_accept(struct call *call)
         !options_refuse_connection(call,
             "cannot be used: accept the primary on the server's machine"))
         return EXIT_USAGE;
+    if (!is_primary && old_journal_replay(name) != EXIT_DONE && !options.yes)
+        return EXIT_FAILED;
     if (is_primary || !call_has_server())
         return admin_run(call, AS_SERVER_USER, accept_in_workspace);
     if (!call_connect(call))

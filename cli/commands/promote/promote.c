@@ -6,7 +6,6 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
-#include "base/system/program.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/line/options.h"
@@ -15,9 +14,6 @@
 #include "conf/changes.h"
 #include "conf/promotion.h"
 
-#include <errno.h>
-#include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum { ANSWER_MS = 7000, POLL_MS = 50 }; /* for a server that holds its workspace */
@@ -136,26 +132,23 @@ promote_find_server(struct promote *self, const struct conf *conf, bool *is_serv
     return true;
 }
 
+struct child_work {
+    struct promote *promote;
+    enum exit_code (*run)(struct promote *);
+};
+
+static enum exit_code
+run_work(void *context)
+{
+    const struct child_work *work = context;
+
+    return work->run(work->promote);
+}
+
 enum exit_code
 promote_in_child(struct promote *self, enum exit_code (*work)(struct promote *))
 {
-    const pid_t parent = getpid();
-    pid_t child;
-    int status;
-
-    fflush(NULL);
-    child = fork();
-    if (child == 0) {
-        /* If the command is killed, we must not go on unseen, and lock out its repetition. */
-        if (!program_end_with(parent, SIGKILL))
-            _exit(EXIT_FAILED);
-        status = (int) work(self);
-        fflush(NULL);
-        _exit(status);
-    }
-    if (child < 0 || waitpid(child, &status, 0) != child)
-        return call_failed("cannot start a process: %s", strerror(errno));
-    return status == 0 ? EXIT_DONE : EXIT_FAILED;
+    return admin_in_child(run_work, &(struct child_work){ self, work });
 }
 
 bool

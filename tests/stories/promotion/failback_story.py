@@ -1,10 +1,10 @@
 """Failback: a place returns after a loss, with answered writes that the new primary lacks. The advice must lose none of them."""
 
+import fcntl
 import os
 import re
 import shutil
 import signal
-import subprocess
 
 import pytest
 
@@ -284,9 +284,10 @@ def promote_without_workspace(site):
 
 
 @pytest.mark.slow
-def test_a_write_that_only_the_old_journal_has_is_rescued(site):
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
     needs_no_worker("a worker's backup is promoted on its own machine")
-    begin(site)
+    begin(site, is_encrypted=is_encrypted)
     site.stop()
     site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
     site.start()
@@ -295,17 +296,13 @@ def test_a_write_that_only_the_old_journal_has_is_rescued(site):
     os.remove(stored(site, "data/viking", "last"))  # it was only in the page cache
     promote_without_workspace(site)
     has(site.refused("backup", "add", "home", site.path("old")), "knarr backup add home " + site.path("old/viking"))
-    warning = site.refused("backup", "add", "home", site.path("old/viking"))
-    site.knarr(*re.search(r"knarr (recover .* old\.conf)", warning)[1].split())
-    site.knarr("config", "set", "knarr.http", "false", "--config", "old.conf")  # other stories may want the same port
-    with subprocess.Popen([os.path.join(site.programs, "knarrd"), "--config", site.path("old.conf")]) as old:
-        try:
-            until(lambda: site.run("stat", "last", "--config", "old.conf").returncode == 0, "the replay")
-        finally:
-            old.terminate()
-    site.knarr("backup", "remove", "home", "--force")
-    assert "journal" not in site.refused("backup", "add", "home", site.path("old/viking"))
-    accept(site)
+    site.write("same", "after the loss")
+    site.refused("backup", "add", "home", site.path("old/viking"))
+    with open(site.path("old/.knarr/lock")) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        has(site.refused("backup", "accept", "home"), "cannot be replayed", "--yes")
+    has(site.knarr("backup", "accept", "home"), "Replayed")
+    site.in_sync()
     assert rescue(site, 1) == {"last": "late"}
 
 

@@ -1,0 +1,131 @@
+#include "cli/commands/backup/old_journal.h"
+
+#include "actors/server/keyring.h"
+#include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
+#include "actors/server/places/timed_place.h"
+#include "actors/server/serve.h"
+#include "base/disk.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/wal/wal.h"
+#include "cli/line/options.h"
+#include "cli/output/text.h"
+#include "cli/setup/admin.h"
+#include "cli/setup/owner.h"
+#include "conf/changes.h"
+#include "conf/text/edit.h"
+
+#include <fcntl.h>
+
+/* Return true if the workspace belongs to this primary, and has records after its last checkpoint. */
+static bool
+needs_replay(const char *workspace, const struct marker *primary)
+{
+    char *state = places_below(workspace, INTERNAL_PREFIX), *path = places_below(state, "journal");
+    const int log = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    char id[PLACE_ID_BYTES] = "";
+    struct catalog *catalog = NULL;
+    struct wal_found found = { 0 };
+    struct report ignored;
+    bool needs;
+
+    if (log >= 0) {
+        wal_check(log, &found, &ignored);
+        disk->close(log);
+        catalog_open_read_only(&catalog, state, &ignored);
+    }
+    if (catalog)
+        primary_read_id(catalog, id);
+    needs =
+        catalog && strcmp(id, primary->id) == 0 && found.last_seq > catalog_checkpoint_seq(catalog);
+    catalog_close(&catalog);
+    free(path);
+    free(state);
+    return needs;
+}
+
+/* Return the workspace to replay, which is above the primary or at its old path; or NULL. */
+static char *
+find_workspace(const char *primary, const struct marker *marker)
+{
+    const char *former = strchr(marker->used_by, '/');
+    char *parent = view_dup(path_parent(view_of(primary)));
+
+    if (needs_replay(parent, marker))
+        return parent;
+    free(parent);
+    return former && needs_replay(former, marker) ? view_dup(view_of(former)) : NULL;
+}
+
+/* Return settings with the old workspace and primary, and with our root keys; or NULL. */
+static struct conf *
+make_settings(const struct conf *ours, const char *workspace, const char *primary, enum shape shape)
+{
+    char *text =
+        edit_literal(json_pack("{s{ss s{ss s{ss sb}}}}", "storage", "workspace", workspace, "agfs",
+                         "backend", "local", "knarr", PRIMARY_DIR, primary, "http", false),
+            0);
+    struct conf_problems problems;
+    struct conf *conf = NULL;
+
+    if (!text)
+        return NULL;
+    conf_parse(&conf, text, strlen(text), ours->file, &problems);
+    conf_problems_free(&problems);
+    free(text);
+    if (!conf)
+        return NULL;
+    conf->keys = shape == SHAPE_PLAIN ? NULL : ours->keys;
+    conf->encrypts = conf->primary.is_encrypted = conf->keys != NULL;
+    conf->allows_plain = conf->encrypts && shape != SHAPE_ENCRYPTED;
+    return conf;
+}
+
+static enum outcome
+replay(const struct conf *ours, const char *workspace, const char *primary, enum shape shape,
+    struct report *report)
+{
+    struct conf *conf = make_settings(ours, workspace, primary, shape);
+
+    if (!conf)
+        return report_set(report, REFUSED, CAUSE_CONFIG, "its path cannot be used");
+    return serve(&conf, (struct serve_options){ .only_replays = true }, report);
+}
+
+/* If we cannot look at the place, the acceptance itself will name the cause. */
+static enum exit_code
+replay_in_child(void *name)
+{
+    struct conf *conf = call_conf(false);
+    const struct conf_backend *backup = conf ? conf_find_backup(conf, *(const char **) name) : NULL;
+    struct report report;
+    struct place place;
+    char *workspace;
+
+    log_setup(LEVEL_ERROR, false);
+    if (!backup || strcmp(backup->kind, "local") != 0)
+        return EXIT_DONE;
+    keyring_fetch(conf, &report); /* a start refuses encrypted files without their key */
+    if (owner_become(conf, false, &report) != DONE ||
+        place_inspect_timed(conf, backup, PLACE_TIMEOUT_MS, &place, &report) != DONE ||
+        !place.marker.id[0] || place.marker.name[0])
+        return EXIT_DONE;
+    workspace = find_workspace(backup->place, &place.marker);
+    if (!workspace || strcmp(workspace, conf->workspace) == 0)
+        return EXIT_DONE;
+    if (replay(conf, workspace, backup->place, place.shape, &report) != DONE)
+        return call_failed("the journal in %s may have the last writes of this former primary, but "
+                           "cannot be replayed: %.*s%s",
+            workspace, (int) strcspn(report.text, REMEDY_MARK), report.text,
+            options.yes ? ""
+                        : "\nFix that, and repeat the command. To give those writes up, add --yes");
+    text_line(stdout, "Replayed the last writes from the journal in %s.", workspace);
+    return EXIT_DONE;
+}
+
+enum exit_code
+old_journal_replay(const char *backup)
+{
+    return options.endpoint ? EXIT_DONE : admin_in_child(replay_in_child, &backup);
+}
