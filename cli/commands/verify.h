@@ -28,6 +28,6 @@ bool verify_and_repair(struct call *, const char *backup);
 #define OLD_HISTORY_ADVICE                                                                    \
     "its history from the time as a backup has %" PRIu64                                      \
     " file%s without the current key, and knarr does not convert them. To give that history " \
-    "up: " CMD "knarr backup prune primary --yes" CMD_END
+    "up: " CMD "knarr backup prune primary" CMD_END
 
 #endif

@@ -137,7 +137,7 @@ print_end(const struct conversion *self, const struct audit *audit, bool is_comp
 {
     if (audit->has_old_history) {
         call_notice("not finished, because the primary's former history lacks the current key. To "
-                    "give it up: " CMD "knarr backup prune primary --yes" CMD_END ". Then run: " CMD
+                    "give it up: " CMD "knarr backup prune primary" CMD_END ". Then run: " CMD
                     "knarr key encrypt" CMD_END);
         return self->is_rotation ? EXIT_DONE : EXIT_FAILED;
     }

@@ -382,7 +382,7 @@ def test_force_closes_no_backup_that_a_prune_has_to_reach(site):
     site.configure()
     fill(site)
     replace(site.path("b1/default/resources/unknown"), SECRET)
-    has(site.knarr("key", "encrypt", "--force", code=1), "knarr backup prune b1 --yes")
+    has(site.knarr("key", "encrypt", "--force", code=1), "knarr backup prune b1")
     site.knarr("backup", "pause", "b1")
     site.knarr("key", "encrypt", "--force")
     site.knarr("backup", "resume", "b1")
