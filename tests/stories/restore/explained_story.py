@@ -576,11 +576,13 @@ def test_no_later_recovery_explains_a_write_that_the_first_one_did_not_see(site)
     site.knarr("wait", "--on", "a")
     restore(site, code=1)
     bring_back(site, "off")
-    has_lost(site, "off", 1)
-    assert names_on(site, "off") == ["only"]
-    has(restore(site), "unlisted (1)")
-    has_lost(site, "off", 1)
-    assert names_on(site, "off") == ["only"]
+    until(lambda: "knarr recover --from off" in site.status("off")["reason"], "its manifest shows that it is ahead")
+    assert names_on(site, "off") == ["gone", "only"]
+    assert site.stop() == 0
+    site.knarr("recover", "--from", "off")
+    site.start()
+    site.in_sync()
+    site.knarr("cat", "only")
 
 
 def test_no_later_recovery_explains_a_file_that_was_reported_as_missing(site):
