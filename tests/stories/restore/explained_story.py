@@ -558,7 +558,7 @@ def turn_encryption_on(site):
 
 # ---- other files -------------------------------------------------------------------------------
 
-def test_no_later_recovery_explains_a_write_that_the_first_one_did_not_see(site):
+def return_ahead(site, end_of_run=""):
     """The marker of 'off' is too old to show that the disk is ahead, as when the disk was pulled."""
     site.configure([disk(site, "a"), disk(site, "off", 30)])
     site.start()
@@ -569,13 +569,27 @@ def test_no_later_recovery_explains_a_write_that_the_first_one_did_not_see(site)
     write_all(site, "only")
     site.knarr("wait", "--on", "off")
     site.knarr("backup", "pause", "off")
-    replace(site.path("off/.knarr-place"), marker)
+    replace(site.path("off/.knarr-place"), marker.rstrip() + end_of_run + "\n")
     os.rename(site.path("off"), site.path("off.away"))
     restore(site, code=1)
     site.knarr("rm", ROOT + "gone")
     site.knarr("wait", "--on", "a")
     restore(site, code=1)
     bring_back(site, "off")
+
+
+def test_no_later_recovery_explains_a_write_that_the_first_one_did_not_see(site):
+    """With an end in the marker's last run, only the marker counts, as it does at a worker of version 1.0."""
+    return_ahead(site, end_of_run=" 1")
+    has_lost(site, "off", 1)
+    assert names_on(site, "off") == ["only"]
+    has(restore(site), "unlisted (1)")
+    has_lost(site, "off", 1)
+    assert names_on(site, "off") == ["only"]
+
+
+def test_a_disk_is_still_ahead_after_two_recoveries(site):
+    return_ahead(site)
     until(lambda: "knarr recover --from off" in site.status("off")["reason"], "its manifest shows that it is ahead")
     assert names_on(site, "off") == ["gone", "only"]
     assert site.stop() == 0
