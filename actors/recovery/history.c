@@ -547,6 +547,11 @@ history_conclude(struct recovery_run *self)
         destination->is_complete && !destination->is_consistent && !run_time(self);
     uint64_t recovered_seq = 0;
 
+    /* A backup cannot tell forged rows from its own, and must not seem to be ahead because of them. */
+    for (struct recovery_source *source = self->sources;
+         source < self->sources + self->source_count; source++)
+        if (source->has_forgery)
+            source->marker.seq = MAX(source->marker.seq, source->claimed_seq);
     for (const struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++) {
         const uint64_t seq =

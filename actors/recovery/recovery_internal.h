@@ -82,6 +82,7 @@ struct recovery_source {
 
     /* Only if MACs are required. Otherwise every row counts as verified. */
     uint64_t verified_seq; /* the highest seq with a valid MAC */
+    uint64_t claimed_seq;  /* the highest one in its manifest, verified or not */
     bool has_forgery;      /* a row or the recovery point has a wrong MAC */
 
     struct offered_kit kit;

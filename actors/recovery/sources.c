@@ -435,6 +435,8 @@ add_item(struct recovery_run *self, struct recovery_source *source, const struct
     char prior[PRIOR_PATH_BYTES];
     struct fingerprint keyed;
 
+    if (item_is_valid_row(item, head) && row.seq > source->claimed_seq && row.seq <= SEQ_MAX)
+        source->claimed_seq = row.seq;
     content_hash_from(hash, row.hash);
     row.hash = key_if_plain(self, item, row.hash, &keyed);
     row.path = item_origin(item);
