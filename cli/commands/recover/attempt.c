@@ -91,10 +91,12 @@ attempt_load(struct recovery *self)
     const char *workspace_id;
 
     attempt_fini(&self->attempt);
+    if (present &&
+        has_served(present)) /* after this recovery, the catalog would no longer show it */
+        attempt_end(self);
     self->attempt.record = self->probe ? json_load_file(path, 0, NULL) : NULL;
     workspace_id = json_string_value(member(self, "workspace"));
-    if (!workspace_id || strcmp(workspace_id, self->place.marker.workspace) != 0 ||
-        (present && has_served(present)))
+    if (!workspace_id || strcmp(workspace_id, self->place.marker.workspace) != 0)
         attempt_fini(&self->attempt);
     if (present &&
         json_object_get(member(self, "files"), identify(self->file, present->text).text)) {

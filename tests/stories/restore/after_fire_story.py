@@ -117,6 +117,7 @@ def test_an_ov_conf_that_was_edited_or_has_served_stays(site, is_edited):
     text = content_of(site.conf)
     os.rename(site.path("away"), site.path("far"))
     has(recover(site, "--key", key, "--dir", "files", code=1), "Leave out --dir")
+    assert os.path.exists(site.conf + ".recovery") == is_edited, "a later recovery could not tell that the server has run"
     if is_edited:
         has(recover(site, "--key", key), "'far' has newer settings")
     assert content_of(site.conf) == text
