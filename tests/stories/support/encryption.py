@@ -58,7 +58,7 @@ def damage(path, *offsets):
 
 def follow_advice(site, output, **variables):
     """Run each command that ends a line about a place."""
-    for command in re.findall(r"(?m)^  .*?: ((?:knarr|knarr-worker|rclone) .*)$", output):
+    for command in dict.fromkeys(re.findall(r"(?m)^  .*?: ((?:knarr|knarr-worker|rclone) .*)$", output)):
         if re.fullmatch(r"knarr backup prune \S+", command):  # only its list has the command that deletes
             command = re.search(r"knarr backup prune \S+ --yes", site.knarr(*command.split()[1:]))[0]
         done = subprocess.run(command, shell=True, capture_output=True, text=True, cwd=site.directory,
