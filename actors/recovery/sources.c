@@ -12,6 +12,7 @@
 #include "actors/recovery/decide.h"
 #include "base/bucket/escaping.h"
 #include "base/health/remedy.h"
+#include "base/mtime.h"
 #include "base/names/uri.h"
 
 #include <errno.h>
@@ -409,14 +410,20 @@ add_content_file(struct recovery_run *self, struct recovery_source *source, cons
  *     1. A hostile backup puts another file at the path, and describes it as the older copy.
  *     2. It withholds the content of the real row.
  *     3. We fall back on the "older version", which the backup has chosen.
+ *
+ * Nor is it a version if the backup has merely found it, with the row's time but too few bytes. A
+ * power cut leaves such a file.
  */
 static enum row_role
 role_of_copy(const struct recovery_run *self, const struct item *item, enum row_role role)
 {
+    const bool is_torn = item->copy.label == LABEL_UNKNOWN &&
+        item->copy.stored.size < item->row.size &&
+        mtime_is_near(item->copy.mtime_ns, item->row.mtime_ns);
     const bool is_version =
         role != ROLE_NONE && item->copy.seq < item->row.seq && !mac_is_required(self->conf);
 
-    return is_version ? ROLE_LISTED : ROLE_NONE;
+    return is_version && !is_torn ? ROLE_LISTED : ROLE_NONE;
 }
 
 /*

@@ -69,6 +69,8 @@ REGRESSIONS = {
         "begin z plain images; write 1.txt 10; write 2.txt 20; promote z settled; move 1.txt 2.txt; recover catalog settled",
     "missing files belong to the past until the operator gives them up":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; mark",
+    "a torn copy does not come back as an older version":
+        "begin a plain images; fill a 50; write 2.txt 1000000; recover_torn 2.txt; free a",
     "an append to a missing file is refused":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; append 2.txt 10",
     "a comparison meets the damaged copy of a removed file":

@@ -706,9 +706,11 @@ def recover_torn(life, *paths):
             copy.unlink(missing_ok=True)
             if life.model.files[path]:
                 copy.touch()
+                os.utime(copy, ns=(times[path], times[path]))
         return life.real.run("recover")
 
     require(life.full == life.model.backups and all(path in life.model.files for path in paths))
+    times = {path: os.stat(life.real.stored_path("primary", path)).st_mtime_ns for path in paths}
     poll(lambda: set(life.real.states().values()) == {"stalled"}, "the backups have the rows, and no room for the content")
     lose(life, "all", "lagging", command)
 
