@@ -86,8 +86,8 @@ leftovers_of_place(const struct conf *conf, const struct conf_backend *place,
 
     if (m->plain_extras > 0)
         audit_add_line(text, name,
-            "%" PRIu64 " plain file%s set aside or unknown to the primary. To list them, and then "
-                       "give them up: " CMD "knarr backup prune %s" CMD_END,
+            "%" PRIu64 " plain file%s set aside or unknown to the primary. "
+            "To list them, and then give them up: " CMD "knarr backup prune %s" CMD_END,
             m->plain_extras, m->plain_extras == 1 ? " is" : "s are", name);
     if (place->bucket)
         name_noncurrent_objects(place->bucket, name, text);
