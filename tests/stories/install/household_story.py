@@ -64,7 +64,8 @@ class Person:
 
     def is_protected(self, backups):
         self.types("knarr wait")
-        until(lambda: self.shell.run("knarr status --check")[0] == 0, "the check passes")
+        with contextlib.suppress(AssertionError):  # the next line shows the problem
+            until(lambda: self.shell.run("knarr status --check")[0] == 0, "the check passes")
         has(self.types("knarr status --check"), "OK: %d backup" % backups)
 
     def marks_time(self):
