@@ -239,6 +239,18 @@ workspace_set_recovering(const struct workspace *workspace, const char *command,
     return outcome;
 }
 
+struct catalog *
+workspace_read_catalog(const char *workspace)
+{
+    char *directory = memory_print("%s/" INTERNAL_PREFIX, workspace);
+    struct catalog *catalog = NULL;
+    struct report ignored;
+
+    catalog_open_read_only(&catalog, directory, &ignored);
+    free(directory);
+    return catalog;
+}
+
 enum outcome
 workspace_check_recovered(const char *directory, struct report *report)
 {

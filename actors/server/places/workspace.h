@@ -37,6 +37,9 @@ enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *
 void workspace_free_reserve(const struct workspace *);
 void workspace_take_reserve(const struct workspace *);
 
+/* Open the catalog of any workspace read-only, without its lock. NULL: none can be read. */
+struct catalog *workspace_read_catalog(const char *workspace);
+
 /* The start of a small file, such as the pid in `lock`, as a text. Returns 0, or errno with "". */
 int workspace_read_text(const char *directory, const char *name, char *text, size_t capacity);
 

@@ -22,7 +22,7 @@
 static bool
 needs_replay(const char *workspace, const struct marker *primary)
 {
-    char *state = places_below(workspace, INTERNAL_PREFIX), *path = places_below(state, "journal");
+    char *path = places_below(workspace, INTERNAL_PREFIX "/journal");
     const int log = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     char id[PLACE_ID_BYTES] = "";
     struct catalog *catalog = NULL;
@@ -33,7 +33,7 @@ needs_replay(const char *workspace, const struct marker *primary)
     if (log >= 0) {
         wal_check(log, &found, &ignored);
         disk->close(log);
-        catalog_open_read_only(&catalog, state, &ignored);
+        catalog = workspace_read_catalog(workspace);
     }
     if (catalog)
         primary_read_id(catalog, id);
@@ -41,7 +41,6 @@ needs_replay(const char *workspace, const struct marker *primary)
         catalog && strcmp(id, primary->id) == 0 && found.last_seq > catalog_checkpoint_seq(catalog);
     catalog_close(&catalog);
     free(path);
-    free(state);
     return needs;
 }
 

@@ -15,6 +15,7 @@
 
 #include "actors/catalog/catalog.h"
 #include "actors/journal/journal.h"
+#include "actors/server/places/workspace.h"
 #include "base/disk.h"
 #include "base/hex.h"
 
@@ -63,14 +64,11 @@ attempt_survivor(const struct recovery *self)
 static bool
 has_served(const struct conf *conf)
 {
-    char *state = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
-    struct catalog *catalog = NULL;
-    bool has;
+    struct catalog *catalog = workspace_read_catalog(conf->workspace);
+    const bool has =
+        catalog && catalog_checkpoint_seq(catalog) > 0 && journal_passed_seq(catalog) == 0;
 
-    catalog_open_read_only(&catalog, state, &(struct report){ .cause = CAUSE_NONE });
-    has = catalog && catalog_checkpoint_seq(catalog) > 0 && journal_passed_seq(catalog) == 0;
     catalog_close(&catalog);
-    free(state);
     return has;
 }
 

@@ -9,6 +9,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
+#include "actors/server/places/workspace.h"
 #include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/system/socket_file.h"
@@ -94,20 +95,17 @@ continues_attempt(const struct recovery *self)
 static enum outcome
 check_catalog(struct recovery *self)
 {
-    char *state = memory_print("%s/" INTERNAL_PREFIX, self->conf->workspace);
     struct catalog *catalog = NULL;
     struct catalog_backup known;
-    struct report ignored;
     bool is_foreign;
 
     if (self->promotes
             ? machine_keeps_catalog(self)
             : self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
-        catalog_open_read_only(&catalog, state, &ignored);
+        catalog = workspace_read_catalog(self->conf->workspace);
     is_foreign = catalog && !continues_attempt(self) &&
         !catalog_backup_by_place(catalog, self->place.marker.id, &known);
     catalog_close(&catalog);
-    free(state);
     return is_foreign
         ? recovery_refuse(self,
               "%.200s belongs to another server. Name a new or empty directory with --dir",

@@ -14,14 +14,11 @@
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
 #include "base/names/utf8.h"
-#include "base/system/program.h"
+#include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
 #include "conf/changes.h"
 
-#include <signal.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 static bool
 needs_files(const struct conf_backend *backup)
@@ -84,14 +81,22 @@ show_nothing(void *context, const char *json)
     return true;
 }
 
+struct search_job {
+    struct recovery *recovery;
+    uint64_t asked;
+    struct kit_search *search; /* in memory that the child shares */
+};
+
 /* Compare our kit with those of the `asked` backups. This spoils the settings, and gives up root. */
-static void
-search_in_child(struct recovery *self, uint64_t asked, struct kit_search *search)
+static enum exit_code
+search_in_child(void *context)
 {
+    const struct search_job *job = context;
+    struct recovery *self = job->recovery;
     struct conf *conf = self->conf;
     struct recovery_options options = { .is_drill = true,
         .backup = self->newest.backup ? self->newest.backup : self->draft.name,
-        .kit_search = search,
+        .kit_search = job->search,
         .show = show_nothing };
     struct workspace workspace = { .lock = -1, .primary = -1 };
 
@@ -102,31 +107,21 @@ search_in_child(struct recovery *self, uint64_t asked, struct kit_search *search
         conf->worker_endpoint = NULL;
     for (size_t b = 0; b < conf->backup_count; b++) {
         conf->backups[b].is_read_only = true;
-        conf->backups[b].receives = asked >> b & 1;
+        conf->backups[b].receives = job->asked >> b & 1;
     }
     if (!self->is_set_up ||
         (owner_become(conf, false, &self->report) == DONE &&
             workspace_open(&workspace, conf, &self->report) == DONE))
         serve_recovery(conf, &options, &self->report);
     workspace_close(&workspace);
+    return EXIT_DONE;
 }
 
 /* If the search fails, it has seen no backup. The recovery itself will then name the cause. */
 static void
 run_search(struct recovery *self, uint64_t asked, struct kit_search *search)
 {
-    const pid_t parent = getpid();
-    pid_t child;
-
-    fflush(NULL);
-    child = fork();
-    if (child == 0) {
-        if (program_end_with(parent, SIGKILL))
-            search_in_child(self, asked, search);
-        _exit(EXIT_SUCCESS);
-    }
-    if (child > 0)
-        waitpid(child, NULL, 0);
+    admin_in_child(search_in_child, &(struct search_job){ self, asked, search });
     if (!self->newest.answers)
         self->newest.answers = json_object();
     for (size_t b = 0; b < self->conf->backup_count; b++)

@@ -39,26 +39,13 @@ set_value(struct recovery *self, const char *key, char *take_value)
     return outcome;
 }
 
-/* Return the catalog of a workspace, read-only; or NULL. */
-static struct catalog *
-open_catalog(const char *workspace)
-{
-    char *state = places_below(workspace, INTERNAL_PREFIX);
-    struct catalog *catalog = NULL;
-    struct report ignored;
-
-    catalog_open_read_only(&catalog, state, &ignored);
-    free(state);
-    return catalog;
-}
-
 /* ---- the primary ----------------------------------------------------------------------------- */
 
 /* Get the id of a workspace's primary. Returns false if it has none. */
 static bool
 read_primary_id(const char *workspace, char id[PLACE_ID_BYTES])
 {
-    struct catalog *catalog = open_catalog(workspace);
+    struct catalog *catalog = workspace_read_catalog(workspace);
 
     id[0] = '\0';
     if (catalog)
@@ -185,7 +172,7 @@ survivor_awaits_backup(const struct recovery *self, const struct conf *present)
 
     if (!self->probe || !self->place.marker.name[0] || self->promotes || self->replaces_package)
         return false;
-    catalog = open_catalog(present->workspace);
+    catalog = workspace_read_catalog(present->workspace);
     awaits = present->backup_count == 0 || (catalog && journal_awaits_rejoin(catalog));
     catalog_close(&catalog);
     return awaits &&
