@@ -599,7 +599,27 @@ note_damage(const struct change_walk *walk, const struct catalog_row *row, bool 
             .is_overwrite = is_overwrite, .is_young = !taken });
 }
 
-/* Note that the change puts other content in the place of a file. Lost content is welcome. */
+/*
+ * Return true if the change puts content of the census back. It need not be lost. Otherwise:
+ *
+ *     1. Ransomware overwrites the photos, and the album that has copies of them.
+ *     2. The undo brings the album back, so no content is lost any more.
+ *     3. It goes on with the photos. That looks like an attack on the ransomware's young files.
+ */
+static bool
+puts_back(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)
+{
+    const struct census *self = walk->census;
+    const struct tally *taken = tallies_find(&self->taken, new_digest);
+    const bool replaces_young = !tallies_find(&self->taken, digest_of(row->hash));
+
+    if (is_lost(self, new_digest))
+        return true;
+    return taken && replaces_young &&
+        (present_of(self, taken) < taken->files || seems_to_undo(walk, row));
+}
+
+/* Note that the change puts other content in the place of a file. */
 static void
 note_replaced(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)
 {
@@ -612,7 +632,7 @@ note_replaced(const struct change_walk *walk, const struct catalog_row *row, uin
         bursts_note_young_back(&self->bursts, false);
     else if (walk->op->has_grown)
         note_growth(self, digest_of(row->hash), new_digest);
-    else if (has_new_content && !is_lost(self, new_digest))
+    else if (has_new_content && !puts_back(walk, row, new_digest))
         note_damage(walk, row, true);
     note_file(self, row->path, row->hash, -1);
 }

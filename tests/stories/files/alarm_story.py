@@ -158,6 +158,27 @@ def test_the_undo_of_an_attack_that_begins_with_todays_files_keeps_the_days_work
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("are_old, by_hand", [(True, False), (False, False), (True, True)])
+def test_a_late_undo_of_duplicate_files_is_no_second_attack(site, are_old, by_hand):
+    copies = {"album/" + name: content for name, content in OLD.items()}
+    if are_old:
+        make(site, copies)
+    morning(site)
+    at(site, 300)
+    make(site, copies)
+    at(site, 0)
+    before = files(site)
+    encrypt_in_place(site, [*OLD, *copies])
+    printed(site)
+    clocks.set_clock(site, "+5m")
+    if by_hand:
+        make(site, before)
+        stays_ok(site)
+    else:
+        undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
 def test_the_alarm_stays_while_todays_files_are_overwritten(site):
     before = working_day(site)
     encrypt_in_place(site, OLD)
