@@ -198,7 +198,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     if (!args.bucket && found.marker.escaped[0] &&
         place_unescape(self->args.kind, &args, &found.marker, report) != DONE)
         return RETRY;
-    outcome = place_mark(self->args.kind, &args, &wanted, place, report);
+    outcome = place_mark(self->args.kind, claim->fiber, &args, &wanted, place, report);
     claim->lacks_run = outcome != DONE;
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;

@@ -273,8 +273,8 @@ remove_guard(const struct backend_kind *kind, struct backend *backend, struct re
  * from the configuration, because the files may have changed since.
  */
 static enum outcome
-put_guard(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
-    struct place *place, struct report *report)
+put_guard(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
+    const struct backend_args *args, struct place *place, struct report *report)
 {
     const enum shape wanted = shape_wanted(args);
     const bool was_plain = place->shape == SHAPE_PLAIN;
@@ -284,7 +284,7 @@ put_guard(const struct backend_kind *kind, struct backend *backend, const struct
     if (has_guard(kind, backend) && place->shape == wanted && !place->has_old_guard)
         return DONE;
     if (!place->is_empty && !place->has_old_guard)
-        outcome = place_find_shape(kind, backend, args, place, report);
+        outcome = place_find_shape(kind, backend, fiber, args, place, report);
     /* Under a plain guard, files with a foreign key are content that clients have stored. */
     if (was_plain && place->has_other_key) {
         place->has_other_key = false;
@@ -327,7 +327,7 @@ place_report_replaced(const struct backend_args *args, struct report *report)
 }
 
 static enum outcome
-write_marks(const struct backend_kind *kind, struct backend *backend,
+write_marks(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
     const struct backend_args *args, struct place *place, struct report *report)
 {
     const bool is_first = !place->marker.id[0];
@@ -337,7 +337,7 @@ write_marks(const struct backend_kind *kind, struct backend *backend,
         outcome = marker_write(kind, backend, &place->marker, report);
     if (outcome != DONE)
         return outcome;
-    outcome = put_guard(kind, backend, args, place, report);
+    outcome = put_guard(kind, backend, fiber, args, place, report);
     /*
      * A lost guard that cannot be written again is not an error. But the guard must be there before
      * the first file: without a guard, a file that a power cut has torn would count as plain.
@@ -362,8 +362,9 @@ take_all_but_escaping(struct marker *marker, const struct marker *wanted)
  * was durable. Return no id unless the marker is durable: the next start would look for this id.
  */
 static enum outcome
-mark(const struct backend_kind *kind, struct backend *backend, const struct backend_args *args,
-    const struct marker *wanted, struct place *place, struct report *report)
+mark(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
+    const struct backend_args *args, const struct marker *wanted, struct place *place,
+    struct report *report)
 {
     enum outcome outcome = place_lock(kind, backend, args, report);
     char id[PLACE_ID_BYTES];
@@ -382,14 +383,14 @@ mark(const struct backend_kind *kind, struct backend *backend, const struct back
     else if (wanted)
         place->marker = *wanted;
     memcpy(place->marker.id, id, sizeof id);
-    outcome = write_marks(kind, backend, args, place, report);
+    outcome = write_marks(kind, backend, fiber, args, place, report);
     if (outcome != DONE)
         place->marker.id[0] = '\0';
     return outcome;
 }
 
 enum outcome
-place_mark(const struct backend_kind *kind, const struct backend_args *args,
+place_mark(const struct backend_kind *kind, struct fiber *fiber, const struct backend_args *args,
     const struct marker *wanted, struct place *place, struct report *report)
 {
     struct backend_args synced = *args;
@@ -403,7 +404,7 @@ place_mark(const struct backend_kind *kind, const struct backend_args *args,
     outcome = kind->open(&backend, &synced, report);
     if (outcome != DONE)
         return outcome;
-    outcome = mark(kind, backend, args, wanted, place, report);
+    outcome = mark(kind, backend, fiber, args, wanted, place, report);
     kind->close(&backend);
     return outcome;
 }

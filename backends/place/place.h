@@ -64,8 +64,9 @@ enum outcome place_try_keys(const struct encrypted_args *, const char *path, str
  *
  * If the guard is missing or differs from the configuration, all files are inspected. The place
  * gets the configured guard only if the files match the configuration, or no file shows a shape.
+ * That can take long, so the fiber, if there is one, pauses after each file.
  */
-enum outcome place_mark(const struct backend_kind *, const struct backend_args *,
+enum outcome place_mark(const struct backend_kind *, struct fiber *, const struct backend_args *,
     const struct marker *wanted, struct place *, struct report *);
 
 /* Report that the place no longer has the expected marker. Returns RETRY. */
@@ -80,7 +81,7 @@ enum outcome place_check_shape(const struct place *, const struct backend_args *
 enum outcome place_refuse_plain(const struct backend_args *, struct report *);
 
 /* place_shape.c: find the shape from all files of a place without a guard. */
-enum outcome place_find_shape(const struct backend_kind *, struct backend *,
+enum outcome place_find_shape(const struct backend_kind *, struct backend *, struct fiber *,
     const struct backend_args *, struct place *, struct report *);
 
 #endif

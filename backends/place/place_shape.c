@@ -53,8 +53,21 @@ shows_shape(const struct walk *walk)
     return has_content && !is_openviking_state;
 }
 
+/*
+ * Return true if more files would tell us nothing. While a place is being encrypted, one plain file
+ * is enough for a writer, which only wants to know whether the place can have its guard.
+ */
+static bool
+is_settled(const struct backend_args *args, const struct place *place)
+{
+    const bool is_being_encrypted = args->encrypted.allows_other && is_encrypting(&args->encrypted);
+
+    return place->shape == SHAPE_MIXED ||
+        (place->shape == SHAPE_PLAIN && is_being_encrypted && !args->is_reader);
+}
+
 enum outcome
-place_find_shape(const struct backend_kind *kind, struct backend *backend,
+place_find_shape(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
     const struct backend_args *args, struct place *place, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
@@ -68,7 +81,10 @@ place_find_shape(const struct backend_kind *kind, struct backend *backend,
         step = walk_next(walk);
         if (step == WALK_ENTRY && shows_shape(walk))
             outcome = add_file_shape(kind, backend, args, walk->path, place, report);
-    } while (outcome == DONE && step == WALK_ENTRY && place->shape != SHAPE_MIXED);
+        fiber_pause(fiber);
+        if (fiber_is_cancelled(fiber))
+            outcome = report_set(report, RETRY, CAUSE_BUSY, "%s: is stopping", args->name);
+    } while (outcome == DONE && step == WALK_ENTRY && !is_settled(args, place));
     if (step == WALK_FAILED) {
         outcome = walk->outcome;
         *report = walk->report;

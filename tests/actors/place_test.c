@@ -43,7 +43,7 @@ mark(struct place *place)
 {
     const struct backend_args args = { .name = "b1", .place = flaky_place };
 
-    return place_mark(backend_kind_find("flaky"), &args, NULL, place, &report);
+    return place_mark(backend_kind_find("flaky"), NULL, &args, NULL, place, &report);
 }
 
 static void
@@ -108,10 +108,10 @@ a_marker_is_durable_even_where_files_are_not(void)
 
     set_up();
     fault_plan("call=syncfs do=EIO");
-    check(place_mark(backend_kind_find("local"), &args, NULL, &place, &report) == RETRY);
+    check(place_mark(backend_kind_find("local"), NULL, &args, NULL, &place, &report) == RETRY);
     check(!place.marker.id[0]);
     fault_plan(NULL);
-    check(place_mark(backend_kind_find("local"), &args, NULL, &place, &report) == DONE);
+    check(place_mark(backend_kind_find("local"), NULL, &args, NULL, &place, &report) == DONE);
     clean_up();
 }
 
@@ -127,11 +127,11 @@ a_mount_point_does_not_get_the_marker_of_its_disk(void)
     snprintf(mount_point, sizeof mount_point, "%s/place", directory);
     snprintf(unmounted, sizeof unmounted, "%s/unmounted", directory);
     check(mark(&marked) == DONE);
-    check(place_mark(kind, &args, &marked.marker, &place, &report) == DONE);
+    check(place_mark(kind, NULL, &args, &marked.marker, &place, &report) == DONE);
     check(rename(mount_point, unmounted) == 0);
-    check(place_mark(kind, &args, &marked.marker, &place, &report) != DONE);
+    check(place_mark(kind, NULL, &args, &marked.marker, &place, &report) != DONE);
     check(mkdir(mount_point, 0700) == 0);
-    check(place_mark(kind, &args, &marked.marker, &place, &report) == RETRY);
+    check(place_mark(kind, NULL, &args, &marked.marker, &place, &report) == RETRY);
     check(place_inspect(kind, &args, &place, &report) == DONE && !place.marker.id[0]);
     clean_up();
 }

@@ -588,7 +588,7 @@ place_read_shape(const struct backend_kind *kind, const struct backend_args *arg
 
     if (outcome != DONE)
         return outcome;
-    outcome = place_find_shape(kind, backend, args, place, report);
+    outcome = place_find_shape(kind, backend, NULL, args, place, report);
     kind->close(&backend);
     return outcome;
 }

@@ -46,7 +46,7 @@ thread_main(void *arg)
     ssize_t written;
 
     call->outcome = call->wanted
-        ? place_mark(call->kind, &call->args, call->wanted, &call->place, &call->report)
+        ? place_mark(call->kind, NULL, &call->args, call->wanted, &call->place, &call->report)
         : place_inspect(call->kind, &call->args, &call->place, &call->report);
     written = write(call->ended[1], "", 1);
     assert(written == 1);

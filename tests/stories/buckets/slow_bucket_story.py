@@ -167,3 +167,25 @@ def test_a_rate_limit_slows_verify_but_no_read_or_drill_and_ends_at_once(site, s
         assert site.run("cat", "film").stdout == film
         site.knarr("backup", "limit", "store", "off")
         site.in_sync()
+
+
+@pytest.mark.slow
+def test_a_bucket_is_not_down_while_each_of_its_files_is_checked_for_encryption(site, service):
+    reads = []
+
+    def read_slowly(ask):
+        reads.append(ask)
+        time.sleep(1)
+        return ask()
+
+    with Proxy(service) as proxy:
+        begin(site, proxy)
+        make(site, {"%d.jpg" % number: b"photo" for number in range(45)})
+        site.knarr("put", "-r", site.path("source"), "photos", "--wait")
+        proxy.choose_fault = lambda method, path: read_slowly if method == "GET" and path.endswith(".jpg") else None
+        assert "Done." in site.knarr("key", "encrypt")
+        site.knarr("put", "-", "later", stdin=b"x")
+        site.in_sync(120)
+        site.knarr("status", "--check")
+        assert "backup_down" not in site.logged()
+        assert len(reads) < 3 * 45, "each file is read to convert it, and to check the result, but not before"
