@@ -12,7 +12,8 @@
  * So the catalog remembers its first seq, and the server leaves older backups alone. The first
  * recovery that reads one *rejoins* it: the base is then that backup's recovery point together with
  * the catalog. If the two have different files at a path, nobody can tell which is right. The newer
- * one gets the path, and the other is set aside.
+ * one gets the path, and the other is set aside. Nor can we tell a lost file from a removed one, so
+ * whatever only the backup has comes back, and the summary names it.
  */
 #include "actors/recovery/recovery_internal.h"
 

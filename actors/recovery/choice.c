@@ -284,7 +284,7 @@ note_file(const struct choice *self)
     }
     if (!run_is_consistent(run) && !run_time(run) && attempt->row.changed_ns > summary->moment_ns)
         summary->moment_ns = attempt->row.changed_ns;
-    if (self->was_removed)
+    if (self->was_removed && !run->rejoins) /* which has noted it as added */
         summary_note(run, NOTE_RETURNED, attempt->path, NULL);
     if (inventory_wants_below(run->inventory, attempt->path, 0)) {
         summary_note(run, NOTE_DISPLACED, attempt->path, NULL);

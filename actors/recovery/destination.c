@@ -521,6 +521,9 @@ put_on_primary(struct attempt *attempt)
             return false;
         note_redirect(attempt, ON_PRIMARY, NO_CONTENT_ID);
     }
+    if (attempt->run->rejoins && !is_occupied)
+        summary_note(attempt->run, attempt->writes ? NOTE_ADDED : NOTE_ADDED_REDIRECTED,
+            attempt->path, NULL);
     catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
     put_row(attempt, &attempt->row);
     if (attempt->etag != 0)

@@ -42,6 +42,11 @@ static const struct {
     [NOTE_ATTRIBUTES] = { "attributes",
         "recovered without their attributes, because no backup has a signed record of them" },
     [NOTE_RETURNED] = { "returned", "removed after the last recovery point, and kept to be safe" },
+    [NOTE_ADDED] = { "added",
+        "the primary lacked these files, so they came back from a backup. If you had removed or "
+        "renamed any of them, remove them again" },
+    [NOTE_ADDED_REDIRECTED] = { "redirected",
+        "only a backup keeps these files. They are back, even if you had removed or renamed them" },
     [NOTE_DISPLACED] = { "displaced",
         "left out, because a newer file has the name of their removed directory" },
     [NOTE_UNLISTED] = { "unlisted",
@@ -71,13 +76,40 @@ static const struct {
     [NOTE_KEY_ADVICE] = { "recovery", "advice for a recovery on a new machine" },
 };
 
+/* Return the files that an interrupted run has added, each with a newline. */
+static struct bytes
+read_added(const char *path)
+{
+    FILE *log = fopen(path, "re");
+    struct bytes names = { NULL, 0, 0 };
+    char *line = NULL;
+
+    for (size_t capacity = 0; log && getline(&line, &capacity, log) > 0;) {
+        const struct view kind = { line, strcspn(line, "\t") };
+
+        if (view_is(kind, kinds[NOTE_ADDED].name) && strchr(line, '\n'))
+            bytes_add_text(&names, line + kind.length + 1);
+    }
+    if (log)
+        fclose(log);
+    free(line);
+    return names;
+}
+
+/* Start a new log. Files that were added before look like the primary's own, so we carry them over. */
 void
 summary_open_log(struct recovery_run *self)
 {
     char *path = memory_print("%s/" RECOVERY_LOG, self->destination->directory);
+    struct bytes added = self->rejoins ? read_added(path) : (struct bytes){ NULL, 0, 0 };
+    char *names = memory_print("%s", bytes_text(&added));
 
     self->summary.log =
         disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    for (char *rest = names; rest && *rest;)
+        summary_note(self, NOTE_ADDED, NULL, strsep(&rest, "\n"));
+    free(names);
+    bytes_free(&added);
     free(path);
 }
 

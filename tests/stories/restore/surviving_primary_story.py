@@ -124,6 +124,27 @@ def test_an_old_backup_that_is_simply_added_waits_for_a_recovery(site):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("when", ["before the loss", "after the loss", "before an interrupted recovery"])
+def test_a_removed_file_that_comes_back_is_named(site, when):
+    key = lose_machine(site)
+    if when == "before the loss":
+        os.remove(site.path("new", RESOURCES, "same"))
+    adopt(site)
+    if when == "after the loss":
+        site.start()
+        site.knarr("rm", "same")
+        site.stop()
+    log = site.path("knarr/.knarr/recovery.log")
+    if when == "before an interrupted recovery":
+        replace(log, "added\tviking://resources/same\n")
+    has(recover(site, *key), "added (1)", "again\n    viking://resources/same\n", "redirected (1)", "them\n    viking://resources/y.zip\n")
+    assert content_of(log).count(b"/same\n") == 1
+    assert "added (" not in recover(site, *key)
+    site.start()
+    serves(site, FILES)
+
+
+@pytest.mark.slow
 def test_a_plain_primary_and_its_backup_need_no_key(site):
     lose_machine(site)
     adopt(site)
