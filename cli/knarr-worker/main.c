@@ -18,6 +18,7 @@
 #include "base/names/moment.h"
 #include "base/names/uri.h"
 #include "base/system/notify.h"
+#include "cli/commands/backup/old_journal.h"
 #include "cli/knarr-worker/join.h"
 #include "cli/knarr-worker/status.h"
 #include "conf/conf.h"
@@ -34,8 +35,6 @@
 #include <sys/stat.h>
 #include <syslog.h>
 #include <unistd.h>
-
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 static struct conf *
 load(const char *named)
@@ -84,6 +83,8 @@ serve(const struct conf *conf)
     };
     struct report report;
 
+    if (old_journal_replay_for_worker(conf) != EXIT_DONE)
+        return EXIT_FAILED;
     log_setup((enum log_level) conf->log_level, conf->log_json);
     printf("knarr-worker %s has %s (%s) for %s\n", KNARR_VERSION, backup->name, backup->place,
         conf->worker.server);

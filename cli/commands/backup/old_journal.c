@@ -8,6 +8,7 @@
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "base/wal/wal.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -16,7 +17,9 @@
 #include "conf/changes.h"
 #include "conf/text/edit.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <unistd.h>
 
 /* Return true if the workspace belongs to this primary, and has records after its last checkpoint. */
 static bool
@@ -44,6 +47,17 @@ needs_replay(const char *workspace, const struct marker *primary)
     return needs;
 }
 
+/* Return true if we may not look at the workspace's journal, and so cannot tell. */
+static bool
+is_forbidden(const char *workspace)
+{
+    char *path = places_below(workspace, INTERNAL_PREFIX "/journal");
+    const bool is = access(path, R_OK | X_OK) != 0 && errno == EACCES;
+
+    free(path);
+    return is;
+}
+
 /* Return the workspace to replay, which is above the primary or at its old path; or NULL. */
 static char *
 find_workspace(const char *primary, const struct marker *marker)
@@ -51,7 +65,7 @@ find_workspace(const char *primary, const struct marker *marker)
     const char *former = strchr(marker->used_by, '/');
     char *parent = view_dup(path_parent(view_of(primary)));
 
-    if (needs_replay(parent, marker))
+    if (needs_replay(parent, marker) || is_forbidden(parent))
         return parent;
     free(parent);
     return former && needs_replay(former, marker) ? view_dup(view_of(former)) : NULL;
@@ -89,10 +103,31 @@ replay(const struct conf *ours, const char *workspace, const char *primary, enum
 
     if (!conf)
         return report_set(report, REFUSED, CAUSE_CONFIG, "its path cannot be used");
-    return serve(&conf, (struct serve_options){ .only_replays = true }, report);
+    if (serve(&conf, (struct serve_options){ .only_replays = true }, report) != DONE)
+        return REFUSED;
+    text_line(stdout, "Replayed the last writes from the journal in %s.", workspace);
+    return DONE;
+}
+
+static enum exit_code
+print_failure(const char *workspace, const char *why, const char *advice)
+{
+    return call_failed("the journal in %s may have the last writes of this former primary, but "
+                       "cannot be replayed: %.*s%s",
+        workspace, (int) strcspn(why, REMEDY_MARK), why, advice);
 }
 
 /* If we cannot look at the place, the acceptance itself will name the cause. */
+static bool
+is_former_primary(const struct conf *conf, const struct conf_backend *backup, struct place *place)
+{
+    struct report ignored;
+
+    return strcmp(backup->kind, "local") == 0 &&
+        place_inspect_timed(conf, backup, PLACE_TIMEOUT_MS, place, &ignored) == DONE &&
+        place->marker.id[0] && !place->marker.name[0];
+}
+
 static enum exit_code
 replay_in_child(void *name)
 {
@@ -106,20 +141,15 @@ replay_in_child(void *name)
     if (!backup || strcmp(backup->kind, "local") != 0)
         return EXIT_DONE;
     keyring_fetch(conf, &report); /* a start refuses encrypted files without their key */
-    if (owner_become(conf, false, &report) != DONE ||
-        place_inspect_timed(conf, backup, PLACE_TIMEOUT_MS, &place, &report) != DONE ||
-        !place.marker.id[0] || place.marker.name[0])
+    if (owner_become(conf, false, &report) != DONE || !is_former_primary(conf, backup, &place))
         return EXIT_DONE;
     workspace = find_workspace(backup->place, &place.marker);
     if (!workspace || strcmp(workspace, conf->workspace) == 0)
         return EXIT_DONE;
     if (replay(conf, workspace, backup->place, place.shape, &report) != DONE)
-        return call_failed("the journal in %s may have the last writes of this former primary, but "
-                           "cannot be replayed: %.*s%s",
-            workspace, (int) strcspn(report.text, REMEDY_MARK), report.text,
+        return print_failure(workspace, report.text,
             options.yes ? ""
                         : "\nFix that, and repeat the command. To give those writes up, add --yes");
-    text_line(stdout, "Replayed the last writes from the journal in %s.", workspace);
     return EXIT_DONE;
 }
 
@@ -127,4 +157,57 @@ enum exit_code
 old_journal_replay(const char *backup)
 {
     return options.endpoint ? EXIT_DONE : admin_in_child(replay_in_child, &backup);
+}
+
+/* ---- at a worker ----------------------------------------------------------------------------- */
+
+static enum exit_code
+refuse_worker(const struct conf *worker, const char *workspace, const char *why, bool needs_key)
+{
+    char *state = places_below(workspace, INTERNAL_PREFIX);
+    char *remedy = needs_key
+        ? memory_print("Start the worker once with the old server's settings, which name the key: "
+                       "OPENVIKING_CONFIG_FILE=/path/to/ov.conf knarr-worker --config %s",
+              shell_word(worker->file).text)
+        : memory_print("Fix that, and start the worker again. Its user must own %s", state);
+    char *advice = memory_print("\n%s\nTo give up those writes instead: mv -T %s %s.given-up",
+        remedy, shell_word(state).text, shell_word(state).text);
+
+    print_failure(workspace, why, advice);
+    free(advice);
+    free(remedy);
+    free(state);
+    return EXIT_FAILED;
+}
+
+/* The root key comes from the old server's ov.conf. Only this child sees it, not the worker. */
+static enum exit_code
+replay_in_child_of_worker(void *context)
+{
+    const struct conf *worker = *(const struct conf **) context, *settings = worker;
+    const char *primary = worker->backups->place;
+    struct report report;
+    struct place place;
+    char *workspace;
+
+    log_setup(LEVEL_ERROR, worker->log_json);
+    if (!is_former_primary(worker, worker->backups, &place))
+        return EXIT_DONE;
+    workspace = find_workspace(primary, &place.marker);
+    if (!workspace)
+        return EXIT_DONE;
+    if (place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED) {
+        settings = admin_load(NULL, true, &(enum exit_code){ EXIT_DONE });
+        if (!settings || !settings->keys)
+            return refuse_worker(worker, workspace, "its root key is missing", true);
+    }
+    if (replay(settings, workspace, primary, place.shape, &report) != DONE)
+        return refuse_worker(worker, workspace, report.text, false);
+    return EXIT_DONE;
+}
+
+enum exit_code
+old_journal_replay_for_worker(const struct conf *worker)
+{
+    return admin_in_child(replay_in_child_of_worker, &worker);
 }

@@ -12,11 +12,15 @@
  */
 
 #include "cli/line/call.h"
+#include "conf/conf.h"
 
 /*
  * Do nothing unless the backup is such a disk on this machine. A failure is printed. Call this before
  * the first socket, because it forks.
  */
 enum exit_code old_journal_replay(const char *backup);
+
+/* The same for the directory of a worker that is about to start. */
+enum exit_code old_journal_replay_for_worker(const struct conf *worker);
 
 #endif

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 
 import pytest
 
@@ -13,6 +14,7 @@ from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
 from support.promotion import is_healthy, stored
+from support.workers import Worker
 
 LONG = "é" * 127
 
@@ -283,18 +285,61 @@ def promote_without_workspace(site):
     site.start()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("is_encrypted", [False, True])
-def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
+def lose_primary_before_checkpoint(site, is_encrypted):
     needs_no_worker("a worker's backup is promoted on its own machine")
     begin(site, is_encrypted=is_encrypted)
+    lose_last_write(site)
+
+
+def lose_last_write(site):
     site.stop()
     site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
     site.start()
     site.write("last", "late")
     site.stop(signal.SIGKILL)
     os.remove(stored(site, "data/viking", "last"))  # it was only in the page cache
+    shutil.copy(site.conf, site.path("old.conf"))
     promote_without_workspace(site)
+
+
+def start_old_machine(site, settings):
+    return Worker(site, backup=backup("home", site.path("old/viking")), environment={"OPENVIKING_CONFIG_FILE": site.path(settings)})
+
+
+def accept_worker(site):
+    site.knarr("config", "set", "storage.agfs.backups.items[]", '{"name": "home", "backend": "remote"}')
+    site.stop()
+    site.start()
+    accept(site)
+    site.in_sync()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_worker_on_the_old_tree_replays_its_journal(site, is_encrypted):
+    lose_primary_before_checkpoint(site, is_encrypted)
+    start_old_machine(site, "old.conf" if is_encrypted else "none.conf")
+    accept_worker(site)
+    assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
+def test_a_worker_without_the_key_stops_until_the_old_journal_is_given_up(site):
+    lose_primary_before_checkpoint(site, True)
+    worker = start_old_machine(site, "none.conf")
+    until(lambda: worker.process.poll() is not None, "the worker stops")
+    assert worker.stop() == 1
+    log = content_of(site.log.name).decode()
+    has(log, "root key is missing", "OPENVIKING_CONFIG_FILE=")
+    subprocess.run(re.search("give up those writes instead: (.*)", log)[1], shell=True, check=True)
+    worker.start()
+    accept_worker(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
+    lose_primary_before_checkpoint(site, is_encrypted)
     has(site.refused("backup", "add", "home", site.path("old")), "knarr backup add home " + site.path("old/viking"))
     site.write("same", "after the loss")
     site.refused("backup", "add", "home", site.path("old/viking"))
@@ -303,6 +348,23 @@ def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
         has(site.refused("backup", "accept", "home"), "cannot be replayed", "--yes")
     has(site.knarr("backup", "accept", "home"), "Replayed")
     site.in_sync()
+    assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
+def test_the_old_journal_is_replayed_although_files_were_redirected(site):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    site.configure([disk(site, "b"), disk(site, "c")])
+    site.knarr("config", "set", "storage.agfs.redirects", '[{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["c"]}]')
+    site.start()
+    site.write("early.zip", "zip", "--wait")
+    until(lambda: not os.path.exists(stored(site, "data/viking", "early.zip")), "only the backup has the redirected file")
+    site.in_sync()
+    for name in "b", "c":
+        site.knarr("backup", "pause", name)
+    lose_last_write(site)
+    start_old_machine(site, "none.conf")
+    accept_worker(site)
     assert rescue(site, 1) == {"last": "late"}
 
 
