@@ -124,6 +124,8 @@ enum outcome journal_expect_recovered(struct catalog *, uint64_t passed_seq, str
 uint64_t journal_passed_seq(struct catalog *);
 /* The same after a promotion. Its rows are complete, so the next start scans nothing. */
 void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
+/* Record whether files are missing because the primary cannot store them. The caller commits. */
+void journal_note_refusals(struct catalog *, bool has_refusals);
 /* Hide the rows that exist now, until they are put again: their files are missing. */
 void journal_hide_rows(struct catalog *);
 /* The backup at this place becomes the primary. The caller commits. */

@@ -390,6 +390,7 @@ journal_note_promoted(struct catalog *catalog, const char *place_id, struct repo
 
     clear_findings(catalog, 0);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
+    journal_note_refusals(catalog, false);
     journal_outdate_maps(catalog);
     feeds_note_promoted(catalog, row.id);
     clear_findings(catalog, row.id);

@@ -784,6 +784,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     destination->is_complete = recovery_is_complete(self->summary.counts);
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
+    journal_note_refusals(destination->catalog, self->summary.has_refusals);
     history_conclude(self);
     note_backups(self);
     adopted_conclude(self);

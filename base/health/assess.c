@@ -410,6 +410,26 @@ static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_FILES_SET_ASIDE] = "set aside by a repair or a restore",
 };
 
+/* Neither a repair nor another recovery gets these files onto the same disk. */
+static void
+add_refused(struct health *health, const char *name, uint64_t count)
+{
+    const struct health_kind *kind = &health_kinds[HEALTH_FILES_LOST];
+    char *text = memory_print("%s: %" PRIu64 " file%s %s, and may be unable to store", name, count,
+        plural(count), finding_phrases[HEALTH_FILES_LOST]);
+    char *remedy = memory_print(
+        "copy them into a new directory on another disk: " CMD "knarr backup rescue %s" CMD_END
+        ". Or move the primary to a disk that can store them, stop the server" HOW_TO_STOP
+        ", run " CMD "knarr recover --unlisted" CMD_END ", and start the server" HOW_TO_START
+        ". To give them up: " CMD "knarr backup accept %s" CMD_END,
+        shell_word(name).text, shell_word(name).text);
+
+    health_add(health,
+        &(struct health_item){ kind->is_problem, kind->code, name, text, "", remedy, NULL });
+    free(text);
+    free(remedy);
+}
+
 static void
 assess_place(const struct place_facts *place, struct health *health)
 {
@@ -420,7 +440,9 @@ assess_place(const struct place_facts *place, struct health *health)
         const uint64_t count = place->findings[code];
         const bool has_directories = code == HEALTH_FILES_MISSING && count > 1;
 
-        if (count > 0 && finding_phrases[code])
+        if (code == HEALTH_FILES_LOST && place->has_refused_files)
+            add_refused(health, name, count);
+        else if (count > 0 && finding_phrases[code])
             add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
                 has_directories ? " or directories" : "", finding_phrases[code]);
     }

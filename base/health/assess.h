@@ -69,6 +69,7 @@ struct place_facts {
     const char *name;
     uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
     bool is_scan_overdue;
+    bool has_refused_files;         /* among the lost ones: the primary cannot store them */
     const char *expiry, *archiving; /* as in struct lifecycle */
     const char *manifest_refusal;   /* or "" */
 };

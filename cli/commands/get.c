@@ -60,7 +60,7 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree
             entry->uri);
     progress_begin(&progress, local_name(entry->uri), entry->size);
     if (is_link && !is_typed)
-        symlink_get(call->knarr, entry, target, &frontend, result);
+        symlink_get(call->knarr, NULL, entry, target, &frontend, result);
     else if (strcmp(target.path, "-") == 0)
         transfer_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
     else if (!is_typed && local_is_link(target.path))

@@ -89,10 +89,12 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
  * been a file.
  */
 enum knarr_outcome
-symlink_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file link,
-    const struct frontend *frontend, struct knarr_result *result)
+symlink_get(struct knarr *knarr, const char *backup, const struct knarr_entry *entry,
+    struct tree_file link, const struct frontend *frontend, struct knarr_result *result)
 {
-    const struct knarr_read_options read_options = { .consistency = KNARR_FRESH, .verifies = true };
+    const struct knarr_read_options read_options = { .consistency = KNARR_FRESH,
+        .verifies = !backup,
+        .backup = backup };
     char target[PATH_MAX] = "";
     int error = 0;
 

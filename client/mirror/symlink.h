@@ -28,8 +28,8 @@ bool symlink_has_hash(struct tree_file, const char *hash);
 /* Upload a local link.  An error of the local link becomes the result's reason. */
 enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
-/* Replace a file or a link in one step, but never a directory. */
-enum knarr_outcome symlink_get(struct knarr *, const struct knarr_entry *, struct tree_file,
-    const struct frontend *, struct knarr_result *);
+/* Replace a file or a link in one step, but never a directory. `backup` is the source, or NULL. */
+enum knarr_outcome symlink_get(struct knarr *, const char *backup, const struct knarr_entry *,
+    struct tree_file, const struct frontend *, struct knarr_result *);
 
 #endif

@@ -361,8 +361,8 @@ get_link(struct tree_copy *self, const struct copy_item *item, const char *path,
 
     if (refuses_alias(self, item->is_new, path, uri))
         return;
-    symlink_get(self->plan->knarr, &entry, copy_tree_file(self->plan, path), self->plan->frontend,
-        &result);
+    symlink_get(self->plan->knarr, NULL, &entry, copy_tree_file(self->plan, path),
+        self->plan->frontend, &result);
     frontend_count(self->plan->frontend, 0, item->size);
     count_file(self, copy_check_result(self->plan, &result));
 }

@@ -83,6 +83,13 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
         journal_awaits_rejoin(catalog);
 }
 
+void
+journal_note_refusals(struct catalog *catalog, bool has_refusals)
+{
+    if (catalog_number(catalog, REFUSED_FILES) != has_refusals)
+        catalog_note_number(catalog, REFUSED_FILES, has_refusals);
+}
+
 uint64_t
 journal_adopted_seq(struct catalog *catalog)
 {

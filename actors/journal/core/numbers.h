@@ -19,7 +19,8 @@
 #define IMPORTED "adopted"        /* 1: the last import was complete */
 #define PLAIN_UNTIL "plain_until" /* the time since which rows need MACs; 0: always */
 #define UNVERIFIED "unverified"   /* 1: see rows/unverified.h */
-#define NEXT_PAUSES "pause:"      /* and the name of a backup that the next start pauses */
+#define REFUSED_FILES "refused" /* 1: the primary could not store some files of the last recovery */
+#define NEXT_PAUSES "pause:"    /* and the name of a backup that the next start pauses */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
 #define HAD_REDIRECTS \

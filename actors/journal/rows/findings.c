@@ -1,5 +1,6 @@
 #include "actors/journal/rows/findings.h"
 
+#include "actors/journal/core/numbers.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -247,6 +248,8 @@ findings_facts(struct journal *self, unsigned place, bool is_scan_overdue)
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
         facts.findings[kinds[kind].code] =
             catalog_finding_count(self->catalog, place_id(self, place), kind);
+    facts.has_refused_files =
+        facts.findings[HEALTH_FILES_LOST] > 0 && catalog_number(self->catalog, REFUSED_FILES) > 0;
     return facts;
 }
 

@@ -162,6 +162,7 @@ extras_give_up_missing(struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++)
         if (may_have_lost_file(self, b))
             return;
+    journal_note_refusals(self->catalog, false);
     do {
         hidden.paths.length = 0;
         catalog_outline_after(self->catalog, hidden.after, add_hidden_row, &hidden);

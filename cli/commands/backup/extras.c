@@ -20,7 +20,7 @@ bool
 extra_can_be_rescued(const struct knarr_finding *file)
 {
     const bool is_extra = extra_is_unreplicated(file) || strcmp(file->kind, "unknown") == 0 ||
-        strcmp(file->kind, "aside") == 0;
+        strcmp(file->kind, "aside") == 0 || strcmp(file->kind, "lost") == 0;
 
     return is_extra && !path_flaw(view_of(file->path)) && !path_is_internal(view_of(file->path));
 }

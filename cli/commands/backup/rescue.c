@@ -4,6 +4,9 @@
  * A primary that returns after a loss may have answered writes that no backup got. Clients have gone
  * on without them, so only a person can tell where they belong. Once our copies are durable, the
  * backup sets its own aside, and the alarm ends.
+ *
+ * We also copy files that the primary has lost, because its disk may be unable to store them. They
+ * stay on the backup, so that a recovery can still bring them to a better disk.
  */
 
 #include "base/health/remedy.h"
@@ -16,6 +19,7 @@
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "client/mirror/local_target.h"
+#include "client/mirror/symlink.h"
 #include "client/pages.h"
 
 #include <errno.h>
@@ -35,7 +39,7 @@ struct rescue {
     char *directory;
     int top;                    /* the open directory */
     struct bytes paths, copied; /* each with a NUL */
-    uint64_t count, failed, unreplicated;
+    uint64_t count, failed, unreplicated, lost;
 };
 
 static void
@@ -53,6 +57,7 @@ add_file(void *context, const struct knarr_finding *file)
         add_path(&self->paths, file->path);
         self->count++;
         self->unreplicated += extra_is_unreplicated(file);
+        self->lost += strcmp(file->kind, "lost") == 0;
     }
     return true;
 }
@@ -132,15 +137,22 @@ copy_file(const struct rescue *self, const char *path, struct tree_file target)
     struct knarr *knarr = self->call->knarr;
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
-    struct knarr_entry entry = { .mode = 0600 };
+    struct described copy = { .entry.mode = 0600 };
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (error) {
         local_refuse(&result, target.path, "written", error);
-    } else if (knarr_describe_copy(knarr, self->backup, path, call_copy_entry, &entry, &result) ==
+    } else if (knarr_describe_copy(knarr, self->backup, path, described_take, &copy, &result) ==
         KNARR_DONE) {
+        struct knarr_entry entry = copy.entry;
+
         entry.uri = path;
+        entry.attributes = copy.attributes;
         knarr_result_clear(&result);
+        if (symlink_is_marked(&entry) &&
+            symlink_get(knarr, self->backup, &entry, target, &frontend, &result) == KNARR_DONE)
+            return call_end(&result);
+        knarr_result_clear(&result); /* a disk without links gets a file with the link's target */
         progress_begin(&progress, local_name(path), entry.size);
         target_copy(knarr, &entry, target, &from_backup, &frontend, &result);
         progress_end(&progress);
@@ -202,10 +214,16 @@ rescue_files(struct rescue *self)
     if (confirm(self, is_forced ? &self->paths : &self->copied) != EXIT_DONE)
         return EXIT_FAILED;
     if (self->failed > 0 && !is_forced)
-        return call_failed(
-            "'%s' keeps the files that could not be copied. Fix the cause, and repeat "
-            "this command. To give them up, add --force",
-            self->backup);
+        return call_failed("'%s' keeps the files that could not be copied. Fix the cause and "
+                           "repeat this command, or name a directory on another disk: " CMD
+                           "knarr backup rescue %s DIR" CMD_END "%s",
+            self->backup, shell_word(self->backup).text,
+            self->lost < count ? ". To give them up, add --force" : "");
+    if (self->lost > 0)
+        text_advice(stdout,
+            "The status reports the files that the primary has lost until they are back there, or "
+            "until you give them up: " CMD "knarr backup accept %s" CMD_END,
+            shell_word(self->backup).text);
     return extras_await(self->call, self->backup, extra_is_unreplicated, self->unreplicated);
 }
 

@@ -100,6 +100,41 @@ def test_the_server_starts_without_the_refused_files_and_a_better_disk_gets_them
     assert [site.knarr("cat", "d/" + name) for name in KEPT + REFUSED + ["link"]] == KEPT + REFUSED + ["a"]
 
 
+@pytest.mark.parametrize("lost, encrypts, moves", [("data", True, False), ("data/viking", False, False), ("data", False, True)])
+def test_the_advice_of_the_status_leads_to_the_refused_files(site, lost, encrypts, moves):
+    def commands():
+        items = json.loads(site.run("status", "--check", "--json").stdout)["items"]
+        return [command.split()[1:] for item in items if item["code"] == "files_lost" and " 5 files" in item["text"]
+                for command in item["commands"] if command.startswith("knarr ")]
+
+    needs_root()
+    site.configure()
+    site.write_conf(json.dumps({**json.loads(content_of(site.conf)), "encryption": {"enabled": encrypts}}))
+    os.mkdir(site.path("source"))
+    os.symlink("a", site.path("source/link"))
+    fill(site)
+    site.stop()
+    shutil.rmtree(site.path(lost))
+    site.disk("exfat", site.path("data/viking"))
+    recover_some(site)
+    site.start()
+    rescue, recover_again, give_up = until(commands, "the status has the lost files")
+    top = site.path(re.search(r"5 of 5 files into (\S+)\. ", site.knarr(*rescue)).group(1), RESOURCES, "d")
+    assert [content_of(os.path.join(top, name)).decode() for name in REFUSED] == REFUSED
+    assert os.readlink(os.path.join(top, "link")) == "a"
+    if moves:
+        site.knarr("backup", "add", "better", site.path("better"))
+        site.knarr("wait", "--on", "better")
+        site.knarr("promote", "better", "--yes")
+        site.stop()
+        site.knarr(*recover_again)
+        site.start()
+        assert [site.knarr("cat", "d/" + name) for name in KEPT + REFUSED] == KEPT + REFUSED
+    else:
+        site.knarr(*give_up)
+        until(lambda: site.knarr("backup", "prune", "b1", "--yes") and site.run("status", "--check").returncode == 0, "the status is OK")
+
+
 def test_a_refused_file_that_only_the_journal_has_is_not_lost(site):
     needs_root()
     site.configure()
