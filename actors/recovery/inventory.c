@@ -9,6 +9,7 @@
 #include "actors/policy/rules.h"
 
 #include <sqlite3.h>
+#include <sys/param.h>
 
 static const char schema[] =
     "PRAGMA journal_mode = OFF; PRAGMA temp_store = FILE; PRAGMA cache_size = -16384; BEGIN;"
@@ -50,6 +51,7 @@ enum query {
     CANDIDATES,
     WANTS,
     WANTS_BELOW,
+    IS_AHEAD,
     DROP,
     DROP_BELOW,
     ADD_LATER,
@@ -79,6 +81,9 @@ static const char *const queries[QUERIES] = {
                    "> 0, kind = 2, presence DESC, source LIMIT 16384",
     [WANTS] = "SELECT 1 FROM version WHERE path = ?1 AND " IS_WANTED,
     [WANTS_BELOW] = "SELECT 1 FROM version WHERE " BELOW " AND seq >= ?2 AND " IS_WANTED,
+    [IS_AHEAD] = "SELECT 1 FROM version v WHERE (path = ?1 OR " BELOW ") AND seq > ?2"
+                 " AND source = ?3 AND kind < 2 AND role >= 2 AND NOT EXISTS"
+                 " (SELECT 1 FROM version WHERE path = v.path AND source = ?4 AND seq >= v.seq)",
     [DROP] = "UPDATE version SET role = 0 WHERE path = ?1",
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
@@ -296,6 +301,18 @@ bool
 inventory_wants_below(struct inventory *self, const char *path, uint64_t least_seq)
 {
     return execute(self, begin(self, WANTS_BELOW, view_of(path), least_seq));
+}
+
+bool
+inventory_is_ahead(struct inventory *self, const struct recovery_source *source, const char *path)
+{
+    const struct recovery_run *run = self->run;
+    sqlite3_stmt *statement = begin(self, IS_AHEAD, view_of(path[1] ? path : ""),
+        MIN(run->named->recovery_seq, source->limit));
+
+    sqlite3_bind_int64(statement, 3, source - run->sources);
+    sqlite3_bind_int64(statement, 4, run->named - run->sources);
+    return execute(self, statement);
 }
 
 void

@@ -47,7 +47,7 @@ kit_search_read(struct fiber *fiber, void *owner, void *arg, struct report *repo
     struct kit kit = { .settings = NULL };
 
     offer->is_seen = source->answers = source_reach(run, source, fiber, report) == DONE;
-    if (!source->answers)
+    if (!source->answers || !keys)
         return DONE;
     if (check_other_keys(offer, place, run->conf, report) != DONE ||
         kit_read_sealed(place, keys, &offer->sealed, report) != DONE ||
@@ -66,12 +66,12 @@ has_other_kit(const struct recovery_run *run, const struct recovery_source *sour
 }
 
 bool
-kit_search_has_choice(const struct recovery_run *run)
+kit_search_needs_rows(const struct recovery_run *run)
 {
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (has_other_kit(run, &run->sources[i]))
             return true;
-    return false;
+    return run->kit_search->path != NULL;
 }
 
 /* The keys of clients and workers change without a reload, and so without a new date in the kit. */
@@ -91,6 +91,21 @@ is_newer(const struct recovery_run *run, const struct recovery_source *one,
     return one->kit.stored_ns > other->kit.stored_ns;
 }
 
+/* We cannot verify the rows of a backup with a newer key, but the server has used it later. */
+static void
+compare_changes(const struct recovery_run *run, const struct recovery_source *source)
+{
+    const uint64_t bit = UINT64_C(1) << source_index(run, source);
+    struct kit_search *self = run->kit_search;
+
+    if (source->has_rows && !source->has_forgery && !source->has_gap)
+        self->compared |= bit;
+    if (source->kit.needs_newer_key
+            ? is_newer(run, source, run->named)
+            : source->has_rows && inventory_is_ahead(run->inventory, source, self->path))
+        self->ahead |= bit;
+}
+
 void
 kit_search_conclude(const struct recovery_run *run)
 {
@@ -104,6 +119,8 @@ kit_search_conclude(const struct recovery_run *run)
             << source_index(run, source);
         if (is_newer(run, source, best))
             best = source;
+        if (self->path && source != run->named)
+            compare_changes(run, source);
     }
     self->has_newer = has_other_kit(run, best);
     self->backup = source_index(run, best);

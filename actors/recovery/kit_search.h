@@ -8,16 +8,22 @@
  * of the backup whose changes a recovery would follow. No clock can tell which one that is. But
  * settings also change while no file does, so the kits' dates decide among backups that have
  * verified the same changes.
+ *
+ * `recover --to` reads only one backup, and uses the same run to learn whether that one is behind.
  */
 
 #include "backends/place/place.h"
 
 /* The results have no pointers, so that another process can fill them in. */
 struct kit_search {
-    uint64_t seen;         /* the backups that have answered */
-    bool has_newer;        /* than the kit of the named backup. Then: */
-    unsigned backup;       /* the index of the backup that has it */
-    struct report failure; /* why we cannot read it; or an empty text */
+    const char *path;             /* also compare the changes at and below this path; or NULL */
+    const char *redone_directory; /* as in struct recovery_destination */
+
+    uint64_t compared, ahead; /* with `path`: the backups that we could compare; those with more */
+    uint64_t seen;            /* the backups that have answered */
+    bool has_newer;           /* than the kit of the named backup. Then: */
+    unsigned backup;          /* the index of the backup that has it */
+    struct report failure;    /* why we cannot read it; or an empty text */
     size_t sealed_bytes;
     char sealed[KIT_BYTES_MAX];
 };

@@ -257,7 +257,7 @@ static void
 search_kit(struct recovery_run *self, struct report *report)
 {
     if (for_each_backup(self, kit_search_read) &&
-        (!kit_search_has_choice(self) || make_inventory(self, report)))
+        (!kit_search_needs_rows(self) || make_inventory(self, report)))
         kit_search_conclude(self);
 }
 

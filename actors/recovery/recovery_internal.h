@@ -436,7 +436,7 @@ bool authenticate_page(struct recovery_run *, struct recovery_source *, const st
 
 /* kit_search.c */
 fiber_job kit_search_read;
-bool kit_search_has_choice(const struct recovery_run *); /* true if the kits differ */
+bool kit_search_needs_rows(const struct recovery_run *); /* to choose a kit, or for --to */
 void kit_search_conclude(const struct recovery_run *);
 
 /* kits.c */
@@ -478,6 +478,8 @@ size_t inventory_copies(struct inventory *, enum search_scope, const struct atte
     struct copy_address found[COPIES_MAX]);
 bool inventory_wants(struct inventory *, const char *path);
 bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_seq);
+/* Return true if the source has a write at or below the path that the named backup lacks. */
+bool inventory_is_ahead(struct inventory *, const struct recovery_source *, const char *path);
 void inventory_drop(struct inventory *, const char *path);
 void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);

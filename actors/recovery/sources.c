@@ -10,6 +10,7 @@
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
+#include "actors/recovery/kit_search.h"
 #include "base/bucket/escaping.h"
 #include "base/health/remedy.h"
 #include "base/mtime.h"
@@ -89,6 +90,9 @@ sources_open(struct recovery_run *self, struct view preferred, struct report *re
 {
     const struct conf_backend *const all = self->conf->backups,
                                      *end = all + self->conf->backup_count;
+    const char *redone = self->destination ? self->destination->redone_directory
+        : self->kit_search                 ? self->kit_search->redone_directory
+                                           : NULL;
 
     self->sources[SOURCE_PRIMARY].name = "primary";
     self->sources[SOURCE_JOURNAL].name = "journal";
@@ -109,10 +113,8 @@ sources_open(struct recovery_run *self, struct view preferred, struct report *re
     for (const struct conf_backend *backup = all; backup < end; backup++)
         if (has_manifest(backup) && !view_is(preferred, backup->name) && is_far(backup))
             add_backup(self, backup);
-    if (self->named && self->destination && self->destination->redone_directory)
-        return open_redone(&self->sources[SOURCE_BACKUPS], self->destination->redone_directory,
-            report);
-    return DONE;
+    return self->named && redone ? open_redone(&self->sources[SOURCE_BACKUPS], redone, report)
+                                 : DONE;
 }
 
 void

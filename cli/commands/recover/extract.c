@@ -252,6 +252,9 @@ recover_files(struct recovery *self, const struct outdir *outdir, struct extract
         files_remove_tree(copy);
         outcome = DONE;
     }
+    if (outcome == DONE && self->location && !self->at && !extraction->reads_primary)
+        newest_kit_compare(self, extraction->path, options.redone_directory);
+    recovered->lacks_changes |= self->newest.ahead != 0;
     if (outcome == DONE)
         outcome = serve_recovery(self->conf, &options, &self->report);
     free(copy);
@@ -335,17 +338,44 @@ find_unread(const struct recovery *self, const struct conf *old)
 }
 
 static void
-advise_unread(const struct recovery *self, const struct conf_backend *backup)
+advise_unread(const struct recovery *self, const struct conf_backend *backup, const char *finding,
+    bool may_be_lost)
 {
     const bool is_here = !backup_has_worker(backup);
 
     recovery_say(self,
-        "The backup '%s' was not read, and may have acknowledged writes that '%s' lacks. If it is "
-        "lost, go on with these files. Otherwise repeat the command%s with %s %s and another "
+        "The backup '%s' %s that '%s' lacks. %s repeat the command%s with %s %s and another "
         "directory for --to.",
-        backup->name, self->draft.name, is_here ? "" : " on its worker's machine",
+        backup->name, finding, self->draft.name,
+        may_be_lost ? "If it is lost, go on with these files. Otherwise" : "To get them,",
+        is_here ? "" : " on its worker's machine",
         is_here && !self->location ? "--from" : "--location",
         is_here ? shell_word(self->location ? backup->place : backup->name).text : "DIRECTORY");
+}
+
+/*
+ * A backup that we could not ask is only named, unless it may have acknowledged a write. The other
+ * disk has usually burnt, or is somewhere else, and so the command could never succeed.
+ */
+static void
+advise_others(const struct recovery *self, const struct conf *old, uint64_t unread)
+{
+    for (size_t b = 0; old && b < old->backup_count; b++) {
+        const struct conf_backend *backup = &old->backups[b];
+
+        if (self->newest.ahead >> b & 1)
+            advise_unread(self, backup, "has later changes", false);
+        else if (unread >> b & 1)
+            advise_unread(self, backup, "was not read, and may have acknowledged writes", true);
+        else if (self->newest.uncompared >> b & 1)
+            advise_unread(self, backup, "was not read, and may have later changes", true);
+    }
+    if (recovery_has_primary(self))
+        survivor_advise(self);
+    else if (!old && !self->at)
+        recovery_say(self,
+            OTHERS_UNKNOWN "repeat the command with %s and another directory for --to.",
+            self->keys ? "its --location" : "--key FILE or with its --location,");
 }
 
 enum outcome
@@ -369,11 +399,8 @@ extract(struct recovery *self)
     if (outcome == DONE)
         outcome = fill_directory(self, &outdir, &extraction, &recovered, &has_all);
     outdir_close(&outdir, outcome, &self->report);
-    for (size_t b = 0; b < BACKUPS_MAX && outcome == DONE; b++)
-        if (unread >> b & 1)
-            advise_unread(self, &old->backups[b]);
-    if (outcome == DONE && extraction.reads_primary)
-        survivor_advise(self);
+    if (outcome == DONE || self->newest.ahead != 0) /* PATH may be only on that backup */
+        advise_others(self, old, unread);
     if (outcome == DONE && !(recovered.is_ok && has_all))
         outcome = recovery_refuse(self, "files may be missing or old%s",
             has_all ? "" : ". If you repeat the command, it fetches only the rest");

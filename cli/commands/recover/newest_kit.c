@@ -74,6 +74,18 @@ has_not_answered(const struct recovery *self, const struct conf_backend *backup)
 
 /* ---- the search ---------------------------------------------------------------------------- */
 
+/* Return memory that a child process can fill in. */
+static struct kit_search *
+map_search(void)
+{
+    struct kit_search *search =
+        mmap(NULL, sizeof *search, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+    if (search == MAP_FAILED)
+        memory_exhausted();
+    return search;
+}
+
 static bool
 show_nothing(void *context, const char *json)
 {
@@ -194,9 +206,7 @@ newest_kit_take(struct recovery *self)
 
     if (asked == 0)
         return false;
-    search = mmap(NULL, sizeof *search, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (search == MAP_FAILED)
-        memory_exhausted();
+    search = map_search();
     run_search(self, asked, search);
     is_taken = search->has_newer && search->backup < self->conf->backup_count &&
         search->sealed_bytes <= sizeof search->sealed && take_found(self, search);
@@ -220,4 +230,47 @@ newest_kit_confirm(struct recovery *self, bool has_read_all)
     if (self->newest.failure.text[0])
         recovery_say(self, "warning: %s.", self->newest.failure.text);
     return !self->newest.failure.text[0];
+}
+
+/* ---- --to ---------------------------------------------------------------------------------- */
+
+/* Search with the old settings, but read our backup where it is now. */
+static void
+search_as_old_server(struct recovery *self, struct conf *old, struct conf_backend *own,
+    struct kit_search *search)
+{
+    const struct conf_backend former = *own;
+    struct conf *const present = self->conf;
+    uint64_t asked = self->newest.uncompared;
+
+    for (size_t b = 0; b < old->backup_count; b++)
+        if (backup_has_worker(&old->backups[b]))
+            asked &= ~(UINT64_C(1) << b);
+    if (asked == 0)
+        return;
+    *own = present->backups[0];
+    self->conf = old;
+    run_search(self, asked, search);
+    self->conf = present;
+    *own = former;
+}
+
+void
+newest_kit_compare(struct recovery *self, const char *path, const char *redone_directory)
+{
+    struct conf *old = settings_of_old_server(self);
+    const struct conf_backend *own = old ? settings_find_backup(self, old) : NULL;
+    struct kit_search *search = map_search();
+
+    search->path = path;
+    search->redone_directory = redone_directory;
+    self->newest.uncompared = old ? conf_durable_receivers(old) : 0;
+    if (own) {
+        self->newest.uncompared &= ~(UINT64_C(1) << (own - old->backups));
+        search_as_old_server(self, old, &old->backups[own - old->backups], search);
+    }
+    self->newest.uncompared &= ~search->compared;
+    self->newest.ahead = search->ahead;
+    munmap(search, sizeof *search);
+    conf_free(&old);
 }

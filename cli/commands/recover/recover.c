@@ -178,6 +178,8 @@ conclude(struct recovery *self, int status, bool could_start)
         suspect_advise(self);
     if (self->conf->backup_count == 0)
         survivor_advise(self);
+    else if (!self->kit.settings && !self->keeps_file && !self->at)
+        recovery_say(self, OTHERS_UNKNOWN "run this command with its --location and --to DIR.");
     if (status != EXIT_DONE)
         recovery_say(self,
             "Some files or settings may be missing or old, as listed above. If a backup was not "

@@ -39,13 +39,17 @@
 #include <sys/types.h>
 
 #define KEY_FILE_SETTING "encryption.local.key_file"
+#define OTHERS_UNKNOWN                                                                          \
+    "Without the old settings, knarr cannot ask other backups. If you had another one, it may " \
+    "have later changes. To get them, "
 
 enum { DIRECTORY_MODE = 0750 }; /* of those that we make for the server */
 
 struct newest_kit {
     json_t *answers; /* by name: whether an asked backup has answered; null if the search failed */
     char *backup;    /* whose kit we have taken; NULL: that of --location */
-    struct report failure; /* newer settings were not taken; or an empty text */
+    struct report failure;      /* newer settings were not taken; or an empty text */
+    uint64_t ahead, uncompared; /* --to: the old server's backups that have later changes, or may */
 };
 
 struct earlier_attempt {
@@ -151,6 +155,8 @@ uint64_t newest_kit_unanswered(
     const struct recovery *); /* the backups that we have asked in vain */
 /* Return false, and say why, if newer settings were left behind. `has_read_all`: the recovery has. */
 bool newest_kit_confirm(struct recovery *, bool has_read_all);
+/* For --to: find out which other backups of the old settings have later changes at this path. */
+void newest_kit_compare(struct recovery *, const char *path, const char *redone_directory);
 
 /* attempt.c */
 void attempt_load(struct recovery *); /* its --dir and --port count, unless they are given again */

@@ -4,12 +4,13 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
 
 from support import backup, content_of, has, needs_private_mounts, needs_root, replace, until
-from support.new_machine import RESOURCES, burn, configure, copy_key, joined_worker, kit_of, recover, settings_in, store_kit
+from support.new_machine import RESOURCES, burn, configure, copy_key, everything, joined_worker, kit_of, recover, settings_in, store_kit
 
 NOBODY = 65534
 
@@ -42,6 +43,70 @@ def watches_folder(site):
     assert [site.knarr("cat", name) for name in ("x", "letters/1")] == ["x", "one"]
     replace(site.path("letters/2"), "two")
     until(lambda: site.run("cat", "letters/2").stdout == b"two", "the folder is watched")
+
+
+# ---- only the files ------------------------------------------------------------------------------
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encrypts", [True, False])
+def test_to_fails_if_another_backup_has_later_changes(site, encrypts):
+    key = two_backups(site, encrypts=encrypts)
+    site.knarr("backup", "pause", "a")
+    site.write("late", "late")
+    site.knarr("wait", "--on", "far")
+    burn(site)
+    os.rename(site.path("a"), site.path("moved"))
+    before = everything(site.path("far"))
+    for words in ("--to", "old"), ("late", "--to", "none"):
+        has(recover(site, "--key", key, *words, source="moved", code=1), "'far' has later changes", "--location %s " % site.path("far"))
+    assert content_of(site.path("old", RESOURCES, "x")) == b"x"
+    assert "later changes" not in recover(site, "--key", key, "x", "--to", "part", source="moved")
+    has(recover(site, "--key", key, "--to", "new", source="far"), "'a' was not read, and may have later changes")
+    assert content_of(site.path("new", RESOURCES, "late")) == b"late"
+    assert everything(site.path("far")) == before and not os.path.exists(site.path("machine")) and not os.path.exists(site.path("a"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("change", [None, ("mv", "x", "y"), ("key", "rotate")])
+def test_to_notices_a_rename_or_a_new_key_but_no_mere_restart(site, change):
+    key = two_backups(site, encrypts=True)
+    site.knarr("backup", "pause", "a")
+    site.stop()
+    site.start()
+    site.knarr("wait", "--on", "far")
+    if change:
+        site.run(*change)
+    site.knarr("wait", "--on", "far")
+    burn(site)
+    assert ("later changes" in recover(site, "--key", key, "--to", "out", code=int(bool(change)))) == bool(change)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encrypts", [True, False])
+def test_to_finds_no_later_changes_after_a_crash_or_a_recovery(site, encrypts):
+    key = two_backups(site, encrypts=encrypts)
+    for turn in "12":
+        for name in "pqrp":
+            site.write("d/" + name, turn, "--wait")
+        site.knarr("mv", "d", turn)
+        site.in_sync()
+        burn(site, signal.SIGKILL)
+        for source in "a", "far":
+            assert "later changes" not in recover(site, "--key", key, "--to", source + turn, source=source)
+        recover(site, "--key", key)
+        site.start()
+        site.knarr("backup", "resume", "far")
+
+
+@pytest.mark.slow
+def test_a_recovery_without_the_key_says_that_it_knows_no_other_backup(site):
+    two_backups(site)
+    add_folder_without_a(site)
+    burn(site)
+    for words in ("--to", "out"), ("--dir", "files"):
+        has(recover(site, *words), "cannot ask other backups", "its --location")
+    recover(site, "--to", "rest", source="far")
+    assert content_of(site.path("rest", RESOURCES, "letters/1")) == b"one"
 
 
 # ---- the settings --------------------------------------------------------------------------------

@@ -113,3 +113,22 @@ def test_a_disk_that_was_away_gets_the_settings_from_the_bucket(site):
         site.knarr("recover", "--location", site.path("a"), "--key", key)
         site.start()
         assert (site.knarr("cat", "x"), content_of(site.conf).strip()) == ("new", text.strip())
+
+
+def test_to_compares_a_disk_with_a_bucket(site):
+    with Ceph() as service:
+        configure(site, backup("a", site.path("a")), cloud(service, "one"), encrypts=True,
+                  agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["cloud"]}]})
+        site.start()
+        site.write("x", "old")
+        site.in_sync()
+        site.knarr("backup", "pause", "a")
+        for name in "x", "y.zip":
+            site.write(name, "new")
+        site.knarr("wait", "--on", "cloud")
+        key = copy_key(site)
+        burn(site)
+        said = site.knarr("recover", "--location", site.path("a"), "--key", key, "--to", "old", code=1)
+        has(said, "'cloud' has later changes")
+        assert "later changes" not in recover(site, service, said.split("--location ")[1].split()[0], "--key", key, "--to", "new")
+        assert tree(site.path("new", RESOURCES)) == {b"x": b"new", b"y.zip": b"new"}
