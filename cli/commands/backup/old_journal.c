@@ -112,9 +112,11 @@ replay(const struct conf *ours, const char *workspace, const char *primary, enum
 static enum exit_code
 print_failure(const char *workspace, const char *why, const char *advice)
 {
+    const char *mark = strstr(why, REMEDY_MARK); /* its commands are meant for the old server */
+
     return call_failed("the journal in %s may have the last writes of this former primary, but "
                        "cannot be replayed: %.*s%s",
-        workspace, (int) strcspn(why, REMEDY_MARK), why, advice);
+        workspace, mark ? (int) (mark - why) : (int) strlen(why), why, advice);
 }
 
 /* If we cannot look at the place, the acceptance itself will name the cause. */

@@ -345,7 +345,7 @@ def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
     site.refused("backup", "add", "home", site.path("old/viking"))
     with open(site.path("old/.knarr/lock")) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        has(site.refused("backup", "accept", "home"), "cannot be replayed", "--yes")
+        has(site.refused("backup", "accept", "home").split("cannot be replayed")[1], site.path("old"), "--yes")
     has(site.knarr("backup", "accept", "home"), "Replayed")
     site.in_sync()
     assert rescue(site, 1) == {"last": "late"}
