@@ -164,6 +164,71 @@ log_name(const struct marker *found, const char *name)
     LOG(INFO, "backup_renamed", "reason=%s", log_quote(text));
 }
 
+static enum outcome
+open_reader(struct backup *self, struct blocking *place, struct report *report)
+{
+    struct backend_args args = self->args.backend;
+
+    *place = (struct blocking){ self->args.kind, NULL, self->claim->fiber };
+    args.is_reader = true;
+    args.pool = backup_pool(self);
+    return place->kind->open(&place->backend, &args, report);
+}
+
+/* The manifest of a place that is not open yet. We read it only if a file seems encrypted. */
+struct records {
+    struct backup *backup;
+    struct manifest manifest;
+    enum outcome outcome;
+    struct report report;
+};
+
+static bool
+is_plain_copy(void *records, const char *path, uint64_t size, uint64_t mtime_ns)
+{
+    struct records *self = records;
+    struct item item = { .path = NULL };
+    struct blocking place;
+    bool is_plain;
+
+    (void) mtime_ns;
+    if (self->outcome == DONE && !self->manifest.index) {
+        self->outcome = open_reader(self->backup, &place, &self->report);
+        if (self->outcome == DONE)
+            self->outcome = manifest_open(&self->manifest, place, NULL, &self->report);
+        place.kind->close(&place.backend);
+    }
+    if (self->outcome == DONE)
+        manifest_get(&self->manifest, path, &item);
+    is_plain = copy_is_plain(&item.copy) && item.copy.label != LABEL_UNKNOWN &&
+        item.copy.stored.size == size;
+    item_fini(&item);
+    return is_plain;
+}
+
+/*
+ * Call place_mark(). After a decryption, the place gets its guard only if all files are plain. Clients
+ * can store encrypted content, though, so the manifest has the last word.
+ */
+static enum outcome
+mark_place(struct backup *self, struct backend_args args, const struct marker *wanted,
+    struct place *place, struct report *report)
+{
+    struct records records = { self, .manifest.omits_past = true, .outcome = DONE };
+    enum outcome outcome;
+
+    if (place->shape == SHAPE_UNKNOWN && !args.encrypted.holder) {
+        args.encrypted.is_recorded = is_plain_copy;
+        args.encrypted.records = &records;
+    }
+    outcome = place_mark(self->args.kind, self->claim->fiber, &args, wanted, place, report);
+    manifest_close(&records.manifest);
+    if (records.outcome == DONE)
+        return outcome;
+    *report = records.report;
+    return records.outcome;
+}
+
 /*
  * Write this backup's marker. A full disk keeps its old marker and stays usable, because removals
  * may free space. But a new place does not open until its first marker is durable. Otherwise:
@@ -198,7 +263,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     if (!args.bucket && found.marker.escaped[0] &&
         place_unescape(self->args.kind, &args, &found.marker, report) != DONE)
         return RETRY;
-    outcome = place_mark(self->args.kind, claim->fiber, &args, &wanted, place, report);
+    outcome = mark_place(self, args, &wanted, place, report);
     claim->lacks_run = outcome != DONE;
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;
@@ -211,16 +276,13 @@ take_place(struct backup *self, struct place *place, struct report *report)
 static enum outcome
 summarize_manifest(struct backup *self, struct manifest_summary *summary, struct report *report)
 {
-    struct blocking place = { self->args.kind, NULL, self->claim->fiber };
-    struct backend_args args = self->args.backend;
-    enum outcome outcome;
+    const struct backend_args *args = &self->args.backend;
+    struct blocking place;
+    enum outcome outcome = open_reader(self, &place, report);
 
-    args.is_reader = true;
-    args.pool = backup_pool(self);
-    outcome = place.kind->open(&place.backend, &args, report);
     if (outcome != DONE)
         return outcome;
-    outcome = manifest_summarize(place, args.bucket ? NULL : args.place, summary, report);
+    outcome = manifest_summarize(place, args->bucket ? NULL : args->place, summary, report);
     place.kind->close(&place.backend);
     return outcome;
 }

@@ -144,7 +144,8 @@ static enum outcome
 leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
 {
     const int error = sqlite3_reset(statement);
-    const bool is_broken = self->is_broken || sqlite3_get_autocommit(self->db);
+    const bool is_broken =
+        self->is_broken || (!self->is_read_only && sqlite3_get_autocommit(self->db));
 
     mutex_unlock(&self->sharing.lock);
     if (error == SQLITE_OK && !is_broken)

@@ -426,7 +426,10 @@ place_check_shape(const struct place *place, const struct backend_args *args, st
     if (place->shape == SHAPE_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: some files in %.200s are encrypted, and some are not%s", args->name, args->place,
-            wanted == SHAPE_PLAIN ? "" : "; " ADVICE PLAIN_FILES_REMEDY);
+            wanted == SHAPE_PLAIN
+                ? "; " ADVICE "set \"legacy_plaintext\": \"allow\" in storage.agfs.knarr, restart "
+                  "the server, and run " CMD "knarr config apply --wait" CMD_END
+                : "; " ADVICE PLAIN_FILES_REMEDY);
     if (wanted == SHAPE_PLAIN)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: the files in %.200s are encrypted, but encryption is off in the configuration: "

@@ -10,6 +10,14 @@
 #include "base/crypto/cipher.h"
 #include "base/memory.h"
 
+/* A file with the size of its content is plain, however it begins: see encrypted.h. */
+static bool
+is_recorded_plain(const struct encrypted_args *args, const char *path, const struct entry *stored)
+{
+    return args->is_recorded &&
+        args->is_recorded(args->records, path, stored->size, stored->mtime_ns);
+}
+
 /* Add one file to the place's shape. A file with the magic bytes by chance has no valid header. */
 static enum outcome
 add_file_shape(const struct backend_kind *kind, struct backend *backend,
@@ -29,7 +37,8 @@ add_file_shape(const struct backend_kind *kind, struct backend *backend,
     if (outcome != DONE)
         return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
     if (cipher_plain_size((struct view){ header, beginning.got }, beginning.entry.size, &size,
-            &ignored) == DONE) {
+            &ignored) == DONE &&
+        !is_recorded_plain(&args->encrypted, path, &beginning.entry)) {
         outcome = place_try_keys(&args->encrypted, path, (struct view){ header, beginning.got },
             &is_retired, report);
         if (outcome == RETRY)

@@ -1,5 +1,6 @@
 #include "actors/server/places/primary.h"
 
+#include "actors/catalog/files.h"
 #include "actors/journal/journal.h"
 #include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"
@@ -294,13 +295,41 @@ commit_primary(struct catalog *catalog, const struct marker *marker, struct repo
     return commit_number(catalog, RUN_ID, marker_last_run(marker)->id, report);
 }
 
+/*
+ * Return true if the files of an unguarded primary contradict its plain settings. After a decryption
+ * they may only seem to, because clients can store encrypted content.
+ */
+static bool
+seems_encrypted(const struct startup *self, const struct place *found)
+{
+    return !self->conf->encrypts && !self->conf->allows_plain &&
+        self->place.shape == SHAPE_UNKNOWN &&
+        (found->shape == SHAPE_ENCRYPTED || found->shape == SHAPE_MIXED);
+}
+
+/* Get arguments with which the catalog tells the plain files. No other thread may use them. */
+static void
+args_with_records(const struct conf *conf, struct catalog *catalog, struct backend_args *args)
+{
+    backend_args_of(conf, &conf->primary, args);
+    args->encrypted.is_recorded = catalog ? files_is_recorded : NULL;
+    args->encrypted.records = catalog;
+}
+
 static enum outcome
-write_marker(struct startup *self, const struct marker *marker, struct report *report)
+write_marker(struct startup *self, struct catalog *catalog, const struct marker *marker,
+    struct report *report)
 {
     struct place place;
-    const enum outcome outcome =
+    struct backend_args args;
+    enum outcome outcome =
         place_mark_timed(self->conf, &self->conf->primary, marker, &place, report);
 
+    if (outcome == DONE && seems_encrypted(self, &place)) {
+        args_with_records(self->conf, catalog, &args);
+        outcome =
+            place_mark(place_kind(self->conf->primary.kind), NULL, &args, marker, &place, report);
+    }
     if (outcome == DONE)
         self->place = place;
     return outcome;
@@ -318,10 +347,10 @@ add_run(struct startup *self, struct catalog *catalog, const struct marker *mark
     enum outcome outcome = DONE;
 
     if (was_interrupted(&self->known))
-        outcome = write_marker(self, &self->place.marker, report);
+        outcome = write_marker(self, catalog, &self->place.marker, report);
     if (outcome == DONE)
         outcome = commit_number(catalog, NEXT_RUN_ID, marker_last_run(marker)->id, report);
-    return outcome == DONE ? write_marker(self, marker, report) : outcome;
+    return outcome == DONE ? write_marker(self, catalog, marker, report) : outcome;
 }
 
 /*
@@ -550,13 +579,18 @@ check_encryption(struct startup *self, struct report *report)
     const struct conf *conf = self->conf;
     const bool is_unguarded = self->place.shape == SHAPE_UNKNOWN && !self->place.is_empty;
     const bool gets_new_key = conf->primary.is_encrypted && !conf->keys;
+    struct catalog *catalog = NULL;
     struct backend_args args;
+    struct report ignored;
     enum outcome outcome = DONE;
 
-    backend_args_of(conf, &conf->primary, &args);
+    if (is_unguarded && !conf->encrypts && self->known.is_known)
+        catalog_open_read_only(&catalog, self->workspace->directory, &ignored);
+    args_with_records(conf, catalog, &args);
     args.is_reader = true;
     if (is_unguarded && !conf->allows_plain)
         outcome = place_read_shape(place_kind(conf->primary.kind), &args, &self->place, report);
+    catalog_close(&catalog);
     if (outcome != DONE)
         return outcome;
     if (gets_new_key && self->place.shape == SHAPE_PLAIN && !conf->allows_plain)
@@ -698,5 +732,5 @@ primary_commit_recovery(const struct conf *conf, struct recovery_destination *ta
     if (outcome == DONE)
         outcome = catalog_checkpoint(target->catalog, ((highest >> 32) + 1) << 32, report);
     fault_point("recovery_committed");
-    return outcome == DONE ? write_marker(&self, marker, report) : outcome;
+    return outcome == DONE ? write_marker(&self, target->catalog, marker, report) : outcome;
 }

@@ -528,3 +528,35 @@ def test_an_encrypted_file_that_is_cut_to_the_size_of_its_content_is_not_served_
     os.truncate(path, 500)
     os.utime(path, ns=(mtime_ns, mtime_ns))
     serves(site, {"a": b"x" * 500})
+
+
+@pytest.mark.slow
+@with_each_primary
+@pytest.mark.parametrize("stays_on", [False, True], ids=["everywhere", "on one backup"])
+def test_files_that_only_seem_encrypted_survive_the_decryption(site, stays_on):
+    def turn_off(**settings):
+        encryption.configure(site, backup("b1", site.path("b1"), keep_days=30, encryption={"enabled": False}), on=stays_on, knarr=settings)
+
+    files = store_lookalikes(site)
+    site.knarr("key", "encrypt")
+    assert site.stop() == 0
+    turn_off(legacy_plaintext="allow")
+    site.start()
+    site.write("plain", "x", "--wait")
+    assert site.stop() == 0
+    if not stays_on:  # too early, because some files are really encrypted
+        turn_off()
+        has(site.run("doctor").stdout.decode(), "knarr config apply --wait")
+        turn_off(legacy_plaintext="allow")
+    site.start()
+    site.knarr("config", "apply", "--wait")
+    assert [name for name in files if encryption.stored(site, "b1", name) != files[name]] == []
+    assert site.stop() == 0
+    turn_off()
+    assert b"are encrypted" not in site.run("doctor").stdout
+    site.start()
+    serves(site, files)
+    site.write("later", "x", "--wait")
+    site.knarr("verify", "--content")
+    site.knarr("status", "--check")
+    site.knarr("drill")
