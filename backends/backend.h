@@ -285,6 +285,7 @@ struct names {
     } * at;
     size_t count, capacity;
     bool has_more;
+    bool is_partial;   /* the directory may have names that the place cannot list */
     char *last;        /* the next page begins after this name */
     struct bytes rest; /* the kind keeps the later pages here, so a directory is read once */
     size_t rest_offset;

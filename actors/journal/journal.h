@@ -128,6 +128,12 @@ void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
 void journal_note_refusals(struct catalog *, bool has_refusals);
 /* Hide the rows that exist now, until they are put again: their files are missing. */
 void journal_hide_rows(struct catalog *);
+struct hidden_row {
+    uint64_t position, until; /* set `until` to the last hidden position */
+    char path[PATH_BYTES_MAX + 1];
+};
+/* Advance to the next file or directory that is still hidden. Returns false at the end. */
+bool journal_next_hidden_row(struct catalog *, struct hidden_row *);
 /* The backup at this place becomes the primary. The caller commits. */
 enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
 /* Before that, in a planned promotion: note that the old primary has all files, unless it has faults. */

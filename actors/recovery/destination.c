@@ -171,6 +171,7 @@ destination_walk(struct recovery_run *self, struct blocking primary, const char 
         outcome = callback(self, &walk, report);
     if (walk.outcome != DONE)
         *report = walk.report;
+    unlisted_note_partial(self, &walk);
     walk_fini(&walk);
     return outcome == DONE ? walk.outcome : outcome;
 }

@@ -283,22 +283,6 @@ in_place_show_row(struct recovery_run *self, const struct walk *walk)
     renew_row(catalog, &row);
 }
 
-struct hidden_row {
-    uint64_t position, until;
-    char path[PATH_BYTES_MAX + 1]; /* "": there is no further one */
-};
-
-static bool
-find_hidden_row(void *context, const struct catalog_row *row)
-{
-    struct hidden_row *hidden = context;
-
-    hidden->position = row->position;
-    if (row->position <= hidden->until && row->kind != REMOVE)
-        strcpy(hidden->path, row->path);
-    return row->position <= hidden->until && !hidden->path[0];
-}
-
 /* A bucket's listing may leave objects out, so we ask for each remaining row by its name. */
 static enum outcome
 show_unlisted_rows(struct recovery_run *self, struct fiber *fiber, uint64_t until,
@@ -311,9 +295,7 @@ show_unlisted_rows(struct recovery_run *self, struct fiber *fiber, uint64_t unti
     struct catalog_row row;
 
     while (outcome != RETRY) {
-        hidden.path[0] = '\0';
-        catalog_outline_after(catalog, hidden.position, find_hidden_row, &hidden);
-        if (!hidden.path[0])
+        if (!journal_next_hidden_row(catalog, &hidden))
             return DONE;
         outcome =
             blocking_lookup(source_place(&self->sources[SOURCE_PRIMARY], fiber), &found, report);

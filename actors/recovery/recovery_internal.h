@@ -168,6 +168,7 @@ enum note_kind {
     NOTE_OLDER,
     NOTE_UNCERTAIN,
     NOTE_OCCUPIED,
+    NOTE_PARTIAL,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
     NOTE_ARCHIVED,
@@ -410,6 +411,8 @@ bool source_await_retry(struct recovery_run *, struct recovery_source *, struct 
 
 /* unlisted.c */
 fiber_job source_find_unlisted;
+/* If only its listing tells us a primary's files, report the directories that may have more. */
+void unlisted_note_partial(struct recovery_run *, const struct walk *);
 /* Return true if the entry cannot belong to a workspace. A backup may share its directory. */
 bool source_is_foreign(const struct walk *);
 

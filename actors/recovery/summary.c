@@ -34,6 +34,10 @@ static const struct {
     [NOTE_OCCUPIED] = { "occupied",
         "the directory has something else here, which stays. To get the backup's version, move it "
         "away and repeat the command" },
+    [NOTE_PARTIAL] = { "partial",
+        "in these directories, MinIO cannot list names whose leading dots are followed by a blank "
+        "or a non-ASCII character. If you had such files, recover from a backup, too, or download "
+        "them by name with an S3 client" },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are damaged or unreadable. See " CMD "knarr verify --repair" CMD_END },
     [NOTE_ARCHIVED] = { "archived",

@@ -57,6 +57,16 @@ handle_primary_entry(struct recovery_run *self, struct recovery_source *source,
         handle_file(self, source, walk->path);
 }
 
+void
+unlisted_note_partial(struct recovery_run *self, const struct walk *walk)
+{
+    if (!self->adopts && !run_reads_primary(self))
+        return;
+    for (size_t at = 0; at < walk->partial.length; at += strlen(walk->partial.at + at) + 1)
+        if (view_begins(view_of(walk->partial.at + at), run_scope(self))) /* not its parents */
+            summary_note(self, NOTE_PARTIAL, walk->partial.at + at, NULL);
+}
+
 /* Return true if the backup's marker knows of later changes than its manifest. */
 static bool
 has_short_manifest(const struct recovery_source *source)
@@ -80,18 +90,36 @@ needs_search(const struct recovery_run *self, const struct recovery_source *sour
     return true;
 }
 
+/* Open a primary's bucket ourselves, because a backup actor does not say that a listing is partial. */
+static enum outcome
+open_bucket(const struct recovery_run *self, const struct conf_backend *primary,
+    struct blocking *place, struct report *report)
+{
+    const struct backend_args args = { .name = primary->name,
+        .place = primary->place,
+        .bucket = primary->bucket,
+        .pool = host_pool(self->host),
+        .is_reader = true };
+
+    place->kind = place_kind(primary->kind);
+    return place->kind->open(&place->backend, &args, report);
+}
+
 enum outcome
 source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *report)
 {
     struct recovery_source *source = arg;
     const struct recovery_run *self = run;
+    const bool is_direct = run_reads_primary(self) && source->backup->bucket;
+    struct blocking place = source->place;
     bool has_left_out = false;
     struct walk walk;
 
-    (void) report;
     if (!needs_search(self, source))
         return DONE;
-    walk_init(&walk, source->place.kind, source->place.backend, "/");
+    if (is_direct && open_bucket(self, source->backup, &place, report) != DONE)
+        return RETRY;
+    walk_init(&walk, place.kind, place.backend, "/");
     walk.fiber = fiber;
     walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
@@ -107,6 +135,9 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
             walk.report.text);
     else if (has_left_out && has_short_manifest(source) && !run_is_consistent(run))
         summary_warn(run, "the manifest of '%s' lacks the last changes", source->name);
+    unlisted_note_partial(run, &walk);
     walk_fini(&walk);
+    if (is_direct)
+        place.kind->close(&place.backend);
     return DONE;
 }

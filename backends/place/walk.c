@@ -68,6 +68,7 @@ walk_fini(struct walk *self)
     while (self->level_count > 0)
         pop(self);
     flat_listing_fini(&self->flat);
+    bytes_free(&self->partial);
     free(self->levels);
     self->levels = NULL;
 }
@@ -108,6 +109,8 @@ list(struct walk *self)
             .flat = self->reads_ahead ? &self->flat : NULL },
         &level->page, &self->report);
     level->page.has_more &= level->page.count > 0;
+    if (level->page.is_partial && !level->page.has_more)
+        bytes_add(&self->partial, (struct view){ self->path, strlen(self->path) + 1 });
     if (outcome != DONE && self->reports_denied && self->report.cause == CAUSE_PERMISSION_DENIED)
         return false;
     if (outcome != DONE && (self->level_count == 1 || !has_vanished(&self->report)))

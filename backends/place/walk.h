@@ -39,6 +39,7 @@ struct walk {
 
     enum outcome outcome;
     struct report report;
+    struct bytes partial; /* the directories whose listing `is_partial`, each with a NUL */
 
     /* Private. */
     const struct backend_kind *kind;

@@ -65,6 +65,7 @@ s3_close(struct backend **backend)
     sidecars_free(self);
     tags_free(self);
     recents_free(self);
+    bytes_free(&self->hiding);
     dircache_free(self);
     identity_free(self);
     path_locks_free(&self->locks);

@@ -53,17 +53,24 @@ fits_row(struct walk *walk, const struct catalog_row *row)
     return fingerprint_fits(&recorded, walk->entry.size, walk->entry.mtime_ns);
 }
 
+static bool
+is_released(struct journal *self, const char *path)
+{
+    struct catalog_redirected redirected;
+
+    return catalog_redirected_get(self->catalog, path, &redirected) && redirected.is_released;
+}
+
 static void
 note_entry(struct journal *self, struct walk *walk, enum scan scan)
 {
     const struct entry *entry = &walk->entry;
     struct catalog_row row;
-    struct catalog_redirected redirected;
     const bool has_row = catalog_row_get(self->catalog, walk->path, &row);
 
     if (has_row && scan == SCAN_ADDS && row.position > self->lost_position)
         return;
-    if (catalog_redirected_get(self->catalog, walk->path, &redirected) && redirected.is_released)
+    if (is_released(self, walk->path))
         return;
     if (!has_row || !fits_row(walk, &row))
         row = (struct catalog_row){ .path = walk->path,
@@ -104,6 +111,44 @@ note_redirected(void *journal, const struct catalog_redirected *file)
         rebuild_released_row(journal, file, view_of(""));
 }
 
+static bool
+find_hidden_row(void *context, const struct catalog_row *row)
+{
+    struct hidden_row *hidden = context;
+
+    hidden->position = row->position;
+    if (row->position <= hidden->until && row->kind != REMOVE)
+        strcpy(hidden->path, row->path);
+    return row->position <= hidden->until && !hidden->path[0];
+}
+
+bool
+journal_next_hidden_row(struct catalog *catalog, struct hidden_row *hidden)
+{
+    hidden->path[0] = '\0';
+    catalog_outline_after(catalog, hidden->position, find_hidden_row, hidden);
+    return hidden->path[0];
+}
+
+/* A bucket's listing may leave objects out, so ask by name for the rows that the walk has not met. */
+static bool
+note_unlisted_entries(struct journal *self, struct walk *walk, enum scan scan)
+{
+    struct hidden_row hidden = { .until = self->lost_position };
+    enum outcome outcome = DONE;
+
+    while (outcome != RETRY && journal_next_hidden_row(self->catalog, &hidden)) {
+        if (is_released(self, hidden.path) || openviking_is_leftover(hidden.path))
+            continue;
+        strcpy(walk->path, hidden.path);
+        outcome =
+            backend_lookup(walk->kind, walk->backend, walk->path, &walk->entry, &walk->report);
+        if (outcome == DONE)
+            note_entry(self, walk, scan);
+    }
+    return outcome != RETRY;
+}
+
 /*
  * Give a row to each path of the walk. If a directory may not be listed, the next start scans
  * again.
@@ -129,7 +174,8 @@ walk_primary(struct journal *self, struct walk *walk, enum scan scan, struct rep
             LOG(INFO, "scanning", "paths=%" PRIu64 " at=%s", paths, log_quote(walk->path));
         }
     }
-    if (step == WALK_FAILED)
+    if (step == WALK_FAILED ||
+        (self->conf->primary.bucket && !note_unlisted_entries(self, walk, scan)))
         return report_set(report, RETRY, walk->report.cause, "cannot scan the primary: %s",
             walk->report.text);
     LOG(INFO, "scanned", "paths=%" PRIu64 " not_listed=%" PRIu64, paths, denied);

@@ -14,7 +14,7 @@
  * requests, which we send only for a directory that looks empty and whose name has a delete marker.
  *
  * MinIO refuses the prefixes "." and "..", so we try each ASCII character after them. A name that
- * goes on with a blank or with any other character stays hidden.
+ * goes on with a blank or with any other character stays hidden, so we call the listing partial.
  *
  * Source: WalkDir() in MinIO's cmd/metacache-walk.go.
  */
@@ -123,6 +123,15 @@ find_stem(struct job *job, size_t index, void *search)
     return outcome;
 }
 
+bool
+hidden_may_remain(const struct backend *place, const char *directory)
+{
+    for (size_t at = 0; at < place->hiding.length; at += strlen(place->hiding.at + at) + 1)
+        if (strcmp(place->hiding.at + at, directory) == 0)
+            return true;
+    return false;
+}
+
 static enum outcome
 search_directory(struct job *job, const char *directory, bool is_shallow,
     struct listed_page *result)
@@ -130,6 +139,8 @@ search_directory(struct job *job, const char *directory, bool is_shallow,
     struct search *self = memory_new(sizeof *self);
     enum outcome outcome;
 
+    if (!hidden_may_remain(job->place, directory))
+        bytes_add(&job->place->hiding, (struct view){ directory, strlen(directory) + 1 });
     self->directory = directory;
     self->is_shallow = is_shallow;
     self->result = result;

@@ -431,6 +431,7 @@ fetch_names(struct job *job, const struct listing *listing, struct names *names)
         outcome = refuse_missing(job, &directory);
     if (outcome == DONE)
         pack_sorted(&directory.all, names);
+    names->is_partial = hidden_may_remain(job->place, directory.key);
     names_free(&directory.all);
     free(directory.key);
     return outcome;

@@ -64,6 +64,8 @@ enum outcome listed_below_with_hidden(struct job *, const char *key, struct belo
 
 /* s3_hidden.c: add the objects that the service has left out below the page's directory markers. */
 enum outcome hidden_add(struct job *, const struct list_query *, struct listed_page *);
+/* Return true if hidden_add() has searched this directory, in which some names may stay hidden. */
+bool hidden_may_remain(const struct backend *, const char *directory);
 bool hidden_is_possible(const struct s3_request *); /* with the service that has answered */
 
 /*

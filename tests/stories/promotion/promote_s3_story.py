@@ -362,3 +362,39 @@ def test_a_file_that_no_listing_shows_survives_the_promotion(site, bucket):
     site.knarr("promote", "new", "--yes")
     site.start()
     serves_files(site)
+
+
+def hide_like_minio(method, path):
+    """Leave out all files in "notes", as MinIO does if a file once had that name."""
+    def answer(ask):
+        if re.search(r"=[^&]*notes%2F[^&]", path):  # one of the many searches by prefix
+            return 200, [("Server", "MinIO")], b"<ListBucketResult></ListBucketResult>"
+        status, _, body = ask()
+        if method == "HEAD":
+            return status, [("x-amz-delete-marker", "true")], body
+        return status, [("Server", "MinIO")], re.sub(rb"<Contents><Key>[^<]*notes(/|%2F)[^<]+</Key>.*?</Contents>", b"", body)
+
+    return answer if "list-type" in path or (method == "HEAD" and path.endswith("/notes")) else None
+
+
+def test_a_backup_names_the_files_that_a_surviving_primary_cannot_list(site, bucket):
+    item = store(bucket, "new", "new")
+    new_machine.configure(site, item, backup("usb", site.path("usb")), encrypts=True)
+    site.start()
+    site.write("listed", "x")
+    site.write("notes/.é", "hidden", "--wait")
+    site.knarr("promote", "new", "--yes")
+    site.knarr("backup", "remove", "former-primary", "--force")
+    site.in_sync()
+    s3, key = item["s3"], new_machine.copy_key(site)
+    new_machine.burn(site)
+    bucket.choose_fault = hide_like_minio
+    for more in ("--to", "out"), ():
+        done = site.run("recover", "--location", "s3://%s/new" % s3["bucket"], "--s3-endpoint", s3["endpoint"], "--region", s3["region"],
+                        "--access-key", s3["access_key"], "--key", key, *more, stdin=s3["secret_key"].encode())
+        has((done.stdout + done.stderr).decode(), "partial (1)", "viking://resources/notes")
+        assert done.returncode == 1
+    site.knarr("recover", "--location", site.path("usb"), "--key", key)
+    site.start()
+    assert site.knarr("cat", "notes/.é") == "hidden"
+    is_healthy(site)
