@@ -29,7 +29,7 @@ inspect(void *arg)
     struct inspection *self = arg;
 
     self->outcome = self->wanted
-        ? place_mark(self->kind, &self->args, self->wanted, &self->place, &self->report)
+        ? place_mark(self->kind, NULL, &self->args, self->wanted, &self->place, &self->report)
         : place_inspect(self->kind, &self->args, &self->place, &self->report);
     self->has_ended = true;
 }
