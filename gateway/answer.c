@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "base/names/percent.h"
 #include "gateway/http/exchange.h"
+#include "gateway/json_weight.h"
 #include "gateway/text.h"
 
 #include <inttypes.h>
@@ -112,6 +113,13 @@ void
 answer_result(struct request *request, json_t *take_result)
 {
     answer_json(request, MHD_HTTP_OK, envelope_of("ok", take_result, json_null()));
+}
+
+bool
+answer_add_item(struct request *request, json_t *list, json_t *take_item)
+{
+    json_array_append_new(list, take_item);
+    return !request->exchange->is_read_only || request_hold(request, json_weight_of(take_item));
 }
 
 void

@@ -52,6 +52,8 @@ void answer_error_code(struct request *, int status, const char *code, json_t *t
     const char *format, ...) __attribute__((format(printf, 5, 6)));
 /* Answer with the error of a call to libknarr about `uri`, and clear the result. */
 void answer_failure(struct request *, struct knarr_result *, const char *uri);
+/* Add an item to a list of the answer, after request_hold().  False: the error is answered. */
+bool answer_add_item(struct request *, json_t *list, json_t *take_item);
 /* Call answer_result() after success, else answer_failure().  Clear the result. */
 void answer_outcome(struct request *, struct knarr_result *, const char *uri, json_t *take_json);
 

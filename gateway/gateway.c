@@ -21,7 +21,6 @@
 enum {
     JOB_THREADS = 512,
     CHECK_THREADS = 8,
-    READER_THREADS = 16,
     HASH_THREADS_MAX = 4, /* a hash of OpenViking takes 64 MiB */
     CONNECTIONS_MAX = 12000,
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
@@ -104,9 +103,9 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     }
     self->jobs = jobs_new(JOB_THREADS);
     self->checks = jobs_new(CHECK_THREADS);
-    self->readers = jobs_new(READER_THREADS);
     self->hashes = jobs_new(hash_threads());
     self->connections_max = connections_max() / HTTP_THREADS * HTTP_THREADS;
+    budgets_init(&self->readers, &self->guests, self->connections_max);
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
     self->root = direct_root(conf);
@@ -127,9 +126,11 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
 }
 
 size_t
-gateway_buffer_bytes(const struct gateway *self)
+gateway_buffer_bytes(const struct gateway *self, const struct budget *budget)
 {
-    return atomic_load(&self->buffered) < BUFFERED_BYTES ? BUFFER_BYTES : BUFFER_BYTES_MIN;
+    const bool is_tight = self->buffered >= BUFFERED_BYTES || budget_is_tight(budget);
+
+    return is_tight ? BUFFER_BYTES_MIN : BUFFER_BYTES;
 }
 
 void

@@ -13,11 +13,13 @@
  * (gateway/server/direct.h, gateway/quick.h).
  *
  * Before authentication, a request stores no body, takes no thread from other requests, and has a
- * deadline (gateway/http/admission.h).
+ * deadline (gateway/http/admission.h).  Links and keys that cannot write get only a share of the
+ * gateway (gateway/http/budget.h).
  */
 
 #include "base/system/listener.h"
 #include "conf/gateway/excerpt.h"
+#include "gateway/http/budget.h"
 #include "gateway/http/jobs.h"
 #include "gateway/monitor/monitor.h"
 #include "gateway/server/sessions.h"
@@ -34,8 +36,7 @@ struct gateway {
     struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */
-    struct jobs
-        *readers; /* the same for public reads, which must not fill the queues of the server */
+    struct budget readers, guests;
     struct sessions *sessions;
     char *uploads;                 /* directory for bodies that are too large for memory */
     struct monitor *monitor;       /* the state of the backups */
@@ -55,9 +56,9 @@ struct gateway {
 
 /*
  * Return the memory limit of a request.  Slow clients keep their buffers for long, so the limit is
- * lower while many buffers are in use.
+ * lower while many buffers are in use, in the gateway or in the request's budget.
  */
-size_t gateway_buffer_bytes(const struct gateway *);
+size_t gateway_buffer_bytes(const struct gateway *, const struct budget *);
 
 /*
  * Start the gateway: take over `listener`, and confine the process.  Call before any thread starts.

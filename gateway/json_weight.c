@@ -31,3 +31,16 @@ json_weight_add(struct json_weight *self, struct view piece)
             self->bytes += bytes_of(character);
     }
 }
+
+size_t
+json_weight_of(json_t *value)
+{
+    size_t bytes =
+        json_is_object(value) ? OBJECT_BYTES : VALUE_BYTES + 2 * json_string_length(value);
+
+    for (size_t i = 0; i < json_array_size(value); i++)
+        bytes += json_weight_of(json_array_get(value, i));
+    for (void *at = json_object_iter(value); at; at = json_object_iter_next(value, at))
+        bytes += MEMBER_BYTES + json_weight_of(json_object_iter_value(at));
+    return bytes;
+}

@@ -10,6 +10,7 @@
 
 #include "base/view.h"
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -20,5 +21,8 @@ struct json_weight { /* begins with zeros */
 
 /* Add the next piece of the text. */
 void json_weight_add(struct json_weight *, struct view piece);
+
+/* Estimate the memory for a value and for its text, including the content of strings. */
+size_t json_weight_of(json_t *);
 
 #endif

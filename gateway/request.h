@@ -94,6 +94,12 @@ const char *unknown_member(json_t *object, const char *names);
 bool is_among(const char *name, const char *names);
 
 /*
+ * Announce that the answer needs so many more bytes, in memory or in a spool.  A handler for readers
+ * must do so if its answer can be large (gateway/http/budget.h).  False: the error is answered.
+ */
+bool request_hold(struct request *, size_t bytes);
+
+/*
  * Return the canonical form of a URI, as in listings: with "~" and dates filled in, and without a
  * final slash.  An invalid URI stays unchanged, so that the server reports the reason. free() the
  * result.

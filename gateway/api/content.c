@@ -20,9 +20,13 @@
 
 /* ---- reading ----------------------------------------------------------------------------- */
 
+enum { TEXT_COPIES = 4 }; /* as read, as decoded, as a value of JSON, and as sent */
+
 struct reading {
+    struct request *request;
     struct bytes *text;
     uint64_t size;
+    bool has_failed; /* the error is answered */
 };
 
 static bool
@@ -33,6 +37,13 @@ take_text(void *context, const void *bytes, size_t length, uint64_t size)
     self->size = size;
     if (size > READ_BYTES_MAX)
         return false;
+    if (size > self->text->capacity) {
+        self->has_failed =
+            !request_hold(self->request, TEXT_COPIES * ((size_t) size - self->text->capacity));
+        if (self->has_failed)
+            return false;
+        bytes_more(self->text, (size_t) size - self->text->length);
+    }
     bytes_add(self->text, (struct view){ bytes, length });
     return true;
 }
@@ -71,22 +82,21 @@ lines_of(struct view text, int64_t offset, int64_t limit)
 bool
 content_load(struct request *request, const char *uri, struct bytes *text)
 {
-    struct reading reading = { .text = text };
+    struct reading reading = { .request = request, .text = text };
     struct knarr_result result;
 
     text->length = 0;
     if (knarr_get(request->knarr, uri, 0, UINT64_MAX, take_text, &reading, NULL, &result) ==
         KNARR_DONE)
         return true;
-    if (reading.size > READ_BYTES_MAX) {
+    if (reading.size > READ_BYTES_MAX)
         answer_error(request, CAUSE_TOO_LARGE, json_pack("{s:o}", "resource", text_json(uri)),
             "%s has %" PRIu64 " bytes, and text is read up to %d MiB: get it by "
             "/api/v1/content/download (ov get)",
             uri, reading.size, READ_BYTES_MAX >> 20);
-        knarr_result_clear(&result);
-    } else {
+    else if (!reading.has_failed)
         answer_failure(request, &result, uri);
-    }
+    knarr_result_clear(&result);
     return false;
 }
 

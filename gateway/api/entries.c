@@ -123,6 +123,11 @@ entries_add(void *entries, const struct knarr_entry *entry)
         return true;
     if (self->count == capacity_of(self))
         sort(self);
+    if (self->request && !self->has_more && /* later entries take the place of dropped ones */
+        !request_hold(self->request, 2 * sizeof *self->at + strlen(entry->uri))) {
+        self->has_failed = true;
+        return false;
+    }
     if ((self->count & (self->count - 1)) == 0) /* a power of two: the memory is full */
         self->at = memory_resize(self->at, (self->count ? 2 * self->count : 1) * sizeof *self->at);
     self->at[self->count] = entry_copy(entry);

@@ -27,6 +27,7 @@ struct entries {
     bool directories_only;
     size_t offset, limit; /* the requested part of the sorted entries */
     bool has_more;        /* more entries follow */
+    bool has_failed;      /* the request cannot hold so many; the error is answered */
     struct entry *at;
     size_t count;
 };

@@ -62,12 +62,16 @@ answer_entries(struct request *request, const struct entries *entries,
     const struct entry_form *form, bool is_simple)
 {
     json_t *list = json_array();
+    bool fits = !entries->has_failed;
 
-    for (size_t i = 0; i < entries->count; i++)
-        json_array_append_new(list,
+    for (size_t i = 0; i < entries->count && fits; i++)
+        fits = answer_add_item(request, list,
             is_simple ? text_json(entries->at[i].uri)
                       : entry_json(request, &entries->at[i], entries->base, form));
-    answer_page(request, list, entries->has_more);
+    if (fits)
+        answer_page(request, list, entries->has_more);
+    else
+        json_decref(list);
 }
 
 static void

@@ -71,11 +71,14 @@ find_route(struct request *request)
 static bool
 admit(struct request *request)
 {
-    const struct exchange *self = request->exchange;
+    struct exchange *self = request->exchange;
 
     if (!self->route)
         find_route(request);
-    return self->answer.status != 0 || identity_find(request, self->route->min_role);
+    if (self->answer.status == 0 && !identity_find(request, self->route->min_role))
+        return false;
+    self->is_read_only = request->identity.role == ROLE_READER;
+    return true;
 }
 
 static bool

@@ -23,6 +23,7 @@ struct glob_search {
     json_t *matches;
     size_t limit;
     bool wants_hidden; /* a part of the pattern begins with a dot */
+    bool has_failed;   /* the error is answered */
 };
 
 static bool
@@ -40,11 +41,11 @@ add_match(void *context, const struct knarr_entry *entry)
         free(found.uri);
         found.uri = memory_print("%s/", entry->uri);
     }
-    json_array_append_new(self->matches,
+    self->has_failed = !answer_add_item(self->request, self->matches,
         self->form.is_full ? entry_json(self->request, &found, 0, &self->form)
                            : text_json(found.uri));
     free(found.uri);
-    return json_array_size(self->matches) != self->limit &&
+    return !self->has_failed && json_array_size(self->matches) != self->limit &&
         json_array_size(self->matches) < MATCHES_MAX;
 }
 
@@ -110,9 +111,10 @@ search_glob(struct request *request)
     if (knarr_glob(request->knarr, uri, *normalized ? normalized : pattern, add_match, &found,
             &result) == KNARR_DONE ||
         request_is_preset(request, uri, &result)) {
-        answer_result(request,
-            json_pack("{s:O, s:I}", "matches", found.matches, "count",
-                (json_int_t) json_array_size(found.matches)));
+        if (!found.has_failed)
+            answer_result(request,
+                json_pack("{s:O, s:I}", "matches", found.matches, "count",
+                    (json_int_t) json_array_size(found.matches)));
         knarr_result_clear(&result);
     } else {
         answer_failure(request, &result, uri);
@@ -208,7 +210,7 @@ add_line(void *context, const char *uri, uint64_t line, const char *text)
         "content", text_json(text), "tags",
         tags_are_wanted(self->request) ? tags_of(self->request, uri) : NULL);
     add_context(self, match, (int64_t) line);
-    json_array_append_new(self->matches, match);
+    self->has_failed |= !answer_add_item(self->request, self->matches, match);
     return !self->has_failed && json_array_size(self->matches) < self->limit;
 }
 

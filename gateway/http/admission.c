@@ -18,6 +18,7 @@ enum {
     GROUPS = 1024,        /* of addresses, for counting */
     EVICTED_DIVISOR = 16, /* a sweep of a full gateway frees connections_max / this */
     NETWORK_BYTES = 8,    /* of an IPv6 address */
+    UNSENT_BYTES = 128 << 10,
 };
 
 /* ---- a connection ------------------------------------------------------------------------ */
@@ -45,12 +46,35 @@ http_client_begin_request(struct http_client *self)
         set_state(self, HTTP_UNAUTHENTICATED);
 }
 
-void
-http_client_admit(struct http_client *self, bool has_key)
+static void
+leave_budget(struct http_client *self)
 {
-    self->has_authenticated |= has_key;
+    budget_return(self->budget, CONNECTIONS, 1);
+    self->budget = NULL;
+}
+
+/* The kernel would otherwise keep megabytes for each client that has stopped reading. */
+static bool
+enter_budget(struct http_client *self, struct budget *budget)
+{
+    leave_budget(self);
+    if (!budget_take(budget, CONNECTIONS, 1))
+        return false;
+    self->budget = budget;
+    setsockopt(self->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){ budget ? UNSENT_BYTES : 0 },
+        sizeof(int));
+    return true;
+}
+
+bool
+http_client_admit(struct http_client *self, struct budget *budget)
+{
+    if (budget != self->budget && !enter_budget(self, budget))
+        return false;
+    self->has_authenticated |= budget != &self->admission->gateway->guests;
     if (self->state != HTTP_CLOSING)
         self->state = HTTP_ADMITTED;
+    return true;
 }
 
 /* Record an answer.  A request without a key renews the deadline, but not the grace. */
@@ -64,6 +88,8 @@ http_client_end_request(struct http_client *self)
         set_state(self, HTTP_IDLE);
     else if (self->state == HTTP_ADMITTED)
         self->state = HTTP_UNAUTHENTICATED;
+    if (!self->has_authenticated)
+        leave_budget(self);
     self->deadline_ms = clock_ms() + LOGIN_TIMEOUT_MS;
 }
 
@@ -110,6 +136,7 @@ admission_on_connection(void *admission, struct MHD_Connection *connection, void
         return;
     }
     DL_DELETE(self->clients, client);
+    leave_budget(client);
     self->gateway->connections--;
     if (!client->was_answered)
         self->gateway->unanswered--;

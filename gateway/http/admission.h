@@ -24,6 +24,7 @@
 
 enum { LOGIN_TIMEOUT_MS = 10000 };
 
+struct budget;
 struct gateway;
 
 enum http_client_state { HTTP_UNAUTHENTICATED, HTTP_ADMITTED, HTTP_IDLE, HTTP_CLOSING };
@@ -35,6 +36,7 @@ struct http_client { /* a connection */
     uint64_t address; /* a hash; the same for all addresses of an IPv6 network */
     uid_t user;       /* without keys: gateway/users/peer.h */
     enum http_client_state state;
+    struct budget *budget;  /* counts this connection, also while it is idle; or NULL */
     bool has_authenticated; /* in any request */
     bool was_answered;      /* at least once */
     bool has_job;           /* so the connection cannot end now */
@@ -57,8 +59,11 @@ int admission_sweep(struct admission *);
 
 struct http_client *http_client_of(struct MHD_Connection *);
 void http_client_begin_request(struct http_client *); /* a request line has arrived */
-/* Lift the login timeout.  Without a key, the timeout returns after the answer. */
-void http_client_admit(struct http_client *, bool has_key);
+/*
+ * Count the connection in the budget, and lift the login timeout.  For a guest, the timeout returns
+ * after the answer.  False: the budget has no connection left, so answer and close this one.
+ */
+bool http_client_admit(struct http_client *, struct budget *);
 void http_client_end_request(struct http_client *);
 
 #endif

@@ -18,6 +18,92 @@ enum {
     WAITING_DIVISOR = 4,          /* connections_max / this: the waiting logins of an address */
 };
 
+/* ---- the budget of readers ----------------------------------------------------------------- */
+
+/* A link for an upload has a guest's connection, but is served like the key that signed it. */
+struct budget *
+exchange_budget(const struct exchange *self)
+{
+    struct gateway *gateway = self->request.gateway;
+
+    if (!self->is_read_only)
+        return NULL;
+    return self->is_guest ? &gateway->guests : &gateway->readers;
+}
+
+static size_t
+cost_of(size_t held)
+{
+    return held > SMALL_BYTES ? held : 0;
+}
+
+bool
+request_hold(struct request *request, size_t bytes)
+{
+    struct exchange *self = request->exchange;
+    const size_t cost = cost_of(self->held + bytes) - cost_of(self->held);
+
+    if (cost == 0 || budget_take(exchange_budget(self), ANSWER_BYTES, cost)) {
+        self->held += bytes;
+        return true;
+    }
+    answer_error(request, CAUSE_BUSY, NULL,
+        "links and read-only keys have no memory left for this answer; try again later, or ask "
+        "for less");
+    return false;
+}
+
+static void
+hold_only(struct exchange *self, size_t bytes)
+{
+    budget_return(exchange_budget(self), ANSWER_BYTES, cost_of(self->held) - cost_of(bytes));
+    self->held = bytes;
+}
+
+/*
+ * After the handler, hold what stays until the client has read the answer.  A stream keeps what its
+ * handler has announced.  If the budget is too small, an error replaces the answer.
+ */
+static void
+hold_answer(struct exchange *self)
+{
+    const struct answer *answer = &self->answer;
+    const size_t bytes =
+        answer->streamer ? self->held + streamer_bytes(answer->streamer) : answer->bytes.length;
+
+    if (bytes <= self->held)
+        hold_only(self, bytes);
+    else if (strcmp(self->method, "HEAD") != 0 || !answer->streamer)
+        request_hold(&self->request, bytes - self->held);
+}
+
+/* Admit the connection of an authenticated request, or answer. */
+static void
+admit_connection(struct exchange *self)
+{
+    struct request *request = &self->request;
+
+    if (http_client_admit(self->client,
+            self->is_guest ? &request->gateway->guests : exchange_budget(self)))
+        return;
+    answer_error(request, CAUSE_BUSY, NULL,
+        "links and read-only keys use their whole share of the connections; try again later");
+    answer_header(request, "Connection", "close");
+    request->identity.role = ROLE_ANYONE; /* so we do not try again */
+    self->is_answered = true;
+}
+
+/* Answer if a reader's body is too large. */
+static void
+limit_body(struct exchange *self, uint64_t bytes)
+{
+    if (!self->is_read_only || self->is_answered || bytes <= SMALL_BYTES)
+        return;
+    answer_error(&self->request, CAUSE_TOO_LARGE, NULL,
+        "with a link or a read-only key, a body may have at most %d KiB", SMALL_BYTES >> 10);
+    self->is_answered = true;
+}
+
 /* ---- creation and end ---------------------------------------------------------------------- */
 
 void *
@@ -55,6 +141,7 @@ exchange_drop(struct exchange *self)
     if (self->protocol->end)
         self->protocol->end(&self->request);
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
+    hold_only(self, 0);
     upload_fini(&self->request.upload);
     identity_fini(&self->request.identity);
     credential_drop(&self->request.credential);
@@ -112,6 +199,17 @@ run_unless_late(struct job *job)
         self->run(job);
 }
 
+void
+exchange_add_job(const struct exchange *self, struct job *job)
+{
+    const struct budget *budget = exchange_budget(self);
+
+    if (budget)
+        jobs_add_fairly(budget->jobs, job, self->client->address, SIZE_MAX);
+    else
+        jobs_add(self->request.gateway->jobs, job);
+}
+
 /*
  * Hand the exchange to a job.  Suspend the connection first, because a fast job resumes the
  * connection at once.
@@ -123,12 +221,8 @@ suspend_for_job(struct exchange *self, void (*run)(struct job *))
 
     MHD_suspend_connection(self->connection);
     self->job.run = self->run = run;
-    if (self->is_anonymous) {
-        jobs_add_fairly(gateway->readers, &self->job, self->client->address, SIZE_MAX);
-        return;
-    }
     if (!is_unauthenticated(self)) {
-        jobs_add(gateway->jobs, &self->job);
+        exchange_add_job(self, &self->job);
         return;
     }
     self->job.run = run_unless_late;
@@ -165,6 +259,7 @@ exchange_with_session(struct exchange *self, void (*act)(void *), void *context)
 struct json_body {
     struct upload *upload;
     struct json_weight weight;
+    uint64_t weight_max;
 };
 
 static size_t
@@ -176,7 +271,7 @@ json_piece(void *into, size_t capacity, void *context)
     if (got < 0)
         return (size_t) -1;
     json_weight_add(&body->weight, (struct view){ into, (size_t) got });
-    return body->weight.bytes > JSON_WEIGHT_MAX ? (size_t) -1 : (size_t) got;
+    return body->weight.bytes > body->weight_max ? (size_t) -1 : (size_t) got;
 }
 
 /*
@@ -186,7 +281,8 @@ json_piece(void *into, size_t capacity, void *context)
 static bool
 read_json(struct request *request)
 {
-    struct json_body body = { .upload = &request->upload };
+    struct json_body body = { .upload = &request->upload,
+        .weight_max = request->exchange->is_read_only ? SMALL_BYTES : JSON_WEIGHT_MAX };
     json_error_t error;
 
     if (upload_size(&request->upload) == 0) {
@@ -202,7 +298,7 @@ read_json(struct request *request)
     if (json_is_object(request->json))
         return true;
     answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "Invalid request parameters: body: %s",
-        body.weight.bytes > JSON_WEIGHT_MAX ? "too many values"
+        body.weight.bytes > body.weight_max ? "too many values"
             : request->json                 ? "Input should be an object"
                                             : error.text);
     return false;
@@ -222,6 +318,7 @@ handle(void *context)
 
     if (access_admits(&self->request))
         self->route->handle(&self->request);
+    hold_answer(self);
     if (self->answer.streamer)
         streamer_begin(self);
     if (self->answer.status == 0)
@@ -331,12 +428,13 @@ begin(struct exchange *self, const char *method, const char *version)
         return MHD_YES;
     }
     self->has_begun = true;
-    if (!is_unauthenticated(self))
-        http_client_admit(self->client, !self->is_anonymous);
+    self->is_answered = self->answer.status != 0;
     self->request.upload.expected = framing_length(self->connection);
+    limit_body(self, self->request.upload.expected);
+    if (!is_unauthenticated(self))
+        admit_connection(self);
     if (self->protocol->count_begin)
         self->protocol->count_begin(&self->request);
-    self->is_answered = self->answer.status != 0;
     if (problem || (self->is_answered && !self->drains && framing_has_body(self->connection)))
         return respond(self);
     return MHD_YES;
@@ -381,7 +479,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     struct bytes *buffer = &self->request.upload.buffer;
     const size_t max = is_overdue(self) ? 0
         : self->has_key_in_body         ? KEY_IN_BODY_BYTES
-                                        : gateway_buffer_bytes(gateway);
+                                        : gateway_buffer_bytes(gateway, NULL);
     const size_t capacity = buffer->length < max ? max - buffer->length : 0;
     const size_t taken = *length < capacity ? *length : capacity;
     const char *problem = framing_chunk_problem(self->connection, bytes);
@@ -390,6 +488,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
         answer_error(&self->request, CAUSE_INVALID_ARGUMENT, NULL, "%s", problem);
         self->is_answered = true;
     }
+    limit_body(self, upload_size(&self->request.upload) + *length);
     /* The upload has failed, or is useless.  Before authentication, only a form has a body. */
     if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY))) {
         *length = 0;
@@ -425,7 +524,7 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     if (!self->has_begun)
         return begin(self, method, version);
     if (self->client->state == HTTP_UNAUTHENTICATED && !is_unauthenticated(self))
-        http_client_admit(self->client, false); /* by the key in the body */
+        admit_connection(self); /* by the key in the body */
     if (*length > 0)
         return take_bytes(self, bytes, length);
     if (self->is_answered)
@@ -442,6 +541,7 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         credential_is_current(&self->request)) {
         if (has_parameters(self) && access_admits(&self->request))
             self->route->handle(&self->request);
+        hold_answer(self);
         if (self->answer.status != 0)
             return respond(self);
         answer_forget(&self->request);

@@ -49,12 +49,14 @@ struct exchange {
     void (*run)(struct job *); /* the job before authentication, if its turn comes in time */
     struct quick *quick;       /* a write under way, or NULL: loop.c */
     struct answer answer;
+    size_t held;          /* bytes of request_hold() */
     size_t buffered;      /* bytes that count in the gateway's sum */
     uint64_t buffered_ms; /* arrival of the first of these bytes */
     bool drains;          /* after a refusal, read the body to its end before the answer */
     bool needs_hash;      /* the next lookup checks a password hash */
     bool has_key_in_body; /* the protocol must look at the start of the body */
-    bool is_anonymous;    /* admitted without a key */
+    bool is_guest;        /* admitted by a link or a form, or as a public reader */
+    bool is_read_only;    /* the credential allows no change */
     bool has_begun;       /* the headers are checked */
     bool is_answered;     /* by the handler */
     int status;           /* the sent status, or 0 */
@@ -78,6 +80,9 @@ void exchange_end(void *gateway, struct MHD_Connection *, void **exchange,
     enum MHD_RequestTerminationCode);
 
 void exchange_drop(struct exchange *); /* one user less; the last user frees the exchange */
+/* Return the budget that pays for the request's jobs and its answer, or NULL. */
+struct budget *exchange_budget(const struct exchange *);
+void exchange_add_job(const struct exchange *, struct job *); /* after authentication */
 /* Send the answer after a quick write.  Without an answer, let a job call the handler. */
 void exchange_resume(struct exchange *);
 /*
@@ -114,6 +119,7 @@ struct MHD_Response *answer_response(struct answer *);
 
 /* Create the first piece, in the job that made the answer.  An error may replace the answer. */
 void streamer_begin(struct exchange *);
+size_t streamer_bytes(const struct streamer *); /* of all its buffers */
 struct MHD_Response *streamer_response(struct streamer *take_streamer);
 void streamer_free(struct streamer *);
 

@@ -49,12 +49,20 @@ answer_stream(struct request *request, int status, const char *type, const struc
     answer_empty(request, status);
     streamer->exchange = request->exchange;
     streamer->stream = *stream;
-    streamer->capacity = gateway_buffer_bytes(request->gateway);
+    streamer->capacity = gateway_buffer_bytes(request->gateway, exchange_budget(request->exchange));
     atomic_fetch_add(&request->gateway->buffered, 2 * streamer->capacity);
     pthread_mutex_init(&streamer->mutex, NULL);
     atomic_fetch_add(&streamer->exchange->users, 1);
     request->exchange->answer.type = type ? type : "application/octet-stream";
     request->exchange->answer.streamer = streamer;
+}
+
+size_t
+streamer_bytes(const struct streamer *self)
+{
+    const size_t buffers = 2 * self->capacity + (self->stream.is_quick ? 0 : BLOCK_BYTES);
+
+    return self->stream.size < buffers / 2 ? 2 * (size_t) self->stream.size : buffers;
 }
 
 static void
@@ -162,7 +170,7 @@ swap_pieces(struct streamer *self)
         return;
     self->is_filling = true;
     self->job.run = run_fill;
-    jobs_add(self->exchange->request.gateway->jobs, &self->job);
+    exchange_add_job(self->exchange, &self->job);
 }
 
 /* Let a quick stream write into the library's buffer. 0: a job is needed. */

@@ -26,10 +26,16 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define SCHEME "viking://"
 
 enum { RECORD_MAX = URI_BYTES_MAX + 64, PART_BYTES = 256 << 10 };
+
+enum {
+    BUFFERS_BYTES = 1 << 20,
+    SPOOLS_PER_LIST = 6, /* the manifest and the ZIP directory repeat each name, and add to it */
+};
 
 enum phase { FILES, MANIFEST_BEGIN, MANIFEST, DIRECTORY, DONE_ALL };
 
@@ -444,20 +450,32 @@ export_new(const struct request *request, char *take_base, char *take_name)
     return self;
 }
 
+/*
+ * Estimate the bytes of the buffers and the spools.  A tree of any size can be exported, but readers
+ * get only one huge package at a time.
+ */
+static size_t
+bytes_needed(const struct export *self)
+{
+    return (
+        size_t) MIN(BUFFERS_BYTES + SPOOLS_PER_LIST * upload_size(&self->list), READERS_BYTES / 2);
+}
+
 static void
 answer_export(struct request *request, struct export *take_export, bool is_listed)
 {
     const struct stream stream = { more, export_free, take_export, .size = KNARR_SIZE_UNKNOWN };
     char *name;
 
-    if (is_listed) {
+    if (is_listed && request_hold(request, bytes_needed(take_export))) {
         answer_stream(request, 200, "application/zip", &stream);
         name = memory_print("%s.ovpack", take_export->name);
         answer_attachment(request, name);
         free(name);
         return;
     }
-    answer_error(request, take_export->report.cause, NULL, "%s", take_export->report.text);
+    if (!is_listed)
+        answer_error(request, take_export->report.cause, NULL, "%s", take_export->report.text);
     export_free(take_export);
 }
 

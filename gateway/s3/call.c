@@ -174,7 +174,7 @@ reply_clear(struct reply *self)
 }
 
 bool
-call_hides_backups(const struct call *self)
+call_is_guest(const struct call *self)
 {
     return self->signature.kind != IN_HEADER || self->signature.given.length == 0;
 }
@@ -183,7 +183,7 @@ void
 call_fail(struct call *self, enum cause cause, const char *message)
 {
     refuse(&self->refusal, s3_error_of(cause), "%s",
-        (self->access || self->settings) && call_hides_backups(self) ? cause_name(cause) : message);
+        (self->access || self->settings) && call_is_guest(self) ? cause_name(cause) : message);
 }
 
 bool

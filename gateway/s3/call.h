@@ -159,11 +159,11 @@ result_is(const struct knarr_result *result, enum cause cause)
 }
 
 /*
- * Return true if the answer must not name backups.  A client with only a link or a form, or with no
- * signature, learns nothing about the backups.
+ * Return true if the client has only a link or a form, or no signature.  Such a client learns
+ * nothing about the backups.
  */
-bool call_hides_backups(const struct call *);
-/* Refuse the call with the server's message, or only with the cause if the call hides backups. */
+bool call_is_guest(const struct call *);
+/* Refuse the call with the server's message, or for a guest only with the cause. */
 void call_fail(struct call *, enum cause, const char *message);
 /* Return true after KNARR_DONE, else set a refusal.  Clear the result. */
 bool call_succeeded(struct call *, struct knarr_result *);

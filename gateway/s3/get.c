@@ -177,7 +177,7 @@ read_first(struct call *call, const struct object *object)
         knarr_result_clear(&reader.result);
         return false;
     }
-    if (!call_hides_backups(call))
+    if (!call_is_guest(call))
         reply_header(call, "x-knarr-source", view_of(reader.source));
     reply->body.length = length;
     return true;

@@ -209,7 +209,7 @@ metadata_reply(struct call *call, const char *attributes)
         for (size_t i = 0; i < STANDARD_COUNT; i++)
             if (view_is(name, standard[i].name))
                 values[i] = value;
-        if (view_is(name, TAGS_ATTRIBUTE) && !call_hides_backups(call))
+        if (view_is(name, TAGS_ATTRIBUTE) && !call_is_guest(call))
             tags_reply_count(call, value);
         if (view_begins(name, USER_PREFIX)) {
             char *text = view_dup(name);

@@ -47,8 +47,6 @@ end(struct request *request)
     if (!self)
         return;
     atomic_fetch_sub(&request->gateway->waits, self->is_waiting);
-    if (request->exchange->is_anonymous)
-        self->service->anonymous--;
     relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
@@ -119,11 +117,16 @@ verify_key(struct call *self)
 
 /*
  * Act as root in the key's account.  The rights of a key are its buckets, so the limits of users do
- * not apply.
+ * not apply.  A link allows only the method that it was signed for.
  */
 static void
 take_identity(struct call *self)
 {
+    struct exchange *exchange = self->request->exchange;
+
+    exchange->is_guest = call_is_guest(self);
+    exchange->is_read_only = self->access->is_read_only ||
+        (exchange->is_guest && is_among(self->head.method, "GET HEAD"));
     self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
         view_dup(view_of(self->service->gateway->conf->default_user)), ROLE_ROOT };
 }
@@ -459,7 +462,7 @@ finish(struct request *request)
     const struct call *self = call_of(request);
 
     answer_headers(request, bytes_view(&self->cors));
-    if (call_hides_backups(self) || call_header(self, "origin"))
+    if (call_is_guest(self) || call_header(self, "origin"))
         answer_header(request, "Vary", "Origin");
     answer_header(request, "x-amz-request-id", "%" PRIX64, request->exchange->began_ns);
 }

@@ -54,7 +54,7 @@ add_receipt(struct call *self)
 
     if (reply->seq > 0)
         reply_number(self, "x-knarr-seq", reply->seq);
-    if (reply->copies.length > 0 && !call_hides_backups(self))
+    if (reply->copies.length > 0 && !call_is_guest(self))
         reply_header(self, "x-knarr-copies", bytes_view(&reply->copies));
 }
 
@@ -85,6 +85,7 @@ call_answer(struct call *self)
             add_error(&document, self);
         else
             bytes_add(&document, bytes_view(&reply->body));
+        bytes_free(&reply->body);
         answer_bytes(request, error ? s3_error_status(error) : reply->status, type_xml, &document);
     }
 }

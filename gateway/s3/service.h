@@ -29,7 +29,6 @@ struct s3_service {
     struct job sweeper;
     atomic_size_t helpers;              /* of DeleteObjects */
     atomic_size_t relays;               /* gateway/s3/relay.h */
-    atomic_size_t anonymous;            /* requests without a key */
     _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;

@@ -294,8 +294,8 @@ find_anyone(struct request *request)
 static bool
 find_by_link(struct request *request)
 {
-    request->exchange->is_anonymous = link_is_valid(request);
-    if (request->exchange->is_anonymous)
+    request->exchange->is_guest = link_is_valid(request);
+    if (request->exchange->is_guest)
         set_identity(request, request_query(request, "account"), request_query(request, "user"),
             ROLE_READER);
     else if (credential_asks_for_list(request))

@@ -186,19 +186,26 @@ struct listing {
     struct webdav_body body;
     struct upload *spool;
     bool is_directory;
-    struct report report; /* the error of the spool */
-    enum outcome outcome;
+    bool has_failed; /* the error is answered */
 };
 
 static bool
 add_entry(void *context, const struct knarr_entry *entry)
 {
     struct listing *self = context;
+    struct bytes *buffer = &self->spool->buffer;
+    const size_t before = buffer->length;
+    struct report report;
 
     self->is_directory = entry->is_directory;
-    add_response(&self->spool->buffer, &self->body, entry);
-    self->outcome = upload_spool(self->spool, self->request->gateway->uploads, &self->report);
-    return self->outcome == DONE;
+    add_response(buffer, &self->body, entry);
+    if (!request_hold(self->request, buffer->length - before)) {
+        self->has_failed = true;
+    } else if (upload_spool(self->spool, self->request->gateway->uploads, &report) != DONE) {
+        answer_error(self->request, report.cause, NULL, "%s", report.text);
+        self->has_failed = true;
+    }
+    return !self->has_failed;
 }
 
 static ssize_t
@@ -252,14 +259,13 @@ fill(struct listing *self, const char *uri, bool with_members)
     struct knarr_result result;
     enum knarr_outcome outcome = knarr_stat(knarr, uri, add_entry, self, &result);
 
-    if (outcome == KNARR_DONE && self->is_directory && with_members && self->outcome == DONE) {
+    if (outcome == KNARR_DONE && self->is_directory && with_members && !self->has_failed) {
         knarr_result_clear(&result);
         outcome = strcmp(uri, "viking://") == 0
             ? list_root(self, &result)
             : access_list(self->request, knarr, uri, 1, true, add_entry, self, &result);
     }
-    if (self->outcome != DONE) {
-        answer_error(self->request, self->report.cause, NULL, "%s", self->report.text);
+    if (self->has_failed) {
         knarr_result_clear(&result);
         return false;
     }
@@ -278,7 +284,7 @@ void
 webdav_propfind(struct request *request)
 {
     const char *depth = request_header(request, "Depth");
-    struct listing listing = { .request = request, .outcome = DONE };
+    struct listing listing = { .request = request };
     char *uri;
 
     if (!webdav_body_read(request, &listing.body))

@@ -70,9 +70,7 @@ public_admit(struct call *call, struct view bucket)
         !bucket_root_init(call, &call->bucket, bucket) ||
         strcmp(settings_get(call, "uri"), call->bucket.uri) != 0)
         return refuse_anonymous(call);
-    call->request->exchange->is_anonymous = true;
-    return call->service->anonymous++ < call->service->gateway->connections_max / 2 ||
-        refuse(&call->refusal, S3_SLOW_DOWN, "Requests without a key use half of all connections.");
+    return true;
 }
 
 bool
