@@ -386,6 +386,7 @@ static enum outcome
 read_primary(struct job *job, bool is_second_try)
 {
     struct reading *reading = job->reading;
+    const bool had_hash = fingerprint_is_known(&job->file.recorded);
     struct envelope *located;
     enum outcome stored, outcome;
 
@@ -404,6 +405,8 @@ read_primary(struct job *job, bool is_second_try)
     if (has_changed(job)) /* under constant writes, no read might ever fit its row */
         return stored == DONE && !needs_verification(job) ? take_as_stored(reading)
                                                           : job_begin_again(job);
+    if (!had_hash && fingerprint_is_known(&job->file.recorded))
+        return job_begin_again(job); /* the first hash has also corrected the row's time */
     if (is_absent(outcome, job->report) && !is_second_try)
         return read_primary(job, true);
     if (stored == DONE && outcome != DONE && job->report->cause == CAUSE_BUSY)

@@ -398,3 +398,30 @@ def test_a_backup_names_the_files_that_a_surviving_primary_cannot_list(site, buc
     site.start()
     assert site.knarr("cat", "notes/.é") == "hidden"
     is_healthy(site)
+
+
+def test_a_file_whose_first_hash_arrives_during_a_read_is_not_damaged(site, bucket):
+    reads = []
+
+    def overtake(ask):
+        """The first read is for the hash, and the second is the client's."""
+        reads.append(ask)
+        if reads[0] is ask:
+            until(lambda: len(reads) > 1, "the client reads")
+        else:
+            until(lambda: " hashed " in site.logged(), "the file has its hash")
+        return ask()
+
+    site.configure([], agfs={"backend": "s3", "s3": store(bucket, prefix="old")["s3"]})
+    site.start()
+    with open(site.path("aged"), "w") as file:
+        file.write("intact")
+    os.utime(file.name, (1e9, 1e9))  # the listing has another time
+    site.knarr("put", "aged", "aged")
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data"))
+    site.knarr("recover")
+    bucket.choose_fault = lambda method, path: overtake if method == "GET" and path.endswith("/aged") else None
+    site.start()
+    assert site.knarr("cat", "aged") == "intact"
+    assert "repairing" not in site.logged()
