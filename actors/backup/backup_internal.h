@@ -197,10 +197,12 @@ struct accesses {
 struct stored_kit {
     struct bytes sealed; /* as in KIT; empty: the server has sent none */
     uint64_t key;
-    uint64_t stored_key; /* the key of the kit that the place has for certain; or 0 */
-    uint64_t due_ms;     /* of the next check of the file; UINT64_MAX: none */
-    bool has_others;     /* the last scan has seen the kit of another key */
-    bool is_written;     /* we have tried to write the file since the last KIT */
+    uint64_t stored_key;   /* the key of the kit that the place has for certain; or 0 */
+    uint64_t due_ms;       /* of the next check of the file; UINT64_MAX: none */
+    unsigned failures;     /* in a row */
+    struct report refusal; /* why the place keeps refusing the file; or empty */
+    bool has_others;       /* the last scan has seen the kit of another key */
+    bool is_written;       /* we have tried to write the file since the last KIT */
     bool is_storing;
 };
 

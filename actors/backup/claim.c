@@ -652,5 +652,8 @@ claim_renew(struct fiber *fiber, void *owner, void *arg, struct report *report)
 const char *
 claim_refusal(const struct backup *self)
 {
-    return self->claim->refusal.text[0] ? self->claim->refusal.text : self->manifest.refusal.text;
+    if (self->claim->refusal.text[0])
+        return self->claim->refusal.text;
+    return self->manifest.refusal.text[0] ? self->manifest.refusal.text
+                                          : self->claim->kit.refusal.text;
 }

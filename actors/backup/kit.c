@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-enum { RETRY_MS = 60000 };
+enum { RETRY_MS = 1000, BUCKET_RETRY_MS = 60000 };
 
 void
 on_kit(void *arg, struct envelope *envelope)
@@ -43,6 +43,23 @@ has_bytes(struct blocking place, const char *path, struct view wanted)
     return has;
 }
 
+/* Plan the next attempt. One failure may be chance, so only a second one goes into the status. */
+static void
+note_failure(struct backup *self, const struct report *report)
+{
+    struct stored_kit *kit = &self->claim->kit;
+    const bool is_repeated = ++kit->failures > 1;
+
+    if (kit->due_ms == UINT64_MAX)
+        kit->due_ms =
+            clock_ms() + (is_repeated && backup_is_bucket(self) ? BUCKET_RETRY_MS : RETRY_MS);
+    if (is_repeated)
+        report_set(&kit->refusal, RETRY, report->cause, "the kit cannot be written: %s",
+            report->text);
+    else
+        LOG(WARN, "kit_unsaved", "reason=%s", log_quote(report->text));
+}
+
 enum outcome
 kit_store(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
@@ -71,10 +88,14 @@ kit_store(struct fiber *fiber, void *owner, void *arg, struct report *report)
     kit->stored_key = outcome == DONE && sealed.length > 0 ? key : 0;
     bytes_free(&sealed);
     kit->is_storing = false;
-    if (outcome != DONE && kit->due_ms == UINT64_MAX)
+    if (outcome == DONE) {
+        kit->failures = 0;
+        kit->refusal.text[0] = '\0';
+    } else if (fiber_is_cancelled(fiber)) {
         kit->due_ms = clock_ms() + RETRY_MS;
-    if (outcome != DONE && !fiber_is_cancelled(fiber))
-        LOG(WARN, "kit_unsaved", "reason=%s", log_quote(report->text));
+    } else {
+        note_failure(self, report);
+    }
     return DONE;
 }
 

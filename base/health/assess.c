@@ -461,7 +461,7 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
     if (place->manifest_refusal && *place->manifest_refusal)
         add(health, HEALTH_MANIFEST_UNREADABLE, name, NULL,
-            "a backup's manifest cannot be read: %s", place->manifest_refusal);
+            "a backup's manifest or recovery kit is unusable: %s", place->manifest_refusal);
 }
 
 /* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */

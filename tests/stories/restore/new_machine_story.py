@@ -13,7 +13,7 @@ import subprocess
 import pytest
 
 from services import free_ports
-from support import backup, content_of, has, needs_private_mounts, needs_root, project_path, replace, tree, until
+from support import backup, content_of, flaky, has, health, needs_private_mounts, needs_root, project_path, replace, tree, until
 from support.new_machine import RESOURCES, burn, configure, copy_key, everything, joined_worker, kit_of, recover, store_kit
 from support.vault_server import VaultServer
 from support.versions import moment
@@ -708,6 +708,18 @@ def test_a_service_gets_the_default_workspace_if_this_machine_lacks_the_old_one(
 
 
 # ---- the drill ---------------------------------------------------------------------------------
+
+@pytest.mark.slow
+def test_a_backup_that_refuses_the_kit_is_not_ok(site):
+    configure(site, flaky("a", site.path("a"), site.steer("control", "put fail refused permission_denied path=knarr-kit")))
+    site.start()
+    site.write("x", "x", "--wait")
+    remedy = health.expect(site, "manifest_unreadable", "a", "the kit cannot be written", "was told to fail")
+    site.steer("control", "")
+    health.follow(site, remedy, "knarr verify")
+    health.ends_ok(site)
+    assert len(kits_in(site.path("a"))) == 1
+
 
 def test_a_drill_tests_the_kits_and_the_copy_of_the_key(site):
     site.configure()
