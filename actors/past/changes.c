@@ -17,6 +17,15 @@ struct changes {
     size_t count;
 };
 
+/* Merge two predecessors of one change. A backup that got it after a recovery may know of none. */
+static uint64_t
+later_predecessor(uint64_t one, uint64_t other)
+{
+    const uint64_t lower = MIN(one, other), higher = MAX(one, other);
+
+    return higher == UNKNOWN_SEQ && lower > 0 ? lower : higher;
+}
+
 /*
  * Add one backup's row, or merge it into the same change from another backup. The later date wins.
  */
@@ -38,6 +47,8 @@ add(struct changes *self, struct item *take, uint64_t backup_bit)
     change = &self->at[i];
     change->item.row.since_ns =
         MAX(history_since_ns(&change->item.row), history_since_ns(&take->row));
+    change->item.row.previous_seq =
+        later_predecessor(change->item.row.previous_seq, take->row.previous_seq);
     change->backups |= backup_bit;
     change->holders |= take->row.state == ITEM_APPLIED ? backup_bit : 0;
     item_fini(take);

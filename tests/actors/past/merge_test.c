@@ -129,7 +129,47 @@ a_point_from_a_clock_that_was_ahead_is_doubted(void)
     check(!past_merge(&rows, 1, &query).has_gap);
 }
 
+static void
+add_change(struct history_page *page, const struct message_item *row)
+{
+    struct item item = { .row = *row };
+
+    item.row.path = view_of("/a");
+    item.row.kind = MKDIR;
+    item_pack(&item, &page->rows);
+}
+
+static bool
+count_gap(void *gaps, const struct past_change *change)
+{
+    *(unsigned *) gaps += change->has_gap;
+    return true;
+}
+
+static void
+a_list_of_changes_has_the_gap_that_any_backup_knows(void)
+{
+    const struct history_query query = { .path = "/a", .after = "", .scope = SCOPE_PATH };
+    struct history_page pages[3] = { 0 };
+    struct past_position next;
+
+    add_change(&pages[0], ROW(9, 90, 0));
+    add_change(&pages[1], ROW(9, 90, 4));
+    add_change(&pages[1], ROW(1, 10, 0));
+    pages[2] = pages[0];
+    for (size_t first = 0; first < 2; first++) {
+        unsigned gaps = 0;
+
+        past_merge_changes(pages + first, 2, &query, count_gap, &gaps, &next);
+        check(gaps == 1);
+    }
+    bytes_free(&pages[0].rows);
+    bytes_free(&pages[1].rows);
+}
+
 static const struct test tests[] = {
+    { "a list of changes has the gap that any backup knows",
+        a_list_of_changes_has_the_gap_that_any_backup_knows },
     { "a point from a clock that was ahead is doubted",
         a_point_from_a_clock_that_was_ahead_is_doubted },
     { "a version is right, or has a gap", a_version_is_right_or_has_a_gap },
