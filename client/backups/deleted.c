@@ -89,45 +89,57 @@ earlier_list_deleted(struct knarr *knarr, struct earlier_listing *listing,
 
 /* ---- a deleted directory ------------------------------------------------------------------- */
 
+struct removal {
+    uint64_t at_ns;
+    bool is_last; /* change of its path */
+};
+
 struct past_of_tree {
-    uint64_t written_ns;   /* the last write */
-    struct bytes removals; /* their times */
+    uint64_t written_ns;           /* the last write */
+    struct bytes removals;         /* of struct removal */
+    char path[PATH_BYTES_MAX + 1]; /* whose changes are arriving, the newest first */
 };
 
 static bool
 note_change(void *context, const struct earlier_entry *found)
 {
     struct past_of_tree *self = context;
+    const struct removal removal = { found->since_ns, strcmp(self->path, found->path) != 0 };
 
+    strcpy(self->path, found->path);
     if (!found->exists)
-        bytes_add(&self->removals,
-            (struct view){ (const char *) &found->since_ns, sizeof found->since_ns });
+        bytes_add(&self->removals, (struct view){ (const char *) &removal, sizeof removal });
     else if (found->since_ns > self->written_ns)
         self->written_ns = found->since_ns;
     return true;
 }
 
-uint64_t
+struct earlier_deletion
 earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const char *path,
     struct knarr_result *result)
 {
     struct past_of_tree past = { .written_ns = 0 };
     struct earlier_listing listing = { time, path, SCOPE_PATH, note_change, .context = &past,
         .rows = ROWS_ALL };
-    uint64_t first_ns = UINT64_MAX, removed_ns;
+    uint64_t first_ns = UINT64_MAX, left_out = 0;
+    struct removal removal;
 
     if (earlier_list(knarr, &listing, result) == KNARR_DONE) {
         knarr_result_clear(result);
         listing.scope = SCOPE_TREE;
         earlier_list(knarr, &listing, result);
     }
-    for (size_t at = 0; at < past.removals.length; at += sizeof removed_ns) {
-        memcpy(&removed_ns, past.removals.at + at, sizeof removed_ns);
-        if (removed_ns > past.written_ns && removed_ns < first_ns)
-            first_ns = removed_ns;
+    for (size_t at = 0; at < past.removals.length; at += sizeof removal) {
+        memcpy(&removal, past.removals.at + at, sizeof removal);
+        if (removal.at_ns <= past.written_ns)
+            left_out += removal.is_last;
+        else if (removal.at_ns < first_ns)
+            first_ns = removal.at_ns;
     }
     bytes_free(&past.removals);
-    return first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns; /* a backup may lag */
+    /* A backup that lags may know of no removal yet. */
+    return (struct earlier_deletion){ first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns,
+        left_out };
 }
 
 uint64_t
@@ -139,7 +151,7 @@ earlier_time_of_deleted(struct knarr *knarr, struct earlier_time time,
 
     if (!found->entry.is_directory)
         return found->since_ns;
-    at_ns = earlier_before_deletion(knarr, time, found->path, &result);
+    at_ns = earlier_before_deletion(knarr, time, found->path, &result).at_ns;
     knarr_result_clear(&result);
     return at_ns > found->since_ns ? at_ns : found->since_ns;
 }

@@ -60,13 +60,18 @@ enum knarr_outcome earlier_list_deleted(struct knarr *, struct earlier_listing *
 /* Return a time at which the history gives an entry of that listing, with all that was in it. */
 uint64_t earlier_time_of_deleted(struct knarr *, struct earlier_time, const struct earlier_entry *);
 
+struct earlier_deletion {
+    uint64_t at_ns;
+    uint64_t left_out; /* paths below the directory that were gone for good at that time */
+};
+
 /*
  * Return the time at which a deleted directory was last complete: just before the first removal that
  * followed its last write. Watchers and WebDAV clients delete entry by entry, at any pace, so at a
  * later time the directory may be half empty. `time` must be the present.
  */
-uint64_t earlier_before_deletion(struct knarr *, struct earlier_time, const char *path,
-    struct knarr_result *);
+struct earlier_deletion earlier_before_deletion(struct knarr *, struct earlier_time,
+    const char *path, struct knarr_result *);
 
 /* Like knarr_get, from any backup or from the named backup. An offset at the end only verifies. */
 enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,

@@ -173,14 +173,14 @@ void
 fs_deletion(struct request *request)
 {
     struct past self;
-    uint64_t at_ns;
+    struct earlier_deletion deletion;
 
     if (!past_init(&self, request))
         return;
-    at_ns = earlier_before_deletion(request->knarr, self.listing.time, self.path, &self.result);
+    deletion = earlier_before_deletion(request->knarr, self.listing.time, self.path, &self.result);
     answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:o}", "since_ns", json_sprintf("%" PRIu64, at_ns), "command",
-            command_json(&self)));
+        json_pack("{s:o, s:I, s:o}", "since_ns", json_sprintf("%" PRIu64, deletion.at_ns),
+            "left_out", (json_int_t) deletion.left_out, "command", command_json(&self)));
 }
 
 /* ---- one version --------------------------------------------------------------------------- */

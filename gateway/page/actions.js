@@ -109,13 +109,14 @@ export async function versions({ uri, isDeleted, isWatched }) {
 }
 
 export async function restoreFolder({ uri, isWatched }) {
-    const { since_ns, command } = await fetchResult("GET", "api/v1/fs/deletion", { uri }), title = `Restore ${nameOf(uri)}`;
+    const { since_ns, left_out, command } = await fetchResult("GET", "api/v1/fs/deletion", { uri }), title = `Restore ${nameOf(uri)}`;
 
     if (isWatched)
         return open(title, [text("This folder was part of a watched folder, so its files must go back to that disk."),
             ...command ? [text("On that machine, run:"), commands(command)] : [],
             text("You can also open the folder here, and download the versions of its files.")]);
-    return open(title, [text(`The folder comes back with its files as of ${versionTime(since_ns)}, just before it was deleted.`)],
+    return open(title, [text(`The folder comes back with its files as of ${versionTime(since_ns)}, just before it was deleted.`),
+        left_out ? text(`This leaves out ${count(left_out, "item")} deleted or renamed before then. To find those, open the folder with Show deleted.`) : null],
         { verb: "Restore", async act() {
             const { files, is_uncertain } = await fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
 

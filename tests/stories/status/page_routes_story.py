@@ -127,6 +127,21 @@ def test_a_deleted_directory_comes_back_as_it_was_just_before_its_deletion(site)
     site.refused("read", "viking://user/ann/secret")
 
 
+def test_a_write_during_the_deletion_of_a_directory_hides_no_file(site):
+    ann, _, _ = with_keys(site, items=[backup("b1", site.path("b1"), keep_days=7)])
+    for name in "d/a", "d/b":
+        site.write(R + name, name, "--wait")
+    site.knarr("rm", "d/a", "--wait")
+    site.write(R + "d/log", "log", "--wait")
+    site.knarr("rm", "-r", "d", "--wait")
+    deletion = get(site, "fs/deletion", ann, uri=R + "d").result()
+    assert deletion["left_out"] == 1
+    post(site, "fs/restore", ann, uri=R + "d", since_ns=deletion["since_ns"]).result()
+    (entry,) = get(site, "fs/deleted", ann, uri=R + "d").result()["entries"]
+    post(site, "fs/restore", ann, uri=entry["uri"], since_ns=get(site, "fs/deletion", ann, uri=entry["uri"]).result()["since_ns"]).result()
+    assert site.knarr("ls", "d").split() == ["a", "b", "log"]
+
+
 def test_a_link_opens_one_file_until_its_end_or_the_end_of_its_key(site):
     def link(key, **more):
         return "/" + post(site, "fs/share", key, uri=uri, **more).result()["url"]
