@@ -227,6 +227,11 @@ describe(const struct watcher *self, const struct message_folder_report *m,
                           : "has lost many files while it was not watched",
             differing, differing == 1 ? "path" : "paths",
             (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
+        /* A moved file looks lost until it has arrived under its new name. */
+        if (first && !self->guarded)
+            snprintf(text + strlen(text), FOLDER_TROUBLE_BYTES - strlen(text),
+                ". The files may only have moved, because %zu %s not sent: %s", failed,
+                failed == 1 ? "path is" : "paths are", first->reason);
         return HEALTH_FOLDER_DIFFERS;
     }
     if (excluded > 0) {

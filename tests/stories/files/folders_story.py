@@ -1038,6 +1038,19 @@ def test_a_sparse_image_needs_only_the_space_of_its_blocks_also_on_a_backup_and_
 
 
 @pytest.mark.slow
+def test_a_rename_that_nobody_saw_names_the_lack_of_space_for_its_second_copy(site):
+    with Mounted(site, "data", 100 * MIB):
+        watching(site, {"old/film": os.urandom(MIB) * 45})
+        with stopped(site):
+            rename(site, "old", "new")
+        await_finding(site, "may only have moved", "new/film", "no space left")
+        site.knarr("folder", "accept", "source", "--yes")
+        mirrored(site)
+        await_ok(site)
+        site.stop()
+
+
+@pytest.mark.slow
 def test_a_file_that_grows_by_a_hole_takes_no_more_space(site):
     watching(site, {"image": os.urandom(2 * MIB)})
     os.truncate(site.path("source/image"), 20 * MIB)
