@@ -208,10 +208,9 @@ write_roots(int fd, const char *file, uint8_t (*roots)[KEY_BYTES], int count, st
     size_t length = 0;
 
     for (int i = 0; i < count; i++) {
-        if (i > 0)
-            text[length++] = '\n';
         hex_write(text + length, roots[i], KEY_BYTES);
         length += DIGITS;
+        text[length++] = '\n';
     }
     if (disk_write_all(fd, text, length, 0) != 0 || disk->sync(fd) != 0)
         outcome = report_errno_at(report, errno, file, "cannot write the key file %.200s", file);
