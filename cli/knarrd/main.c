@@ -85,6 +85,7 @@ run_server(void)
     struct conf *conf = admin_load(given.config, !given.notify_for, &code);
     struct report report;
 
+    line_warn_of_server_alias(conf);
     if (conf)
         code = admin_end(run_configured(&conf, &report), &report);
     conf_free(&conf);

@@ -9,8 +9,10 @@
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/line/usage.h"
+#include "conf/conf.h"
 #include "conf/text/guess.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -117,8 +119,22 @@ check_values(const struct call *call)
 
 /* ---- a command ----------------------------------------------------------------------------- */
 
+/*
+ * Return true if the command is for a server that stores the files of a real OpenViking. They are in
+ * a bucket, so there viking:// is another tree than the one that a user of `openviking` means.
+ */
+static bool
+bypasses_openviking(const struct command *command)
+{
+    struct conf *conf = command->traits & CONNECTS && !options.endpoint ? call_conf(false) : NULL;
+    const bool is_attached = conf && conf->openviking_workspace;
+
+    conf_free(&conf);
+    return is_attached;
+}
+
 static enum exit_code
-parse_and_run(struct call *call, poptContext context)
+parse_and_run(struct call *call, poptContext context, bool is_openviking)
 {
     static const char *none[] = { NULL };
     const int problem = poptGetNextOpt(context);
@@ -131,6 +147,12 @@ parse_and_run(struct call *call, poptContext context)
         help_print_command(call->command, context);
         return EXIT_DONE;
     }
+    if (is_openviking && bypasses_openviking(call->command))
+        return call_usage(&(struct call){ .command = NULL },
+            "this program named openviking is knarr's, and does not reach the OpenViking that "
+            "stores its files here. Use OpenViking's own client, ov. For knarr's command, see "
+            "knarr %s --help",
+            call->command->name);
     call->arguments = poptPeekArg(context) ? poptGetArgs(context) : none;
     call->count = count_words(call->arguments);
     return check_values(call) == EXIT_DONE ? arguments_run(call) : EXIT_USAGE;
@@ -138,7 +160,7 @@ parse_and_run(struct call *call, poptContext context)
 
 /* `words` has a free slot for the name, and then the options and arguments. */
 static enum exit_code
-run_command(const struct command *command, const char **words)
+run_command(const struct command *command, const char **words, bool is_openviking)
 {
     struct poptOption shared[SHARED_OPTIONS_ROWS];
     const struct poptOption table[] = {
@@ -155,7 +177,7 @@ run_command(const struct command *command, const char **words)
     words[0] = name;
     context = poptGetContext(NULL, count_words(words), words, table + !command->options, 0);
     poptSetOtherOptionHelp(context, *command->arguments ? command->arguments : " ");
-    code = parse_and_run(&call, context);
+    code = parse_and_run(&call, context, is_openviking);
     delay_end();
     knarr_close(&call.knarr);
     poptFreeContext(context);
@@ -263,6 +285,15 @@ print_help_for_openviking(void)
         "--help'.");
 }
 
+void
+line_warn_of_server_alias(const struct conf *conf)
+{
+    if (conf && conf->openviking_workspace &&
+        strcmp(program_invocation_short_name, "openviking-server") == 0)
+        call_notice("warning: this program named openviking-server is knarr's, and neither starts "
+                    "nor checks OpenViking. Run OpenViking's own program by its full path");
+}
+
 /* ---- the line ------------------------------------------------------------------------------ */
 
 bool
@@ -322,7 +353,7 @@ run_words(const char **words, bool is_openviking)
     else if (command && !command->run)
         code = call_failed("this command needs the program knarrd beside knarr");
     else
-        code = command ? run_command(command, rest)
+        code = command ? run_command(command, rest, is_openviking)
                        : run_without_command(plain, sorted, is_openviking);
     free(sorted);
     free(plain);

@@ -18,4 +18,7 @@ int line_run(int argc, const char **argv);
 /* Return true if the program was started under this name. */
 bool line_is_called(const char **argv, const char *name);
 
+/* Warn if we run as openviking-server, although a real OpenViking is attached. Accepts NULL. */
+void line_warn_of_server_alias(const struct conf *);
+
 #endif

@@ -12,6 +12,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/doctor/doctor_checks.h"
 #include "cli/knarrd/notify/notifier.h"
+#include "cli/line/line.h"
 #include "cli/line/options.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/owner.h"
@@ -240,6 +241,7 @@ doctor_run(const char *config, bool is_json)
 
     checks_begin(&checks, is_json);
     conf = check_config(config, &checks);
+    line_warn_of_server_alias(conf);
     if (conf) {
         service_set_reader(FOR_CALLER, conf->file, conf->workspace);
         check_secrets(conf, "Config mode", &checks);

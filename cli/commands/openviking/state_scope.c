@@ -119,12 +119,15 @@ is_beside_key(const char *key_file, const char *path)
     return is_beside;
 }
 
-/* Return true if the file begins with one of the keys, as any copy of a key file does. */
+/*
+ * Return true if the file begins with one of the keys, as any copy of a key file does. Its last line
+ * may lack the newline.
+ */
 static bool
 is_copy_of_key(const struct keys *keys, const char *path, off_t size)
 {
     const bool may_be = size >= KEY_DIGITS && size <= ROOTS_MAX * (KEY_DIGITS + 1) &&
-        (size <= KEY_DIGITS + 2 || size % (KEY_DIGITS + 1) == 0);
+        (size <= KEY_DIGITS + 2 || (size + 1) % (KEY_DIGITS + 1) <= 1);
     const int fd = may_be ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     struct keys *found = NULL;
     char digits[KEY_DIGITS];

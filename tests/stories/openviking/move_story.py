@@ -47,6 +47,19 @@ def test_a_running_encrypted_installation_with_redirects_moves_to_knarr_back(sit
         has(installation.init(), "earlier move", "verified 6 files")
 
 
+def test_knarrs_programs_do_not_pass_for_an_attached_openviking(site):
+    with installed(site) as installation:
+        installation.init()
+        uri = "viking://resources/check.txt"
+        for conf in "ov.conf", "knarr.conf":
+            for words in ("write", uri, "--content", "x", "--wait"), ("read", uri), ("ls",), ("health",), ("status",):
+                has(installation.run(*words, "--config", conf, program="openviking", code=2), "own client, ov")
+        installation.knarr("stat", uri, code=1)
+        for words, code in ((), 1), (("doctor",), 0):
+            has(installation.run(*words, "--config", "ov.conf", program="openviking-server", code=code), "by its full path")
+        assert "by its full path" not in installation.knarr("doctor")
+
+
 def test_a_move_that_fails_leaves_openviking_as_it_was_and_the_same_command_then_succeeds(site):
     with installed(site) as installation:
         conf = content_of(installation.conf)
@@ -125,7 +138,8 @@ def test_everything_in_the_workspace_returns_except_for_backups_keys_and_knarrs_
                       encryption={"enabled": True, "local": {"key_file": data + "/keys/root"}}) as installation:
         kept = {INDEX: b"index", "/at-the-top": b"1", "/store/beside": b"2", "/keys/root-of-all": b"3", "/bot/log/no.db": bytes(512)}
         left_out = {"/viking.old/a": b"", "/temp/a": b"", "/log/a": b"", "/store/backup/old": b"", "/keys/root": key,
-                    "/keys/root.retired": os.urandom(32).hex().encode() + b"\n", "/bot/copy-of-the-key": key}
+                    "/keys/root.retired": os.urandom(32).hex().encode() + b"\n", "/bot/copy-of-the-key": key,
+                    "/bot/two-keys-without-a-final-newline": key + key.strip()}
         for path, content in {**kept, **left_out}.items():
             put(data + path, content, 0o600)
         os.mkdir(data + "/viking")

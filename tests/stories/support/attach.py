@@ -46,7 +46,7 @@ class Installation(contextlib.AbstractContextManager):
         self.site, self.home, self.started, self.headers = site, site.path(name), {}, {}
         self.conf, self.own, self.data, self.log = (self.home + "/" + x for x in ("ov.conf", "knarr.conf", "data", "log"))
         self.url = "http://127.0.0.1:%d" % port
-        os.mkdir(self.home)
+        os.makedirs(self.home)
         replace(self.conf, json.dumps({**sections, "storage": {"workspace": "./data", "agfs": agfs},
                                        "server": {**sections.get("server", {}), "host": "127.0.0.1", "port": port}}))
 
@@ -63,12 +63,16 @@ class Installation(contextlib.AbstractContextManager):
         self.started["OpenViking"] = self.process.pid
         until(lambda: is_ready(self), "OpenViking is ready")
 
-    def run(self, *words, code=0):
-        done = subprocess.run([self.site.programs + "/knarr", *words], cwd=self.home, env=self.site.environment(), text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.site.as_user)
-        self.started.update((name, int(pid)) for name, pid in re.findall(r"Started (\w+) as process (\d+)", done.stdout))
-        if "Started knarr" in done.stdout:
+    def note_servers(self, output):
+        """Remember the servers that a command has started."""
+        self.started.update((name, int(pid)) for name, pid in re.findall(r"Started (\w+) as process (\d+)", output))
+        if "Started knarr" in output:
             self.s3_port = int(json.loads(content_of(self.own))["s3_api"]["listen"].split(":")[1])
+
+    def run(self, *words, program="knarr", code=0):
+        done = subprocess.run([self.site.programs + "/" + program, *words], cwd=self.home, env=self.site.environment(), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **self.site.as_user)
+        self.note_servers(done.stdout)
         same(done.returncode, code, done.stdout)
         return done.stdout
 
