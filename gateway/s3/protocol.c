@@ -303,6 +303,9 @@ answer_preflight(struct call *self)
 static bool
 authorize(struct call *self, struct view bucket)
 {
+    /* `mc watch` signs the values of this parameter unsorted, so a good key would look wrong. */
+    if (!*self->key && head_query(&self->head, "events"))
+        return refuse(&self->refusal, S3_NOT_IMPLEMENTED, "knarr sends no bucket notifications.");
     if (signature_is_absent(&self->head)) {
         dispatch(self, bucket.at);
         if (!public_admit(self, bucket))

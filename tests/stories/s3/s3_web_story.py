@@ -124,6 +124,16 @@ def test_rules_that_knarr_cannot_enforce_are_refused_and_a_missing_setting_is_40
         s3.do("GET", "/photos", query={name: ""})
 
 
+def test_mc_watch_learns_that_there_are_no_notifications(site):
+    """mc does not sort the values of `events` when it signs them, so its signature is wrong despite a good key."""
+    s3 = with_bucket(site)
+    for path in "/photos", "/":
+        s3.ask("GET", path, query={"events": "s3:ObjectCreated:*"}).fails(501, "NotImplemented")
+        s3.send("GET", s3.link("GET", path) + "&events=b&events=a").fails(501, "NotImplemented")
+    s3.do("PUT", "/photos/a", b"text")
+    assert s3.do("GET", "/photos/a", query={"events": "1"}).body == b"text"
+
+
 def test_the_acl_public_read_opens_one_object_or_the_listing(site):
     s3 = with_bucket(site)
     s3.do("PUT", "/photos/a", b"text", PUBLIC)
