@@ -128,9 +128,7 @@ void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
     const struct roster *keys = keys_now(self);
-    const char *absence = self->leader
-        ? "no worker has connected; check that the worker's setting \"server\" lists all nodes"
-        : "no worker has connected";
+    const char *absence = "no worker has connected";
 
     snprintf(reason, REASON_BYTES, "%s",
         is_node(self, backup) ? "the node has not connected" : absence);

@@ -39,6 +39,9 @@ struct s3_retention {
 enum outcome s3_examine_retention(const struct backend_args *, struct s3_retention *,
     struct report *);
 
+/* Return true if the service says that the bucket has never had versioning. */
+bool s3_was_never_versioned(const struct backend_args *);
+
 /*
  * Set bucket.as_of_ns, if the bucket's own versions reach back to that time: the file `witness`, such
  * as the marker, still has its version of that time. Call before any handle on the bucket opens. Not

@@ -378,6 +378,40 @@ s3_examine_retention(const struct backend_args *args, struct s3_retention *reten
     return outcome;
 }
 
+struct status_job {
+    struct job job; /* must be first */
+    bool has_status;
+};
+
+/* Versioning can only be suspended, so a bucket that once had it keeps a status. */
+static void
+on_status(void *context, const char *path, char *text)
+{
+    if (strcmp(path, "VersioningConfiguration/Status") == 0 && *text)
+        ((struct status_job *) context)->has_status = true;
+}
+
+static enum outcome
+read_status(struct job *job)
+{
+    const enum outcome outcome =
+        s3_send_query(job, HTTP_GET, NULL, query_of("versioning", "", (char *) NULL));
+
+    if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_status, job))
+        return REFUSED;
+    return outcome;
+}
+
+bool
+s3_was_never_versioned(const struct backend_args *args)
+{
+    struct status_job self = { .has_status = false };
+    struct report ignored;
+
+    return args->bucket->loses_metadata ||
+        (run_alone(args, &self.job, read_status, &ignored) == DONE && !self.has_status);
+}
+
 struct rewind_job {
     struct job job; /* must be first */
     const char *witness;

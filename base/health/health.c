@@ -133,8 +133,10 @@ add_redacted(struct health *self, const struct health_item *item, enum health_co
     const struct health_kind *kind = &health_kinds[code];
     const char *subject = kind->scope == SCOPE_FOLDER ? "" : item->subject;
     char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject, NULL);
-    char *text = memory_print("%s%s%.*s", subject, *subject ? ": " : "",
-        (int) strlen(kind->meaning) - 1, kind->meaning);
+    char *text = code == HEALTH_BACKUP_AWAY /* has the date for the remedy, and names no file */
+        ? memory_print("%s", item->text)
+        : memory_print("%s%s%.*s", subject, *subject ? ": " : "", (int) strlen(kind->meaning) - 1,
+              kind->meaning);
     char *commands = remedy_commands(remedy, NULL);
 
     if (*subject || !health_has(self, code))

@@ -461,6 +461,19 @@ print_key_line(struct json *json, const struct listed_key *key, const char *stat
     bytes_free(&scope);
 }
 
+static void
+print_invalid_key(struct json *json, const struct listed_key *key)
+{
+    if (options.json) {
+        print_key_json(json, key, "no-parent");
+        return;
+    }
+    print_key_line(json, key, "invalid");
+    call_notice("the key '%s' does not work: it is derived from '%s' in s3_api.keys, which is gone "
+                "or has lost rights. Restore that entry, or revoke '%s' and add it again",
+        key->name, key->parent, key->name);
+}
+
 /* The entry is "ACCOUNT/USER". */
 static void
 print_revoked_user(struct json *json, const char *entry)
@@ -508,7 +521,7 @@ list_keys(struct access_command *self)
         if (!listed_key_read(&key, name, record))
             print_revoked_user(&json, name);
         else if (key.parent && !listed_key_parent(&key, s3))
-            print_key(&json, &key, "no-parent");
+            print_invalid_key(&json, &key);
         else
             print_key(&json, &key, listed_key_has_ended(&key) ? "ended" : "active");
     }

@@ -12,9 +12,9 @@ folders_print(const struct folders *folders)
         char time[TEXT_FIELD_BYTES];
 
         colour_print(stdout, folder_state_name(folder), 11);
-        text_line(stdout, "%-20s %s -> %s%s",
+        text_line(stdout, "%-20s %s -> %s",
             folder->state.current_ns ? text_time(folder->state.current_ns, time) : "not yet",
-            folder->directory, folder->uri, folder->state.is_external ? " (external)" : "");
+            folder->directory, folder->uri);
     }
 }
 

@@ -30,7 +30,11 @@ resolve_target(struct conf_reader *self, const struct json_path *where, struct c
     char path[PATH_BYTES_MAX + 1] = "";
     struct report report;
 
-    if (!view_begins(uri, "viking://") || uri.at[uri.length - 1] == '/')
+    if (!view_begins(uri, "viking://"))
+        complain(self, where,
+            "a folder's copy must be below viking://, and cannot be in a bucket; name a directory "
+            "such as 'viking://resources/docs'");
+    else if (uri.at[uri.length - 1] == '/')
         complain(self, where,
             "name a directory without a final slash, such as 'viking://resources/docs'");
     else if (uri_to_path(uri, view_of(conf->default_account), view_of(conf->default_user), path,

@@ -329,7 +329,7 @@ limits_reason(const struct journal *self, unsigned backup, struct report *report
             self->backups[backup].name);
     else if (ends_with_return(self, backup))
         report_set(report, RETRY, CAUSE_NONE,
-            "paused until the disk is unplugged and connected again; to continue now: " CMD
+            "the pause ends the next time you plug the disk in; to continue now: " CMD
             "knarr backup resume %s" CMD_END,
             self->backups[backup].name);
     else if (limits_is_paused(self, backup))

@@ -348,7 +348,8 @@ describe_away(struct journal *self, const struct wait *wait, unsigned b, struct 
         away_find_sole_copy(self, wait->absences.away, wait->absences.path, uri);
 
     report_set(report, RETRY, CAUSE_NONE, "%s%s%.300s", away_describe(self, b, &dates),
-        is_needed ? ", and no other backup gets " : "", is_needed ? uri : "");
+        is_needed ? "; it cannot be skipped, because no connected backup is set up to store " : "",
+        is_needed ? uri : "");
 }
 
 /* ---- answers ------------------------------------------------------------------------------- */

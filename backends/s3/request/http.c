@@ -396,6 +396,14 @@ server_length(const char *url)
     return (int) (host ? (size_t) (host + 3 - url) + strcspn(host + 3, "/?") : strlen(url));
 }
 
+/* Return true if this is how a TLS library describes an answer in plain HTTP. */
+static bool
+is_plain_answer(const char *why)
+{
+    return strstr(why, "wrong version number") || strstr(why, "packet length too long") ||
+        strstr(why, "unexpected TLS packet");
+}
+
 static enum outcome
 outcome_of(const struct transfer *transfer, CURLcode code, struct report *report)
 {
@@ -410,6 +418,10 @@ outcome_of(const struct transfer *transfer, CURLcode code, struct report *report
     if (transfer->is_too_long)
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%.*s: the answer is longer than it should be", server_length(url), url);
+    if (code == CURLE_SSL_CONNECT_ERROR && is_plain_answer(why))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.*s does not speak HTTPS. If the service has no TLS, begin its address with http://",
+            server_length(url), url);
     while (i < sizeof failures / sizeof *failures && failures[i].code != code)
         i++;
     if (i == sizeof failures / sizeof *failures)

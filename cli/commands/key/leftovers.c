@@ -6,6 +6,7 @@
  */
 #include "cli/commands/key/encrypt.h"
 
+#include "backends/s3/s3.h"
 #include "base/bucket/bucket.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
@@ -43,8 +44,8 @@ name_noncurrent_objects(const struct bucket *bucket, const char *place, struct b
         bucket->region, bucket->server, bucket->name, bucket->prefix);
 
     audit_add_line(text, place,
-        "if the bucket has or had versioning, its noncurrent objects are plain. To remove them "
-        "all, put keys that may delete versions in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, "
+        "the bucket's own versioning may have kept plain versions. To give up all versions there, "
+        "put keys that may delete them in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, "
         "and run last: rclone backend cleanup-hidden %s",
         shell_word(remote).text);
     free(remote);
@@ -83,15 +84,16 @@ leftovers_of_place(const struct conf *conf, const struct conf_backend *place,
     const struct message_verified *m, struct bytes *text)
 {
     const char *name = place == &conf->primary ? "primary" : place->name;
+    const struct backend_args args = { .name = name, .bucket = place->bucket };
 
     if (m->plain_extras > 0)
         audit_add_line(text, name,
             "%" PRIu64 " plain file%s set aside or unknown to the primary. "
             "To list them, and then give them up: " CMD "knarr backup prune %s" CMD_END,
             m->plain_extras, m->plain_extras == 1 ? " is" : "s are", name);
-    if (place->bucket)
+    if (place->bucket && (m->unseen.length > 0 || !s3_was_never_versioned(&args)))
         name_noncurrent_objects(place->bucket, name, text);
-    else if (place == &conf->primary)
+    if (!place->bucket && place == &conf->primary)
         name_uploads(conf, text);
 }
 

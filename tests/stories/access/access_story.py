@@ -161,7 +161,9 @@ def test_an_s3_key_has_its_buckets_and_rights_and_its_links_end_with_the_key(sit
     assert statuses() == [403] * 3
     configure_both(site, {"keys": [{**ALL, "read_only": True}]})
     Client(both_after(site, lambda: site.knarr("config", "reload")).url, writer.key).ask("GET", "/").fails(403, "InvalidAccessKeyId")
-    assert listed(site)["writer"][-2:] == ["no-parent", "photos,more"]
+    assert listed(site)["writer"][-2:] == ["invalid", "photos,more"]
+    has(site.run("access", "list").stderr.decode(), "the key 'writer' does not work", "s3_api.keys")
+    has(site.knarr("access", "list", "--json"), '"no-parent"')
 
 
 def test_a_key_ends_at_its_time(site):

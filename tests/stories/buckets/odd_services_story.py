@@ -7,8 +7,10 @@ import shlex
 import signal
 import ssl
 import subprocess
+import threading
 import time
 import urllib.parse
+from http.server import HTTPServer
 
 from proxy import Proxy
 from services import Ceph
@@ -426,3 +428,12 @@ def test_an_uploaded_disk_restores(site, service):
 
 def test_an_uploaded_disk_restores_with_encryption(site, service):
     uploaded(site, service, True)
+
+
+def test_an_endpoint_without_tls_that_lacks_its_scheme_is_explained(site):
+    with HTTPServer(("127.0.0.1", 0), lambda link, *_: link.recv(4096) and link.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        bucket = {"bucket": "copies", "endpoint": "127.0.0.1:%d" % server.server_port, "access_key": "a", "secret_key": "b"}
+        site.configure([{"name": "far", "backend": "s3", "s3": bucket}])
+        has(site.knarr("doctor", code=1), "does not speak HTTPS", "begin its address with http://")
+        server.shutdown()

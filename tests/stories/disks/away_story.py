@@ -12,7 +12,7 @@ import pytest
 import knarr
 from support import TIMEOUT_SECONDS, LeftOut, backup, flaky, has, needs_no_worker, needs_private_mounts, tree, until
 from support.folders import MANY, folder
-from support.gateway import ask, serve
+from support.gateway import ask, serve, user_key
 from support.health import ends_ok, expect
 from support.image import Image, reason_against_images
 from support.new_machine import burn, configure, copy_key, recover
@@ -236,7 +236,7 @@ def test_wait_and_drill_fail_if_the_disk_is_the_only_backup(site):
     pull(site)
     has(wait(site, code=1), "usb: away")
     site.write("new", "x")
-    has(wait(site, code=1), "usb: away", "no other backup gets viking://resources/old")
+    has(wait(site, code=1), "usb: away", "is set up to store viking://resources/old")
     has(site.refused("drill"), "'usb' is away")
 
 
@@ -274,7 +274,7 @@ def test_a_write_that_waits_fails_if_no_other_durable_backup_gets_the_file(site,
     begin(site, usb(site), {"name": "cache", "backend": "memory"}, *others, has_http=True,
           agfs={"redirects": [{**ZIP[0], "target": ["usb"]}]} if reason == "redirect" else {})
     pull(site)
-    has(site.refused("write", "d/film.zip", "--content", "x", "--wait"), "no other backup gets viking://resources/d/film.zip")
+    has(site.refused("write", "d/film.zip", "--content", "x", "--wait"), "is set up to store viking://resources/d/film.zip")
     site.refused("backup", "retry", "--wait")
     site.refused("mv", "d", "e", "--wait")
     assert write_over_http(site, "http.zip", timeout=0.2) == 504
@@ -313,7 +313,7 @@ def sole_copy(site, items, **more):
     pull(site)
     site.write("notes/new", "x")
     for words in (), ("notes/new",), ("notes",):
-        has(wait(site, *words, code=0 if words else 1), "away", "" if words else "no other backup gets viking://resources/d/film.zip")
+        has(wait(site, *words, code=0 if words else 1), "away", "" if words else "is set up to store viking://resources/d/film.zip")
     has(site.knarr("drill", code=1), "missing (1)", "film.zip")
     site.knarr("rm", "d/film.zip")
     wait(site)
@@ -341,3 +341,12 @@ def test_a_disk_that_is_removed_and_added_again_raises_no_alarm(site):
     site.knarr("backup", "add", "usb", site.path("usb"))
     catches_up(site, "new")
     ends_ok(site)
+
+
+@pytest.mark.slow
+def test_the_status_says_when_the_pause_ends_and_every_user_of_the_page_sees_the_due_date(site):
+    begin(site, home(site), usb(site), has_http=True, server={"root_api_key": "root-key-of-this-story"})
+    pull(site)
+    has(wait(site, "--on", "usb", code=1), "the pause ends the next time you plug the disk in")
+    key = {"X-API-Key": user_key(site, "ann")}
+    until(lambda: b"due back by 2" in ask(site, "GET", "/api/v1/observer/backups", headers=key).body, "the page has the date")

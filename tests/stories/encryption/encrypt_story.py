@@ -1,5 +1,6 @@
 """One command turns encryption on, and one command changes the key."""
 
+import contextlib
 import glob
 import io
 import itertools
@@ -15,13 +16,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import knarr
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, envelope, flaky, hammer, has, needs_root, replace, s3_api, until
+from support import ROOT, TIMEOUT_SECONDS, Site, backup, content_of, encryption, envelope, flaky, hammer, has, needs_root, replace, s3_api, until
 from support.buckets import store
 from support.encryption import SECRET, finds_nothing, follow_advice
 from support.health import expect
 from support.marks import with_each_primary
 from support.redirect_target import in_bucket
 from support.redirects import await_released, extensions, rule
+from support.s3_endpoint import Endpoint
 from support.vault_server import VaultServer
 from support.versions import moment, swap_disks
 from support.workers import FAR, Worker
@@ -560,3 +562,15 @@ def test_files_that_only_seem_encrypted_survive_the_decryption(site, stays_on):
     site.knarr("verify", "--content")
     site.knarr("status", "--check")
     site.knarr("drill")
+
+
+@pytest.mark.slow
+def test_a_bucket_that_never_had_versioning_gets_no_advice_about_its_versions(site):
+    os.mkdir(site.path("service"))
+    with contextlib.closing(Site(site.programs, site.path("service"))) as other:
+        service = Endpoint(other)
+        service.ask("PUT", "/" + service.bucket)
+        site.configure([store(service)])
+        site.start()
+        site.write("a", SECRET, "--wait")
+        assert "rclone" not in site.knarr("key", "encrypt")

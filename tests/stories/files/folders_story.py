@@ -251,9 +251,11 @@ def test_the_folders_of_ov_conf_follow_reloads_and_restarts(site):
 def test_a_user_runs_the_only_watcher_of_an_external_folder(site):
     make(site, {"a": b"a", "b.tmp": b"b"})
     serve(site, keeping(site))
+    has(site.run("folder", "add", "source", "s3://copy").stderr.decode(), "cannot be in a bucket")
     has(site.knarr("folder", "add", "source", URI, "--external"), "knarr folder watch %s" % site.path("source"))
     watcher = start_watcher(site)
     mirrored(site)
+    has(site.knarr("folder", "list"), URI + "\n")
     assert children(site) == []
     has(site.refused("folder", "watch", "source"), "another watcher")
     site.knarr("config", "set", "knarr.folders[0].exclude", '["*.tmp"]', "--yes")
