@@ -10,6 +10,7 @@
 
 #include "backends/shorthand.h"
 #include "base/clock.h"
+#include "base/system/program.h"
 
 enum { NAMES_MAX = 256, BOOKMARKS_MAX = 16, BOOKMARK_MS = 60000, ALIVE_MS = 2000 };
 
@@ -259,6 +260,36 @@ may_change(struct view path)
         view_begins(path, PLACE_PROBE);
 }
 
+/*
+ * Replay the journal of a former primary, before the operator's acceptance gives it a backup's marker.
+ * We cannot do that any earlier, because its server may still be in use. The replay has its own
+ * process, so the worker never sees the root key.
+ */
+static enum outcome
+replay_old_journal(const struct backup *self, struct report *report)
+{
+    struct marker found;
+    struct report ignored;
+    char *program;
+    int status;
+
+    if (!self->args.config ||
+        place_read_marker(self->args.kind, &self->args.backend, &found, &ignored) != DONE ||
+        !found.id[0] || found.name[0])
+        return DONE;
+    program = program_beside("knarr-worker");
+    status =
+        program_run((const char *[]){ program, "replay", "--config", self->args.config, NULL });
+    free(program);
+    if (status == 0)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_CONFIG,
+        "'%s' was a primary, and its journal may have the last writes, but the worker cannot "
+        "replay "
+        "it. The worker's log says why, and what to do",
+        self->args.backend.name);
+}
+
 static enum outcome
 change(struct backup *self, struct access *access, const struct message_access *m,
     struct report *report)
@@ -279,6 +310,8 @@ change(struct backup *self, struct access *access, const struct message_access *
     if (m->kind > RENAME || !may_change(m->path) || (m->kind == RENAME && !may_change(m->to)))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%s: a worker's files can change only through replication", args.name);
+    if (!view_begins(m->path, PLACE_PROBE) && replay_old_journal(self, report) != DONE)
+        return REFUSED;
     args.is_trial = true;
     outcome = kind->open(&backend, &args, report);
     if (outcome != DONE)

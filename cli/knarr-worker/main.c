@@ -4,6 +4,7 @@
  *     knarr-worker [--config FILE]     serve, in the foreground; see knarr-worker(8)
  *     knarr-worker join LINE           set up this machine, with a line of `knarr backup invite`
  *     knarr-worker status              show the newest change that the backup has
+ *     knarr-worker replay              replay a former primary's journal, for `knarr backup accept`
  *
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
@@ -83,8 +84,6 @@ serve(const struct conf *conf)
     };
     struct report report;
 
-    if (old_journal_replay_for_worker(conf) != EXIT_DONE)
-        return EXIT_FAILED;
     log_setup((enum log_level) conf->log_level, conf->log_json);
     printf("knarr-worker %s has %s (%s) for %s\n", KNARR_VERSION, backup->name, backup->place,
         conf->worker.server);
@@ -313,6 +312,7 @@ static const struct poptOption table[] = {
     "--config FILE\n"                                                           \
     "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes]\n" \
     "       knarr-worker status [--config FILE] [--json]\n"                     \
+    "       knarr-worker replay --config FILE\n"                                \
     "       knarr-worker join LINE [--dir DIR] [--config FILE]"
 
 static int
@@ -320,7 +320,8 @@ run(const char **words)
 {
     const bool joins = words && streq(words[0], "join") && words[1] && !words[2];
     const bool asks_status = words && streq(words[0], "status") && !words[1];
-    const bool has_stray_word = words && (!given.before || words[1]);
+    const bool replays = words && streq(words[0], "replay") && !words[1] && !given.before;
+    const bool has_stray_word = words && !replays && (!given.before || words[1]);
     struct conf *conf;
     int status;
 
@@ -336,8 +337,10 @@ run(const char **words)
     conf = load(given.config);
     if (!conf)
         return EXIT_USAGE;
-    status = given.before ? prune(conf->backups, words ? words[0] : NULL, given.before, given.yes)
-                          : serve(conf);
+    if (given.before)
+        status = prune(conf->backups, words ? words[0] : NULL, given.before, given.yes);
+    else
+        status = replays ? (int) old_journal_replay_for_worker(conf) : serve(conf);
     conf_free(&conf);
     zsys_shutdown();
     return status;

@@ -168,10 +168,13 @@ refuse_worker(const struct conf *worker, const char *workspace, const char *why,
 {
     char *state = places_below(workspace, INTERNAL_PREFIX);
     char *remedy = needs_key
-        ? memory_print("Start the worker once with the old server's settings, which name the key: "
-                       "OPENVIKING_CONFIG_FILE=/path/to/ov.conf knarr-worker --config %s",
+        ? memory_print(
+              "As the worker's user, run this with the old server's settings, which name the "
+              "key, and accept the backup again: "
+              "OPENVIKING_CONFIG_FILE=/path/to/ov.conf knarr-worker replay --config %s",
               shell_word(worker->file).text)
-        : memory_print("Fix that, and start the worker again. Its user must own %s", state);
+        : memory_print("Fix that, and accept the backup again. The worker's user must own %s",
+              state);
     char *advice = memory_print("\n%s\nTo give up those writes instead: mv -T %s %s.given-up",
         remedy, shell_word(state).text, shell_word(state).text);
 
@@ -182,7 +185,7 @@ refuse_worker(const struct conf *worker, const char *workspace, const char *why,
     return EXIT_FAILED;
 }
 
-/* The root key comes from the old server's ov.conf. Only this child sees it, not the worker. */
+/* The root key comes from the old server's ov.conf. */
 static enum exit_code
 replay_in_child_of_worker(void *context)
 {

@@ -20,7 +20,7 @@
  */
 enum exit_code old_journal_replay(const char *backup);
 
-/* The same for the directory of a worker that is about to start. */
+/* The same for the directory of a worker. */
 enum exit_code old_journal_replay_for_worker(const struct conf *worker);
 
 #endif

@@ -306,10 +306,14 @@ def start_old_machine(site, settings):
     return Worker(site, backup=backup("home", site.path("old/viking")), environment={"OPENVIKING_CONFIG_FILE": site.path(settings)})
 
 
-def accept_worker(site):
+def add_worker(site):
     site.knarr("config", "set", "storage.agfs.backups.items[]", '{"name": "home", "backend": "remote"}')
     site.stop()
     site.start()
+
+
+def accept_worker(site):
+    add_worker(site)
     accept(site)
     site.in_sync()
 
@@ -324,16 +328,42 @@ def test_a_worker_on_the_old_tree_replays_its_journal(site, is_encrypted):
 
 
 @pytest.mark.slow
-def test_a_worker_without_the_key_stops_until_the_old_journal_is_given_up(site):
-    lose_primary_before_checkpoint(site, True)
-    worker = start_old_machine(site, "none.conf")
-    until(lambda: worker.process.poll() is not None, "the worker stops")
-    assert worker.stop() == 1
-    log = content_of(site.log.name).decode()
-    has(log, "root key is missing", "OPENVIKING_CONFIG_FILE=")
-    subprocess.run(re.search("give up those writes instead: (.*)", log)[1], shell=True, check=True)
-    worker.start()
+def test_the_old_disk_is_mounted_under_a_running_worker(site):
+    lose_primary_before_checkpoint(site, False)
+    os.rename(site.path("old"), site.path("unplugged"))
+    start_old_machine(site, "none.conf").process.stdout.readline()
+    os.rename(site.path("unplugged"), site.path("old"))
     accept_worker(site)
+    assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
+def test_a_worker_leaves_the_journal_of_a_running_server_alone(site):
+    """As after a takeover on the worker's machine, where the worker must go on fencing the old server."""
+    site.configure()
+    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
+    site.start()
+    site.write("last", "late")
+    worker = Worker(site, backup=backup("home", site.path("data/viking")))
+    has(worker.process.stdout.readline().decode(), "has home")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("gives_up", [False, True])
+def test_a_worker_without_the_key_is_accepted_only_after_its_advice(site, gives_up):
+    lose_primary_before_checkpoint(site, True)
+    start_old_machine(site, "none.conf")
+    add_worker(site)
+    until(lambda: "knarr backup accept home" in site.knarr("status"), "the advice to accept the disk")
+    has(site.refused("backup", "accept", "home"), "The worker's log says why")
+    log = content_of(site.log.name).decode()
+    has(log, "root key is missing")
+    advice = re.search("give up those writes instead: (.*)" if gives_up else "(OPENVIKING_CONFIG_FILE=.*)", log)[1]
+    subprocess.run(advice.replace("/path/to/ov.conf", site.path("old.conf")), shell=True, check=True, cwd=site.directory,
+                   env={**os.environ, "PATH": site.programs + os.pathsep + os.environ["PATH"]})
+    accept(site)
+    site.in_sync()
+    assert gives_up or rescue(site, 1) == {"last": "late"}
 
 
 @pytest.mark.slow
