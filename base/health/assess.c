@@ -278,6 +278,21 @@ assess_progress(const struct health_facts *facts, const struct backup_facts *bac
     }
 }
 
+/* Another attempt cannot help with a name, so it gets its own advice. */
+static void
+add_failing(struct health *health, struct backup_facts backup)
+{
+    char *reason = NULL;
+
+    if (backup.refuses_name && backup.purpose == PURPOSE_BACKUP && !remedy_advice(backup.reason))
+        backup.reason = reason = memory_print(
+            "%s. " ADVICE "Rename such files, or exclude them from this backup. If you no "
+            "longer need the backup: " CMD "knarr backup remove %s" CMD_END,
+            backup.reason, shell_word(backup.name).text);
+    add_state(health, HEALTH_COPIES_FAILING, &backup);
+    free(reason);
+}
+
 /* Add only the worst failure. A stalled backup without a lag has findings instead. */
 static void
 assess_failures(const struct backup_facts *backup, struct health *health)
@@ -299,7 +314,7 @@ assess_failures(const struct backup_facts *backup, struct health *health)
     else if (is_down)
         add_state(health, HEALTH_BACKUP_DOWN, backup);
     else if (backup->stuck > 0 || is_stuck)
-        add_state(health, HEALTH_COPIES_FAILING, backup);
+        add_failing(health, *backup);
 }
 
 static void

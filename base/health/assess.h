@@ -55,6 +55,7 @@ struct backup_facts {
     struct file_facts moved;
     const char *left_out;     /* the URI of a file that has no backup because of "history": false */
     bool blocks_writes;       /* without this backup, a pending file has too few acknowledgements */
+    bool refuses_name;        /* the reason is a name that the place can never take */
     bool is_paused;           /* also in the states down and away */
     bool is_of_cluster;       /* paused, because the server has left its cluster */
     bool awaits_end_of_alarm; /* paused, because the disk has returned during a folder's alarm */

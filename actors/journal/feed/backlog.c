@@ -181,8 +181,11 @@ count_failed(void *context, const struct catalog_failed *failed)
     char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0))
+    if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0)) {
         snprintf(backlog->reason, sizeof backlog->reason, "%s", failed->reason);
+        backlog->refuses_name =
+            failed->cause == CAUSE_INVALID_PATH || failed->cause == CAUSE_ALREADY_EXISTS;
+    }
     backlog->rows++;
     backlog->bytes += failed->size;
     if (failed->failures > 0)

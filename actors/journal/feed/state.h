@@ -47,6 +47,7 @@ struct backlog {
     uint64_t rows, bytes, faults, quarantined, refused;
     struct file_count unprotected, moved; /* as in struct backup_facts */
     bool blocks_writes;                   /* the same */
+    bool refuses_name;                    /* the same */
     bool hides_change; /* the oldest row has replaced a change that the backup never got */
     uint64_t oldest_ns;
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];

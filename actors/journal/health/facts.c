@@ -68,6 +68,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
         (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };
     backup->moved = (struct file_facts){ backlog->moved.count, backlog->moved.example };
     backup->blocks_writes = backlog->blocks_writes;
+    backup->refuses_name = backlog->refuses_name;
     backup->is_paused = limits_is_paused(self, b);
     backup->is_of_cluster = limits_is_paused_for_cluster(self, b);
     backup->awaits_end_of_alarm = limits_awaits_end_of_alarm(self, b);

@@ -11,6 +11,7 @@ import pytest
 
 from support import DISK, MIB, content_of, files_in, has, needs_root, replace, until
 from support.disks import Hanging, Mounted
+from support.health import expect, follow
 from support.new_machine import RESOURCES, burn, configure, copy_key, recover
 
 KEPT = ["Dir/x", "IMG.JPG", "a", "z"]
@@ -130,6 +131,8 @@ def test_the_advice_of_the_status_leads_to_the_refused_files(site, lost, encrypt
         site.knarr(*recover_again)
         site.start()
         assert [site.knarr("cat", "d/" + name) for name in KEPT + REFUSED] == KEPT + REFUSED
+        follow(site, expect(site, "copies_failing", "former-primary"), "knarr backup remove former-primary")
+        until(lambda: site.run("status", "--check").returncode == 0, "the status is OK")
     else:
         site.knarr(*give_up)
         until(lambda: site.knarr("backup", "prune", "b1", "--yes") and site.run("status", "--check").returncode == 0, "the status is OK")
