@@ -489,6 +489,8 @@ struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as
 /* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
     struct copy *found, struct report *);
+/* Ask the server whether the encrypted file at the row's path is intact, whichever version it is. */
+enum outcome content_check_decrypts(struct job *, struct report *);
 /* A newer file is set aside next to its path. Its item has that path with this prefix. */
 #define NEWER_ITEMS ASIDE_DIRECTORY "/newer"
 /* Give a wrong file a second name, durably, so that its path may change. `disposal` says where. */

@@ -25,24 +25,41 @@ is_plain(const struct job *job)
 
 /* ---- verification -------------------------------------------------------------------------- */
 
+static enum outcome
+ask_verifier(struct job *job, const char *path, const struct item *wanted, bool *is_outdated,
+    struct report *report)
+{
+    struct bytes item = { NULL, 0, 0 };
+    enum outcome outcome;
+
+    item_pack(wanted, &item);
+    job->is_verifying = true;
+    outcome = pull_verification(&job->backup->pulls, job->fiber,
+        (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
+        is_outdated, report);
+    job->is_verifying = false;
+    bytes_free(&item);
+    return outcome;
+}
+
 /* Have the server verify an encrypted file that the manifest does not explain. */
 static enum outcome
 verify_with_key(struct job *job, const char *path, struct copy *found, struct report *report)
 {
-    struct bytes item = { NULL, 0, 0 };
     bool is_outdated;
-    enum outcome outcome;
+    const enum outcome outcome = ask_verifier(job, path, &job->item, &is_outdated, report);
 
-    item_pack(&job->item, &item);
-    job->is_verifying = true;
-    outcome = pull_verification(&job->backup->pulls, job->fiber,
-        (struct message_verify_copy){ .path = view_of(path), .item = bytes_view(&item) },
-        &is_outdated, report);
-    job->is_verifying = false;
     if (outcome == DONE && !is_outdated)
         content_hash_from(found->hash, job->item.row.hash);
-    bytes_free(&item);
     return outcome;
+}
+
+enum outcome
+content_check_decrypts(struct job *job, struct report *report)
+{
+    const struct item any = { .row = { .path = job->item.row.path, .kind = PUT } };
+
+    return ask_verifier(job, job->item.path, &any, &(bool){ false }, report);
 }
 
 struct copy

@@ -299,15 +299,19 @@ may_have_new_key(const struct job *job)
  *     1. We write /a with the new key, and crash before its item. Size and time are as before.
  *     2. A client overwrites /a, and the file becomes a prior with the recorded hash.
  *     3. A scan finds other bytes, and reports a good version as damaged.
+ *
+ * Other bytes may also be rot. They keep the recorded hash, so that a scan finds and repairs them.
  */
 static enum outcome
 renew_stored_hash(struct job *job, struct report *report)
 {
     struct copy *copy = &job->old.copy;
     struct verification verification = { .path = job->item.path };
-    const enum outcome outcome = verify_copy(job_place(job), &verification,
+    enum outcome outcome = verify_copy(job_place(job), &verification,
         &(struct fingerprint){ .size = copy->stored.size }, report);
 
+    if (outcome == DONE && !content_hash_is(verification.hash, copy->stored.hash))
+        outcome = content_check_decrypts(job, report);
     if (outcome == DONE)
         job->item.copy.stored = copy->stored = content_found(&verification, copy->mtime_ns).stored;
     verification_fini(&verification);

@@ -228,6 +228,7 @@ send_result(const struct backup_handle *self, uint64_t ticket, bool is_outdated,
         NULL);
 }
 
+/* If the wanted item has no hash, any content that we can decrypt is right. */
 static enum outcome
 verification_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
 {
@@ -248,7 +249,8 @@ verification_job(struct fiber *fiber, void *handle, void *arg, struct report *re
     if (outcome == DONE)
         content_hash_result(verification.hash, found.hash);
     form_hash(&self->form, verification.owner, &found);
-    if (outcome != RETRY && !view_equal(content_hash_view(found.hash), question->wanted.row.hash))
+    if (outcome != RETRY && question->wanted.row.hash.length > 0 &&
+        !view_equal(content_hash_view(found.hash), question->wanted.row.hash))
         outcome = report_set(report, REFUSED, CAUSE_DAMAGED, "%.400s is not the recorded version",
             verification.owner);
     if (!fiber_is_cancelled(fiber))

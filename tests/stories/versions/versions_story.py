@@ -4,12 +4,15 @@ import glob
 import hashlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import time
 
+import pytest
+
 from services import free_ports
-from support import AT_WORKERS, ROOT, backup, content_of, has, needs_no_worker, needs_root, replace, tree, until, without_checksums
+from support import AT_WORKERS, ROOT, backup, content_of, flaky, has, needs_no_worker, needs_root, replace, tree, until, without_checksums
 from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure as encrypt
@@ -588,6 +591,33 @@ def test_a_damaged_version_is_repaired_from_another_backup(site):
     site.knarr("verify", "--repair")
     site.knarr("verify", "--content")
     assert all(site.run("cat", "file", "--at", before, "--from", name).stdout == LARGE for name in "abde")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rots", [True, False], ids=["rotten", "encrypted again"])
+def test_a_copy_that_changes_while_its_successor_fails_is_damaged_only_if_it_does_not_decrypt(site, rots):
+    encrypt(site, {**flaky("a", site.path("a"), site.steer("control", "")), "keep_days": 7}, keeping(site))
+    site.start()
+    site.knarr("put", "-", "file", stdin=LARGE)
+    site.knarr("put", "-", "twin", stdin=LARGE)
+    before = moment(site)
+    copy, other = site.path("a/default/resources/file"), site.path("data/viking/default/resources/twin")
+    if rots:
+        rot(copy, -1)
+    else:
+        assert content_of(copy) != content_of(other)
+        mtime_ns = os.stat(copy).st_mtime_ns
+        shutil.copyfile(other, copy)
+        os.utime(copy, ns=(mtime_ns, mtime_ns))
+    site.steer("control", "all fail refused permission_denied path=file")
+    site.write("file", "new")
+    until(lambda: site.status("a")["state"] == "stalled", "the row has failed")
+    site.steer("control", "")
+    site.knarr("backup", "retry")
+    site.in_sync()
+    site.knarr("verify", "--content", code=int(rots))
+    site.knarr("verify", "--repair")
+    assert site.run("cat", "file", "--at", before, "--from", "a").stdout == LARGE
 
 
 def test_a_version_is_repaired_at_a_worker_between_forms_and_with_a_retired_key(site):
