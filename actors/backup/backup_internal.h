@@ -387,6 +387,8 @@ const char *claim_refusal(const struct backup *);
  *        them for those of another server, and refuses.
  */
 enum outcome claim_prepare_segment(struct backup *, struct blocking, struct report *);
+/* Return true if the marker is written before each segment. The renewals then only read it. */
+bool claim_precedes_segments(const struct claim *);
 uint64_t claim_due_ms(const struct backup *);
 void claim_want_read(struct backup *); /* read the marker again at once */
 fiber_job claim_renew; /* check the path and the marker, and renew the marker's numbers */

@@ -468,9 +468,8 @@ claim_check_path(struct backup *self, struct report *report)
         args->place);
 }
 
-/* Return true if the marker is written before each segment. The renewals then only read it. */
-static bool
-precedes_segments(const struct claim *self)
+bool
+claim_precedes_segments(const struct claim *self)
 {
     return self->lacks_run || self->marker.demoted_seq == DEMOTED_UNKNOWN ||
         (self->is_rescued && self->marker.lost_seq > 0);
@@ -482,7 +481,7 @@ has_news(const struct claim *self)
 {
     const bool ends_demotion = self->is_compared && self->marker.demoted_seq > 0;
 
-    return (self->highest > self->marker.seq || ends_demotion) && !precedes_segments(self);
+    return (self->highest > self->marker.seq || ends_demotion) && !claim_precedes_segments(self);
 }
 
 /*
@@ -577,7 +576,7 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
 enum outcome
 claim_prepare_segment(struct backup *self, struct blocking place, struct report *report)
 {
-    return precedes_segments(self->claim) ? write_marker(self, place, report) : DONE;
+    return claim_precedes_segments(self->claim) ? write_marker(self, place, report) : DONE;
 }
 
 /* Read the marker, and renew the fence. Another server's marker ends the session. */

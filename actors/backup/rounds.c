@@ -511,12 +511,16 @@ is_new_small_row(const struct job *job)
         job->item.row.size <= LOGGED_BYTES_MAX;
 }
 
-/* Return true if all new rows may go through the intake log. */
+/*
+ * Return true if all new rows may go through the intake log. The log reserves space for their segment,
+ * but none for a marker that must come before it.
+ */
 static bool
 may_log(struct backup *self)
 {
     const bool needs_round = self->rounds.is_urgent || self->rounds.is_full ||
-        self->rounds.results.length > 0 || self->manifest.ready.length > LOGGED_ITEMS_BYTES_MAX;
+        claim_precedes_segments(self->claim) || self->rounds.results.length > 0 ||
+        self->manifest.ready.length > LOGGED_ITEMS_BYTES_MAX;
     size_t bytes = 0, rows = 0, unawaited = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||

@@ -450,6 +450,30 @@ an_unflushed_file_is_written_again_before_it_becomes_a_version(void)
     end_backup();
 }
 
+static void
+a_former_primary_keeps_its_rows_although_its_marker_does_not_fit(void)
+{
+    begin();
+    stop_backup();
+    check(in_place("echo demoted 9223372036854775807 >>.knarr-place"));
+    start_backup();
+    has_later_rows = true; /* so only the next row reaches the first recovery point */
+    change("/b", "old");
+    has_later_rows = false;
+    while (reported.saved < 2)
+        receive_report();
+    frozen_ns = monotonic_ns();
+    offer_file(3, "/b", "new", (struct message_offer){ .inlined = true, .awaited = true });
+    check(result_of(3) == DONE);
+    fault_plan("call=rename path=.knarr-place do=ENOSPC");
+    stop_backup();
+    fault_plan(NULL);
+    frozen_ns = 0;
+    check(manifest_says("/b", 3, ITEM_ANNOUNCED) || manifest_says("/b", 3, ITEM_APPLIED));
+    start_backup();
+    end_backup();
+}
+
 /* Rows with the same content are versions even if they fail, and no segment records their ends. */
 static void
 a_full_place_only_delays_the_thinning(void)
@@ -593,8 +617,12 @@ a_content_file_that_no_row_has_used_stays_for_the_term(void)
 }
 
 static const struct test tests[] = {
+    { "a prune by age spares a young content file without a row",
+        a_prune_by_age_spares_a_young_content_file_without_a_row },
     { "a content file that no row has used stays for the term",
         a_content_file_that_no_row_has_used_stays_for_the_term },
+    { "a former primary keeps its rows although its marker does not fit",
+        a_former_primary_keeps_its_rows_although_its_marker_does_not_fit },
     { "a full place only delays the thinning", a_full_place_only_delays_the_thinning },
     { "config apply keeps a version whose item a crash has lost",
         config_apply_keeps_an_unrecorded_version },
