@@ -47,6 +47,19 @@ prune_keep_days(const struct prune_scope *scope, uint64_t recorded_days, uint64_
     return !scope->path[0] && reaches_setting ? MIN(recorded_days, set_days) : recorded_days;
 }
 
+/*
+ * Return the latest time at which the content may have ended. After a crash we may know only for how
+ * long we have kept it, and yesterday's version must not go with those of last month.
+ */
+static uint64_t
+latest_end_ns(const struct message_segment *head, const struct message_item *prior)
+{
+    const uint64_t kept_ns = head->use_ns - MIN(prior->end_use_ns, head->use_ns);
+
+    return prior->end_ns != UNKNOWN_NS ? prior->end_ns
+                                       : head->clock_ns - MIN(kept_ns, head->clock_ns);
+}
+
 /* Return true if the scope covers all old rows of the content, or, without any, its own end. */
 static bool
 covers_content(struct manifest *manifest, const struct prune_scope *scope, const struct item *prior)
@@ -56,6 +69,7 @@ covers_content(struct manifest *manifest, const struct prune_scope *scope, const
         { ITEMS_CHAIN_ROWS, .number = prior->copy.chain },
     };
     struct item old = { .path = NULL };
+    struct message_item own = prior->row;
     bool is_covered = true, has_row = false;
 
     for (size_t i = 0; i < sizeof searches / sizeof *searches; i++)
@@ -65,7 +79,8 @@ covers_content(struct manifest *manifest, const struct prune_scope *scope, const
             searches[i].arrival = MAX(old.row.arrival, 1);
         }
     item_fini(&old);
-    return has_row ? is_covered : prune_covers(scope, &prior->row);
+    own.end_ns = latest_end_ns(&manifest->head, &own);
+    return has_row ? is_covered : prune_covers(scope, &own);
 }
 
 uint64_t

@@ -595,7 +595,7 @@ config_apply_keeps_an_unrecorded_version(void)
  * mode instead, so that the row identifies it, but does not use it.
  */
 static void
-a_content_file_that_no_row_has_used_stays_for_the_term(void)
+begin_with_unused_content_file(void)
 {
     struct message_item row;
 
@@ -609,6 +609,37 @@ a_content_file_that_no_row_has_used_stays_for_the_term(void)
     row.holds = true;
     offer_row(row, "only", inlined);
     check(result_of(position) == DONE);
+}
+
+/* Do as `knarr-worker --versions-before` does. */
+static void
+prune_before(uint64_t before_ns)
+{
+    char *order = memory_print("touch -d @%lld order && mv order .knarr-prune",
+        (long long) (before_ns / SECOND_NS));
+
+    check(in_place(order));
+    while (in_place("test -e .knarr-prune"))
+        tick();
+    free(order);
+}
+
+static void
+a_prune_by_age_spares_a_young_content_file_without_a_row(void)
+{
+    begin_with_unused_content_file();
+    pass_days(2);
+    prune_before(NOON - DAY_NS);
+    check(in_place("test -e .knarr-kept/0000000000000002-1"));
+    prune_before(NOON + DAY_NS);
+    check(in_place("test ! -e .knarr-kept/0000000000000002-1"));
+    end_backup();
+}
+
+static void
+a_content_file_that_no_row_has_used_stays_for_the_term(void)
+{
+    begin_with_unused_content_file();
     pass_days(2);
     check(in_place("test -e .knarr-kept/0000000000000002-1"));
     pass_days(4);
