@@ -615,14 +615,28 @@ renew_fence(struct fence *fence, struct fiber *fiber, struct report *report)
     return check_marker(self->backup, backup_place(self->backup, fiber), report);
 }
 
+/*
+ * Return true if an idle bucket has not answered for two minutes. No change would end its session,
+ * so it would count as healthy until the next scan.
+ */
+static bool
+is_unreachable(const struct backup *self)
+{
+    return backup_is_bucket(self) && !self->jobs.all && !self->claim->refusal.text[0] &&
+        clock_boot_ms() + FENCE_MS >= self->claim->fence.until_ms + 2 * WATCH_MS;
+}
+
 /* Check the marker, and renew its numbers. */
 static enum outcome
 renew_marker(struct backup *self, struct blocking place, struct report *report)
 {
     self->claim->written_ms = clock_ms();
     watch_marker(self);
-    if (check_marker(self, place, report) != DONE)
+    if (check_marker(self, place, report) != DONE) {
+        if (is_unreachable(self))
+            backup_fail(self, report);
         return RETRY;
+    }
     if (has_news(self->claim))
         write_marker(self, place, report); /* after a failure, the next renewal tries again */
     return DONE;

@@ -103,3 +103,17 @@ def test_a_bucket_that_fails_during_a_long_cleanup_is_soon_down(site, service):
         before = len(reads)
         until(lambda: "backup_down" in site.logged() or len(reads) > before + 20, "the backup is down")
         assert "backup_down" in site.logged()
+
+
+def test_an_idle_bucket_that_stops_answering_is_down(site, service):
+    with Proxy(service) as proxy:
+        site.configure([store(proxy)], sync_type="async")
+        site.start()
+        site.write("doc", "old")
+        site.in_sync()
+        until(lambda: b"\nseq 1\n" in marker(service), "the backup has nothing left to write")
+        proxy.choose_fault = lambda method, path: "cut"
+        until(lambda: "backup_down" in site.logged(), "two checks of the marker have failed", seconds=240)
+        assert site.status("store")["state"] == "down"
+        proxy.choose_fault = lambda method, path: None
+        until(lambda: site.status("store")["state"] == "idle", "the bucket is back")
