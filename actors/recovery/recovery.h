@@ -75,6 +75,7 @@ struct recovery_destination {
     const char *directory;   /* {workspace}/.knarr */
     struct catalog *catalog; /* NULL if lost. We add rows, and the caller commits */
     bool is_described;       /* the catalog knows every write on the primary */
+    bool was_interrupted;    /* the last recovery has not ended */
     bool is_consistent, takes_unlisted;
     bool is_in_place;              /* a promotion: this is the place of the named backup */
     bool is_preview;               /* only find out which files the promotion would lack */

@@ -80,9 +80,9 @@ static const struct {
     [NOTE_KEY_ADVICE] = { "recovery", "advice for a recovery on a new machine" },
 };
 
-/* Return the files that an interrupted run has added, each with a newline. */
+/* Return the files that an interrupted run has noted, each with a newline. */
 static struct bytes
-read_added(const char *path)
+read_notes(const char *path, enum note_kind wanted)
 {
     FILE *log = fopen(path, "re");
     struct bytes names = { NULL, 0, 0 };
@@ -91,7 +91,7 @@ read_added(const char *path)
     for (size_t capacity = 0; log && getline(&line, &capacity, log) > 0;) {
         const struct view kind = { line, strcspn(line, "\t") };
 
-        if (view_is(kind, kinds[NOTE_ADDED].name) && strchr(line, '\n'))
+        if (view_is(kind, kinds[wanted].name) && strchr(line, '\n'))
             bytes_add_text(&names, line + kind.length + 1);
     }
     if (log)
@@ -100,20 +100,34 @@ read_added(const char *path)
     return names;
 }
 
-/* Start a new log. Files that were added before look like the primary's own, so we carry them over. */
+static void
+repeat_notes(struct recovery_run *self, enum note_kind kind, struct bytes *take_names)
+{
+    char *names = memory_print("%s", bytes_text(take_names));
+
+    for (char *rest = names; rest && *rest;)
+        summary_note(self, kind, NULL, strsep(&rest, "\n"));
+    free(names);
+    bytes_free(take_names);
+}
+
+/*
+ * Start a new log. Files that an earlier run has added, or has written without their attributes, now
+ * look like the primary's own, so we carry their notes over.
+ */
 void
 summary_open_log(struct recovery_run *self)
 {
     char *path = memory_print("%s/" RECOVERY_LOG, self->destination->directory);
-    struct bytes added = self->rejoins ? read_added(path) : (struct bytes){ NULL, 0, 0 };
-    char *names = memory_print("%s", bytes_text(&added));
+    const struct bytes none = { NULL, 0, 0 };
+    struct bytes added = self->rejoins ? read_notes(path, NOTE_ADDED) : none;
+    struct bytes bare =
+        self->destination->was_interrupted ? read_notes(path, NOTE_ATTRIBUTES) : none;
 
     self->summary.log =
         disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    for (char *rest = names; rest && *rest;)
-        summary_note(self, NOTE_ADDED, NULL, strsep(&rest, "\n"));
-    free(names);
-    bytes_free(&added);
+    repeat_notes(self, NOTE_ADDED, &added);
+    repeat_notes(self, NOTE_ATTRIBUTES, &bare);
     free(path);
 }
 

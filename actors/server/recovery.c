@@ -131,6 +131,8 @@ load_workspace(struct offline_recovery *self, struct report *report)
             name);
     }
     self->target.directory = s->workspace.directory;
+    self->target.was_interrupted = workspace_check_recovered(s->workspace.directory,
+                                       &(struct report){ .cause = CAUSE_NONE }) != DONE;
     return outcome == DONE && self->target.known.is_known ? open_catalog(self, report) : outcome;
 }
 

@@ -158,6 +158,8 @@ def test_attributes_come_from_a_row_and_not_from_a_copy(site):
     lose_primary(site)
     os.setxattr(site.path("c" + TOP + "files/file.zip"), "user.knarr", b"symlink: true\n")
     add_segment(site, [forgotten(last_items(site)[TOP + "files/file.zip"])])
+    killed = site.run("recover", env={**site.environment(), "KNARR_FAULT": "call=unlink path=recovering do=kill"})
+    assert killed.returncode != 0 and os.path.exists(site.path("data/.knarr/recovering"))
     has(site.knarr("recover", code=1), "the recovery point of 'c'", "without their attributes", "files/file.zip (c)")
     site.start()
     site.knarr("get", "-r", "files", "back")
