@@ -181,8 +181,9 @@ refuse_unmarked(const struct conf_backend *backup, struct report *report)
             backup->place, shell_word(backup->name).text, shell_word(primary).text);
     else
         report_set(report, REFUSED, CAUSE_CONFIG,
-            "%.200s has files. Choose a new or empty %s, such as %.200s/knarr", backup->place,
-            backup->bucket ? "prefix" : "directory", backup->place);
+            "%.150s has files. Choose a new or empty %s, such as %.150s/knarr. If you have copied "
+            "the primary there, add the backup to storage.agfs.backups.items in ov.conf instead",
+            backup->place, backup->bucket ? "prefix" : "directory", backup->place);
     free(marker);
     free(primary);
     return REFUSED;

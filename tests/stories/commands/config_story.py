@@ -61,6 +61,7 @@ def test_a_wrong_name_or_directory_changes_nothing(site):
     for name, directory, reason in (("b1", "new", "exists"), ("x", "photos", "has files"), ("x", "data/viking/x", "inside"),
                                     ("x", "b1", "b1"), ("primary", "new", "reserved"), ("x", "photos/a.jpg", "a.jpg")):
         has(unchanged(site, "backup", "add", name, directory), reason)
+    has(unchanged(site, "backup", "add", "x", "photos"), "If you have copied the primary there")
     for more in (), ("--lost",):
         has(unchanged(site, "backup", "remove", "b2", *more), "no backup 'b2'")
     assert site.stop() == 0
