@@ -335,7 +335,7 @@ def test_the_last_writes_of_a_lost_primary_in_a_bucket_are_rescued(site, bucket)
     site.knarr("backup", "pause", "new")
     for name in "a", "last":
         site.write(name, "late")
-    assert site.stop() == 0
+    site.stop(signal.SIGKILL)  # the bucket has each answered write, so we need no journal
     shutil.rmtree(site.path("data"))
     encryption.configure(site, *site.items)
     site.knarr("recover")
