@@ -232,7 +232,7 @@ def test_the_page_shows_a_backup_that_is_down_and_when_it_is_back(site):
         site.steer("control", "put fail refused invalid_path path=10:30")
         site.write("viking://resources/report 10:30", "a")
         shows(tab, "h1", "Backup 'nas' is stalled")
-        shows(tab, "#problems", "viking://resources/report 10:30: ", "knarr backup retry")
+        shows(tab, "#problems", "viking://resources/report 10:30: ", "Rename such files", "knarr backup remove nas")
         site.steer("control", "")
         click(tab, "#retry")
         shows(tab, "h1", "Everything is everywhere")
