@@ -1,18 +1,61 @@
-"""docs/users/openviking.md with the real OpenViking: from PyPI, unless $KNARR_OPENVIKING_0_5_2 names its openviking-server."""
+"""Runs the commands of docs/users/openviking.md with the real OpenViking.
+
+It comes from PyPI, unless $KNARR_OPENVIKING_0_5_2 names its openviking-server.
+"""
 
 import datetime
 import io
+import json
 import os
+import pathlib
+import re
+import shutil
 import signal
 import zipfile
 
-from support import LeftOut, backup, content_of, has, registries, until
+from support import LeftOut, backup, content_of, has, registries, replace, until
 from support.attach import Installation
 from support.gateway import ask
 from support.real_openviking import await_idle, listed, log_tail, models, when_free
+from support.transcript import Shell, is_equal, steps_of
 
+PAGE = pathlib.Path(__file__).parents[3] / "docs/users/openviking.md"
 TOP = "viking://resources/"
 MEMORIES = "viking://user/ann/memories"
+
+
+class Reader:
+    """Ann, who types the page's blocks of commands."""
+
+    def __init__(self, installation, program):
+        self.installation, self.program = installation, program
+        self.blocks = [(section.split("\n")[0], kind, text) for section in PAGE.read_text().split("\n## ")
+                       for kind, text in re.findall(r"^```(\w*)\n(.*?)^```", section, re.M | re.S)]
+
+    def type(self, command, stand_ins=()):
+        installation, site = self.installation, self.installation.site
+        if command == "sudo systemctl restart openviking":  # openviking_service_story.py has systemd
+            installation.kill("OpenViking", how=signal.SIGTERM)
+            return installation.start(self.program)
+        replace(installation.home + "/ovcli.settings.conf", '{"language": "en"}')
+        replace(installation.home + "/ovcli.conf", json.dumps({"url": installation.url, "api_key": installation.headers["X-API-Key"]}))
+        environment = {"HOME": site.path("ann"), "PATH": "%s:%s:/usr/bin:/bin" % (site.programs, os.path.dirname(self.program))}
+        stand_ins = {"/home/ann": site.path("ann"), "/mnt/backup": site.path("b"), **dict(stand_ins)}
+        with Shell(["bash"], stand_ins, cwd=installation.home, env=environment) as shell:
+            status, output = shell.run(command)
+        installation.note_servers(output)
+        assert status == 0, "$ %s\n%s" % (command, output)
+        return output
+
+    def follow(self, heading, stand_ins=()):
+        """Type the next block, which must be under this heading, and compare the output if the page shows it."""
+        found, kind, text = self.blocks.pop(0)
+        assert found == heading
+        for command in text.splitlines() if kind != "console" else ():
+            self.type(command, stand_ins)
+        for step in steps_of(text):
+            output = self.type(step.command, stand_ins)
+            assert is_equal(step.output, output), "$ %s\n%sbut the page has:\n%s" % (step.command, output, step.output)
 
 
 def write(installation, uri, content):
@@ -80,21 +123,30 @@ def commit_sessions(installation):
         until(lambda: when_free(installation, "GET", "tasks/" + task)["status"] in ("completed", "failed"), "the commit ends")
 
 
-def deleted_resource(installation, program, word):
+def deleted_resource(installation, reader, word):
     installation.knarr("wait")
     before = datetime.datetime.now(datetime.timezone.utc).isoformat()
     when_free(installation, "DELETE", "fs", uri=TOP + word, recursive="true")
     await_idle(installation)
     assert word not in listed(installation, TOP) and TOP + word + "/" not in found(installation, word)
-    installation.knarr("restore", "s3://openviking/default/resources/" + word, "--at", before)
-    installation.kill("OpenViking", how=signal.SIGTERM)  # OpenViking caches its listings
-    installation.start(program)
-    when_free(installation, "POST", "content/reindex", {"uri": TOP + word})
+    reader.follow("A deleted resource", {"handbook": word, "--at 2h": "--at " + before})
     has(found(installation, word), TOP + word + "/one")
     assert word in listed(installation, TOP)
 
 
+def dead_disk(installation, reader):
+    """The configurations and the root key are lost, too."""
+    key = content_of(installation.home + "/master.key").decode()
+    installation.kill()
+    shutil.rmtree(installation.home)
+    os.mkdir(installation.home)
+    replace(installation.home + "/my-copy.key", key)
+    reader.follow("After a dead disk")
+    assert content_of(installation.home + "/master.key").endswith(b"\n")  # OpenViking reads this file after the way back
+
+
 def journey(installation, program):
+    reader = Reader(installation, program)
     installation.start(program)
     installation.headers = {"X-API-Key": "root"}
     user = when_free(installation, "POST", "admin/accounts/default/users", {"user_id": "ann", "role": "admin"})
@@ -102,28 +154,27 @@ def journey(installation, program):
     work(installation, "otter")
     check(installation, "otter")
 
-    has(installation.init(), "OpenViking is running")
+    reader.follow("The move")
     check(installation, "otter")
     waits_for_the_backup(installation)
     commit_sessions(installation)
     work(installation, "heron")
     check(installation, "heron")
-    deleted_resource(installation, program, "heron")
+    deleted_resource(installation, reader, "heron")
     installation.await_snapshot()
     installation.knarr("write", "s3://openviking/default/resources/late.md", "--content", "zqlate")  # newer than the index
 
-    installation.lose_disk()
-    installation.knarr("recover")
-    installation.init()
+    dead_disk(installation, reader)
     installation.start(program)
     check(installation, "otter", "heron")
-    when_free(installation, "POST", "content/reindex", {"uri": TOP})
+    reader.type("ov reindex viking://resources && ov reindex viking://user/ann")
     has(found(installation, "late"), "late.md")
 
-    has(installation.detach(), "OpenViking is running")
+    reader.follow("The way back")
     installation.kill("knarr")
     check(installation, "otter", "heron")
     write(installation, TOP + "back.md", "back")
+    assert reader.blocks == [], "the page has commands that this story does not run"
 
 
 def test_openviking_moves_to_knarr_gets_a_deleted_resource_back_loses_its_disk_finds_everything_again_and_moves_back(site):
@@ -131,10 +182,11 @@ def test_openviking_moves_to_knarr_gets_a_deleted_resource_back_loses_its_disk_f
     if not program:
         raise LeftOut("PyPI does not give OpenViking 0.5.2")
     backups = {"sync_type": "sync", "write_ack_count": 1, "write_ack_timeout_ms": 3000, "items": [backup("b", site.path("b"))]}
-    with Installation(site, {"backend": "local", "backups": backups}, **models(), server={"root_api_key": "root"},
-                      encryption={"enabled": True, "local": {"key_file": site.path("master.key")}}) as installation:
+    with Installation(site, {"backend": "local", "backups": backups}, "ann/.openviking", **models(), server={"root_api_key": "root"},
+                      encryption={"enabled": True, "local": {"key_file": site.path("ann/.openviking/master.key")}}) as installation:
         try:
             journey(installation, program)
         except Exception:
-            print(log_tail(installation))
+            if os.path.exists(installation.log):
+                print(log_tail(installation))
             raise
