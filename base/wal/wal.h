@@ -28,7 +28,7 @@ struct wal_args {
     int directory;          /* open; owned by the caller; contains only segments */
     uint64_t segment_bytes; /* of new segments, which are zeroed and synced before use */
     uint32_t epoch;         /* increases with every start; part of each record */
-    bool never_recycles;    /* remove files instead of reusing them: old contents must disappear */
+    bool discards_old;      /* reuse no file of an earlier run: its contents must disappear */
 };
 
 struct wal_record {

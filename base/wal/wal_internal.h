@@ -72,8 +72,9 @@ struct wal {
     uint64_t prepared_bytes;
     bool is_preparing_off; /* after a failure, until the next segment */
 
-    uint64_t number; /* of the current segment */
-    int fd;          /* -1: the segment has not begun */
+    uint64_t number;       /* of the current segment */
+    uint64_t first_number; /* of this run */
+    int fd;                /* -1: the segment has not begun */
     uint32_t salt;
     uint64_t offset;                 /* the position of the next commit */
     uint64_t good_segment, good_end; /* the last synced position */

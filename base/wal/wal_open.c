@@ -372,9 +372,10 @@ reuse_or_remove_others(struct opening *opening, struct report *report)
     enum outcome outcome = DONE;
 
     wal->number = opening->last ? opening->last->file.number + 1 : 1;
+    wal->first_number = wal->number;
     for (size_t i = 0; i < opening->count && outcome == DONE; i++) {
         const struct seen *const seen = &opening->seen[i];
-        const bool is_spare = !wal->args.never_recycles && seen->file.number >= wal->number &&
+        const bool is_spare = !wal->args.discards_old && seen->file.number >= wal->number &&
             seen->file.bytes == wal->args.segment_bytes && wal->spares.count < WAL_SPARES_MAX;
 
         if (seen->is_in_chain)

@@ -93,6 +93,18 @@ next_spare_number(const struct wal *wal)
     return highest + 1;
 }
 
+/* Allocate the spare at once. If clients took the space, not even a removal could be logged. */
+static enum outcome
+replace_file(struct wal *wal, uint64_t number, struct report *report)
+{
+    const enum outcome outcome = wal_file_remove(wal, number, report);
+    struct report failure;
+
+    if (outcome == DONE && wal->spares.count == 0 && wal_prepare_all(wal, &failure) != DONE)
+        LOG(WARN, "wal_spare_failed", "reason=%s", log_quote(failure.text));
+    return outcome;
+}
+
 enum outcome
 wal_file_recycle(struct wal *wal, struct wal_file file, struct report *report)
 {
@@ -100,8 +112,9 @@ wal_file_recycle(struct wal *wal, struct wal_file file, struct report *report)
     char name[WAL_NAME_BYTES];
     enum outcome outcome;
 
-    if (wal->spares.count >= WAL_SPARES_MAX || file.bytes != wal->args.segment_bytes ||
-        wal->args.never_recycles)
+    if (wal->args.discards_old && file.number < wal->first_number)
+        return replace_file(wal, file.number, report);
+    if (wal->spares.count >= WAL_SPARES_MAX || file.bytes != wal->args.segment_bytes)
         return wal_file_remove(wal, file.number, report);
     wal_name(name, file.number);
     outcome = rename_durably(wal, name, number, report);

@@ -134,7 +134,7 @@ read_journal(struct journal *self, uint64_t epoch, struct report *report)
             .directory = self->directory_fd,
             .segment_bytes = journal_choose_segment_bytes(self, self->conf),
             .epoch = (uint32_t) epoch,
-            .never_recycles = must_not_recycle(self),
+            .discards_old = must_not_recycle(self),
         },
         replay_read, self, &found, report);
 
