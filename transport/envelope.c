@@ -209,6 +209,8 @@ receive(void *socket, int flags, enum sender sender, struct envelope **envelope)
     if (got && !*envelope) {
         got = -1;
         *envelope = sender == A_CLIENT ? open_refusal(&parts, is_known) : NULL;
+        if (*envelope) /* for the sender's properties */
+            zmq_msg_move(&(*envelope)->header.frame, &parts.frame[1]);
     }
     for (int i = 0; i < parts.count && i < 3; i++)
         zmq_msg_close(&parts.frame[i]);

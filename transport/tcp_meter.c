@@ -49,3 +49,10 @@ tcp_meter_read(struct tcp_meter *self)
         .delay_ms = (info.tcpi_rtt + UINT64_C(4) * info.tcpi_rttvar) / 1000, /* as in RFC 6298 */
     };
 }
+
+void
+tcp_meter_disconnect(const struct tcp_meter *self)
+{
+    if (self->cookie != 0 && cookie_of(self->connection) == self->cookie)
+        shutdown(self->connection, SHUT_RDWR);
+}

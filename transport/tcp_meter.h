@@ -32,5 +32,7 @@ void tcp_meter_begin(struct tcp_meter *, int connection);
 void tcp_meter_note_message(struct tcp_meter *);
 /* Return the progress since the last call. There is none if a whole message has arrived since. */
 struct tcp_reading tcp_meter_read(struct tcp_meter *);
+/* Shut the connection down, unless it has ended. libzmq has no call for that. */
+void tcp_meter_disconnect(const struct tcp_meter *);
 
 #endif

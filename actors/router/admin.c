@@ -393,6 +393,7 @@ on_reload(void *arg, struct envelope *envelope)
     host_post(self->host, "supervisor",
         &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage, m->restarts } },
         NULL);
+    sessions_end_revoked(self); /* even if the reload fails */
 }
 
 /* The journal checks the backup, and passes the request on to the supervisor. */

@@ -337,6 +337,7 @@ on_reconfigure(void *arg, struct envelope *envelope)
     self->conf = self->conf->next;
     host_allow(self->host, self->args->connections_max);
     named_reads_reconfigure(self);
+    sessions_end_revoked(self);
     sessions_send_news(self, NEWS_OF_FOLDERS);
     send_in_order(self, &(struct message){ .tag = RECONFIGURED }, NULL);
 }

@@ -50,6 +50,7 @@ struct session {
     struct session *prev, *next; /* least recently active first */
     struct request *requests;    /* by the client's id */
     char *account, *user;
+    char *key;                                /* the User-Id of the connection */
     bool is_watcher, is_monitor, knows_marks; /* as in GREET */
     uint64_t revision, machine;               /* the same */
     bool awaits_news[NEWS_TOPICS];
@@ -195,6 +196,7 @@ struct router {
 /* sessions.c */
 struct session *session_of(struct router *, struct envelope *); /* NULL: no GREET yet */
 void session_end(struct router *, struct session *);
+void sessions_end_revoked(struct router *); /* those whose keys have left curve_dir */
 bool session_end_if_gone(struct router *, struct session *); /* true: the client has disconnected */
 /* End the sessions that have open requests and a disconnected client. */
 void sessions_probe(struct router *);

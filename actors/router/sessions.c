@@ -5,8 +5,10 @@
 #include "actors/router/router_internal.h"
 
 #include "actors/reader/reader.h"
+#include "actors/runtime/curve.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 
@@ -45,7 +47,27 @@ session_end(struct router *self, struct session *session)
     DL_DELETE(self->by_age, session);
     free(session->account);
     free(session->user);
+    free(session->key);
     free(session);
+}
+
+/* The connection ends too, because libzmq may still hold many answers for it. */
+void
+sessions_end_revoked(struct router *self)
+{
+    struct session *session, *next;
+
+    if (!self->conf->curve_dir)
+        return;
+    curve_review_clients(self->conf->curve_dir);
+    DL_FOREACH_SAFE(self->by_age, session, next)
+    {
+        if (!curve_is_revoked(session->key))
+            continue;
+        LOG(INFO, "client_revoked", "key=%s", log_quote(session->key));
+        tcp_meter_disconnect(&session->meter);
+        session_end(self, session);
+    }
 }
 
 /*
@@ -217,6 +239,7 @@ on_greet(void *arg, struct envelope *envelope)
     evict_if_full(self);
     host_welcome(self->host, envelope);
     session = session_new(self, peer, account, user);
+    session->key = view_dup(view_of(envelope_property(envelope, "User-Id")));
     tcp_meter_begin(&session->meter, envelope_connection(envelope));
     session->is_watcher = m->is_watcher;
     session->is_monitor = m->is_monitor;

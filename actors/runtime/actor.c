@@ -252,6 +252,12 @@ refuse(struct host *host, const struct envelope *answer)
         connection_limit_hurry(host->limit);
 }
 
+static bool
+is_revoked(const struct host *host, const struct envelope *envelope)
+{
+    return host->curve && envelope && curve_is_revoked(envelope_property(envelope, "User-Id"));
+}
+
 /* Handle the waiting messages. Returns the number of messages read. */
 static int
 drain(struct host *host, struct input *input)
@@ -268,6 +274,10 @@ drain(struct host *host, struct input *input)
         if (got == 0) {
             input->may_have_more = false;
             break;
+        }
+        if (is_client && is_revoked(host, envelope)) {
+            envelope_close(&envelope);
+            continue;
         }
         if (got < 0 && envelope)
             refuse(host, envelope);

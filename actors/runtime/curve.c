@@ -14,6 +14,7 @@
 
 #include <fcntl.h>
 #include <openssl/rand.h>
+#include <uthash.h>
 
 #define ZAP_ENDPOINT "inproc://zeromq.zap.01"
 
@@ -108,6 +109,68 @@ curve_invited_key(const char *user_id)
                                                                                 : NULL;
 }
 
+/* ---- revoked keys ------------------------------------------------------------------------ */
+
+struct admitted_key {
+    UT_hash_handle hh;
+    char text[CURVE_TEXT_BYTES];
+    bool is_revoked;
+};
+
+/*
+ * The keys with which clients have connected. Whoever reads the directory holds `reading` until the
+ * table has the result. Otherwise a handshake that saw a key just before its removal could admit
+ * it after the review.
+ */
+static struct {
+    pthread_mutex_t reading, mutex;
+    struct admitted_key *keys;
+} admitted = { PTHREAD_MUTEX_INITIALIZER, PTHREAD_MUTEX_INITIALIZER, NULL };
+
+static void
+note_admitted(const char *text)
+{
+    struct admitted_key *key;
+
+    pthread_mutex_lock(&admitted.mutex);
+    HASH_FIND_STR(admitted.keys, text, key);
+    if (!key) {
+        key = memory_new(sizeof *key);
+        strcpy(key->text, text);
+        HASH_ADD_STR(admitted.keys, text, key);
+    }
+    key->is_revoked = false;
+    pthread_mutex_unlock(&admitted.mutex);
+}
+
+void
+curve_review_clients(const char *directory)
+{
+    struct roster keys = { 0 };
+
+    pthread_mutex_lock(&admitted.reading);
+    roster_refresh(&keys, directory);
+    pthread_mutex_lock(&admitted.mutex);
+    for (struct admitted_key *key = admitted.keys; key; key = key->hh.next)
+        key->is_revoked = !roster_has(&keys, key->text);
+    pthread_mutex_unlock(&admitted.mutex);
+    pthread_mutex_unlock(&admitted.reading);
+    roster_clear(&keys);
+}
+
+bool
+curve_is_revoked(const char *user_id)
+{
+    const struct admitted_key *key;
+    bool is_revoked;
+
+    pthread_mutex_lock(&admitted.mutex);
+    HASH_FIND_STR(admitted.keys, user_id, key);
+    is_revoked = key && key->is_revoked;
+    pthread_mutex_unlock(&admitted.mutex);
+    return is_revoked;
+}
+
 /* ---- the authenticator ------------------------------------------------------------------- */
 
 /*
@@ -168,6 +231,19 @@ keys_in(zhashx_t *rosters, const char *directory)
     return keys;
 }
 
+static bool
+admit(zhashx_t *rosters, const char *directory, const char *key, bool is_client)
+{
+    bool is_known;
+
+    pthread_mutex_lock(&admitted.reading);
+    is_known = roster_has(keys_in(rosters, directory), key);
+    if (is_known && is_client)
+        note_admitted(key);
+    pthread_mutex_unlock(&admitted.reading);
+    return is_known;
+}
+
 /* Log an unknown key, at a limited rate: a refused peer retries several times per second. */
 static void
 log_refused(const char *directory, const char *address)
@@ -202,7 +278,8 @@ answer(zsock_t *zap, zhashx_t *rosters)
         const bool is_node =
             *domain == NODES && memcmp(peer_key, domain + KIND_BYTES, KEY_LETTERS) == 0;
 
-        is_allowed = is_node || (*directory && roster_has(keys_in(rosters, directory), peer_key));
+        is_allowed =
+            is_node || (*directory && admit(rosters, directory, peer_key, *domain == EXPLAINS));
         snprintf(user_id, sizeof user_id, "%s%s", *domain == NODES ? curve_node_id() : "",
             is_node ? "" : peer_key);
         is_allowed |= *domain == EXPLAINS && streq(peer_key, gateway_key.public);

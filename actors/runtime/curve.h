@@ -34,6 +34,13 @@ enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent,
     struct report *);
 
 /*
+ * libzmq checks a key only in the handshake. So, for the connections that are already open, mark
+ * each client's key that is no longer in the directory as revoked.
+ */
+void curve_review_clients(const char *directory);
+bool curve_is_revoked(const char *user_id);
+
+/*
  * Return a key pair for the gateways, so that they need not hold the server's secret key.  The
  * guard of the clients' socket makes the pair, and admits the pair until the process ends.
  */

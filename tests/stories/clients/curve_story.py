@@ -1,12 +1,19 @@
 """Clients on other machines: over tcp, encrypted, and only those whose keys the server knows."""
 
+import contextlib
 import os
 import shutil
+import signal
 import socket
 import threading
 
+import msgpack
+import pytest
+import zmq
+import zmq.auth
+
 from services import free_ports
-from support import content_of, has
+from support import TIMEOUT_SECONDS, content_of, has, until
 
 URI = "viking://resources/secret.txt"
 SECRET = "nobody on the way may read this"
@@ -81,6 +88,70 @@ def test_an_unknown_key_is_refused_and_keys_are_added_and_removed_without_a_rest
     assert site.knarr(*remote_options(site, "unknown"), "read", URI) == SECRET
     os.unlink(site.path("keys/laptop"))
     has(site.refused(*remote_options(site, "laptop"), "read", URI), "does not know our key")
+
+
+class Connection:
+    """A client that never connects again."""
+
+    def __init__(self, site, name):
+        self.socket = zmq.Context.instance().socket(zmq.DEALER)
+        self.socket.linger, self.socket.reconnect_ivl, self.socket.rcvtimeo = 0, -1, 1000 * TIMEOUT_SECONDS
+        self.socket.curve_publickey, self.socket.curve_secretkey = zmq.auth.load_certificate(site.path("elsewhere", name + "_secret"))
+        self.socket.curve_serverkey = zmq.auth.load_certificate(site.path("keys/server"))[0]
+        self.socket.connect("tcp://127.0.0.1:%d" % site.port)
+
+    def send(self, *header, body=()):
+        with contextlib.suppress(zmq.Again):
+            self.socket.send_multipart([msgpack.packb(header), *body], zmq.DONTWAIT)
+
+    def ask(self, *header):
+        self.send(*header)
+        while (tag := msgpack.unpackb(self.socket.recv_multipart()[0])[0]) == "GO":
+            pass
+        return tag
+
+    def is_silent(self):
+        while self.socket.poll(300):
+            if msgpack.unpackb(self.socket.recv_multipart()[0])[0] != "GO":
+                return False
+        return True
+
+
+@pytest.mark.parametrize("reload", ["command", "signal", "refused"])
+def test_after_a_reload_a_removed_key_gets_no_answer_on_its_open_connections(site, reload):
+    greet = ("GREET", 1, "story", "", "")
+    set_up(site)
+    os.link(site.path("elsewhere/unknown"), site.path("keys/other"))
+    site.start()
+    site.in_sync()
+    site.knarr("backup", "pause", "b1")
+    uploading, waiting, without_greeting, other = (Connection(site, name) for name in ["laptop"] * 3 + ["unknown"])
+    assert [each.ask(*greet) for each in (uploading, waiting, other)] == ["WELCOME"] * 3
+    uploading.send("WRITE", 1, URI, 0, 0, 2, 0, 0, 0, 0, body=[b"a"])
+    waiting.send("WRITE", 1, URI + "2", 0, 0, 1, 0, 0, 1, 0, body=[b"a"])
+    assert [each.ask("PING", 2) for each in (uploading, waiting, without_greeting)] == ["ANSWER"] * 3
+    os.unlink(site.path("keys/laptop"))
+    if reload == "signal":
+        site.servers[-1].send_signal(signal.SIGHUP)
+        until(lambda: "client_revoked" in site.logged(), "the server has reloaded")
+    elif reload == "refused":
+        good = content_of(site.conf).decode()
+        site.write_conf("{")
+        assert other.ask("RELOAD", 1) == "PAGE"
+        site.write_conf(good)
+    else:
+        site.knarr("config", "reload")
+    uploading.send("DATA", 1, 1, 1, body=[b"b"])
+    site.knarr("backup", "resume", "b1")
+    site.in_sync()
+    for each in uploading, waiting, without_greeting:
+        for request in ("PING", 3), greet, ("WRITE", 4, "malformed"):
+            each.send(*request)
+        assert each.is_silent()
+    site.refused("stat", URI)
+    assert other.ask("PING", 2) == "ANSWER"
+    os.link(site.path("elsewhere/laptop"), site.path("keys/laptop"))
+    assert site.knarr(*remote_options(site, "laptop"), "read", URI + "2") == "a"
 
 
 def test_other_files_in_the_key_directory_are_ignored(site):
