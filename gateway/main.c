@@ -15,6 +15,7 @@
 #include "base/system/program.h"
 #include "conf/service.h"
 #include "gateway/gateway.h"
+#include "gateway/http/loop.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/upload.h"
 
@@ -34,6 +35,7 @@ struct options {
     char *config;
     int is_s3;
     int has_excerpt;              /* on standard input: conf/gateway/excerpt.h */
+    int has_watchdog;             /* at PROGRAM_WATCHDOG */
     int socket, counters, server; /* given by the server; 0: started by a user */
 };
 
@@ -140,6 +142,8 @@ serve(const struct options *options)
             remedy_plain(report.text));
         return EXIT_FAILED;
     }
+    if (options->has_watchdog)
+        loops_answer_pings(&gateway, PROGRAM_WATCHDOG);
     printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);
     fflush(stdout);
     if (options->server)
@@ -227,6 +231,8 @@ main(int argc, char **argv)
         { "s3", 0, POPT_ARG_NONE, &options.is_s3, 0, "serve the S3 API instead of HTTP and WebDAV",
             NULL },
         { "excerpt", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.has_excerpt, 0, NULL,
+            NULL },
+        { "watchdog", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &options.has_watchdog, 0, NULL,
             NULL },
         { "socket", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.socket, 0, NULL, NULL },
         { "counters", 0, POPT_ARG_INT | POPT_ARGFLAG_DOC_HIDDEN, &options.counters, 0, NULL, NULL },

@@ -53,9 +53,14 @@ on_assess_request(void *arg, struct envelope *envelope)
     const struct message_assess *m = &envelope_message(envelope)->assess;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r)
-        send_journal(r->router,
-            &(struct message){ .tag = ASSESS, .assess = { r->number, m->max_lag_ms } }, NULL);
+    if (!r)
+        return;
+    send_journal(r->router,
+        &(struct message){ .tag = ASSESS, .assess = { r->number, m->max_lag_ms } }, NULL);
+    /* Have the gateways checked, but not for our own programs, which also ask at rest. */
+    if ((r->router->conf->http.is_on || r->router->conf->s3.is_on) &&
+        !sender_may_be_gateway(envelope))
+        host_post(r->router->host, "supervisor", &(struct message){ .tag = ASSESS }, NULL);
 }
 
 void

@@ -37,7 +37,7 @@ gateways_init(struct gateway_process all[GATEWAYS])
 {
     for (int i = 0; i < GATEWAYS; i++)
         all[i] = (struct gateway_process){ i == GATEWAY_S3, .listener = -1, .counters = -1,
-            .users_watch = -1 };
+            .users_watch = -1, .watchdog.socket = -1 };
 }
 
 /* Return the shorter of two waits; -1: no limit. */
@@ -64,6 +64,7 @@ listener_of(const struct gateway_process *self, const struct conf *conf)
 static void
 close_listener(struct gateway_process *self)
 {
+    watchdog_stop(&self->watchdog);
     if (self->listener >= 0)
         close(self->listener);
     self->listener = -1;
@@ -95,6 +96,7 @@ gateways_hand_over(struct gateway_process all[GATEWAYS])
     json_t *list = json_array();
 
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
+        watchdog_stop(&self->watchdog);
         json_array_append_new(list,
             json_pack("[i, s, i]", self->listener, self->host ? self->host : "", (int) self->port));
         self->listener = -1;
@@ -204,12 +206,13 @@ are_usable(const struct gateway_files *files)
     return seconds_left(files) > 0 && !files->secret_error.text[0];
 }
 
-/* Let the gateway finish its requests. The next one starts at once. */
+/* Let the gateway finish its requests, unless it is stuck. The next one starts at once. */
 static void
 retire(struct gateway_process *self)
 {
     if (self->pid > 0)
-        kill(self->pid, SIGHUP);
+        kill(self->pid, watchdog_has_expired(&self->watchdog) ? SIGKILL : SIGHUP);
+    watchdog_stop(&self->watchdog);
     self->pid = 0;
 }
 
@@ -249,19 +252,25 @@ spawn(struct gateway_process *self, const struct conf *conf, struct report *repo
     char *server = memory_print("--server=%d", (int) getpid());
     char *counters = memory_print("--counters=%d", self->counters >= 0 ? PROGRAM_MEMORY : 0);
     char *const arguments[] = { "knarr-gateway", "--config", conf->file, "--excerpt", socket,
-        server, counters, self->is_s3 ? "--s3" : NULL, NULL };
+        server, counters, "--watchdog", self->is_s3 ? "--s3" : NULL, NULL };
     const struct inheritance gets = { .environment = excerpt_environment(),
         .socket = self->listener,
         .memory = self->counters,
+        .watchdog = watchdog_start(&self->watchdog, self->listener),
         .input = excerpt_write(conf, self->is_s3, curve_gateway_key()) };
-    const int error = gets.input < 0 ? errno : program_spawn(&self->pid, program, arguments, gets);
+    const int error = gets.input < 0 || gets.watchdog < 0
+        ? errno
+        : program_spawn(&self->pid, program, arguments, gets);
 
     if (error != 0) {
         self->pid = 0;
+        watchdog_stop(&self->watchdog);
         report_errno(report, error, "cannot start %.300s", program);
     }
     if (gets.input >= 0)
         close(gets.input);
+    if (gets.watchdog >= 0)
+        close(gets.watchdog);
     free(gets.environment);
     free(counters);
     free(server);
@@ -385,6 +394,7 @@ supervise(struct gateway_process *self, const struct conf *conf)
         self->restart_ms = now_ms + STANDBY_MS;
     if (self->pid == 0 && now_ms >= self->restart_ms)
         start(self, conf);
+    check_ms = sooner(check_ms, watchdog_work(&self->watchdog));
     return self->pid > 0 ? sooner(check_ms, watch(self)) : (int) (self->restart_ms - now_ms);
 }
 
@@ -397,6 +407,13 @@ gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf
         all[GATEWAY_API].counters = all[GATEWAY_S3].counters = counters_open();
     api_ms = supervise(&all[GATEWAY_API], conf);
     return sooner(api_ms, supervise(&all[GATEWAY_S3], conf));
+}
+
+void
+gateways_wake(struct gateway_process all[GATEWAYS])
+{
+    for (struct gateway_process *self = all; self < all + GATEWAYS; self++)
+        watchdog_wake(&self->watchdog);
 }
 
 void
@@ -420,13 +437,21 @@ gateways_replace(struct gateway_process all[GATEWAYS], const struct conf *conf)
 void
 gateways_explain(const struct gateway_process *self, const struct conf *conf, struct report *reason)
 {
+    const bool is_stuck = watchdog_has_expired(&self->watchdog);
+
     reason->text[0] = '\0';
-    if (!is_on(self, conf) || !(self->is_s3 || conf->http.is_requested))
+    if (!is_on(self, conf) || !(self->is_s3 || conf->http.is_requested || is_stuck))
         return;
     if (self->failures >= FAILURES_MAX)
         *reason = self->failure;
     else if (self->pid > 0 && self->is_suspended)
         report_set(reason, RETRY, CAUSE_NONE, "a signal has suspended the process %d",
+            (int) self->pid);
+    else if (is_stuck)
+        report_set(reason, RETRY, CAUSE_NONE,
+            "the process %d is stuck; " ADVICE
+            "check that the disks answer, then replace the process: " CMD
+            "knarr config reload" CMD_END,
             (int) self->pid);
     else if (seconds_left(&self->files) <= 0)
         report_set(reason, REFUSED, CAUSE_CONFIG, "the certificate %.300s has expired",
@@ -464,6 +489,7 @@ record_end(struct gateway_process *self, int status)
     const int delay_ms = clock_ms() - self->began_ms < SHORT_RUN_MS ? back_off(self) : 0;
 
     self->pid = 0;
+    watchdog_stop(&self->watchdog);
     self->has_crashed = true;
     report_set(&self->failure, RETRY, CAUSE_IO,
         "knarr-gateway keeps stopping, most recently with %s %d; " ADVICE

@@ -12,6 +12,7 @@
  * listener closes, so that no client hangs, and the verdict gets the reason.  The attempts go on.
  */
 
+#include "actors/server/watchdog.h"
 #include "conf/conf.h"
 
 #include <jansson.h>
@@ -34,13 +35,14 @@ struct gateway_process {
     pid_t pid;      /* or 0 */
     pid_t *running; /* `pid`, and the gateways that finish their requests */
     size_t running_count;
-    json_t *keys;          /* a set: the keys of ov.conf that these gateways accept */
-    uint64_t began_ms;     /* start of the gateway, or of the last attempt to listen */
-    uint64_t restart_ms;   /* earliest time of the next start */
-    unsigned failures;     /* attempts in a row that have failed, or whose gateway ended early */
-    struct report failure; /* the last of them */
-    bool has_crashed;      /* in that attempt; so only a gateway that lasts ends the failures */
-    bool is_suspended;     /* by a signal */
+    json_t *keys;             /* a set: the keys of ov.conf that these gateways accept */
+    uint64_t began_ms;        /* start of the gateway, or of the last attempt to listen */
+    uint64_t restart_ms;      /* earliest time of the next start */
+    unsigned failures;        /* attempts in a row that have failed, or whose gateway ended early */
+    struct report failure;    /* the last of them */
+    bool has_crashed;         /* in that attempt; so only a gateway that lasts ends the failures */
+    bool is_suspended;        /* by a signal */
+    struct watchdog watchdog; /* of `pid` */
     struct gateway_files files; /* of `pid` */
     uint64_t users_stamp;       /* of /etc/passwd and /etc/group, before the start of `pid` */
     int users_watch;            /* an inotify descriptor for these files, or -1 */
@@ -50,9 +52,11 @@ void gateways_init(struct gateway_process[GATEWAYS]);
 
 /*
  * Start the gateways if necessary; for the supervisor's loop.  Returns the longest time until the
- * next call in ms; -1: no limit.  The caller must block SIGIO, and call again after that signal.
+ * next call in ms; -1: no limit.  The caller must block SIGIO.
  */
 int gateways_supervise(struct gateway_process[GATEWAYS], const struct conf *);
+/* Call after a SIGIO or a request for the verdict, and then call gateways_supervise(). */
+void gateways_wake(struct gateway_process[GATEWAYS]);
 
 /*
  * After a reload: starts new gateways, while the old gateways finish their requests.  If the reload

@@ -148,7 +148,9 @@ receive_signal(struct server *s)
             s->wants_reload = true;
         else if (info.ssi_signo == SIGCHLD)
             reap(s);
-        else if (info.ssi_signo != SIGIO) /* SIGIO only ends the wait: server_supervise() */
+        else if (info.ssi_signo == SIGIO)
+            gateways_wake(s->gateways);
+        else
             s->is_stopping = s->is_ending = true;
     }
 }
@@ -161,6 +163,9 @@ server_receive(struct server *s, int timeout_ms, struct envelope **envelope, str
     *envelope = inbox_wait(s->inbox, s->signals, timeout_ms);
     if (!*envelope) {
         receive_signal(s);
+    } else if (envelope_message(*envelope)->tag == ASSESS) {
+        gateways_wake(s->gateways);
+        envelope_close(envelope);
     } else if (envelope_message(*envelope)->tag == ROLE) {
         s->node.role = envelope_message(*envelope)->role;
         s->node.has_next_role = s->is_stopping = true;

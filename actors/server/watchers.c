@@ -45,8 +45,8 @@ static void
 spawn(struct watcher_child *child, char *const words[], int socket)
 {
     char *program = program_beside(words[0]);
-    const int error =
-        program_spawn(&child->pid, program, words, (struct inheritance){ -1, socket, -1, environ });
+    const int error = program_spawn(&child->pid, program, words,
+        (struct inheritance){ -1, socket, -1, environ, -1 });
 
     child->restart_ms = clock_ms() + RETRY_MS;
     if (error != 0) {

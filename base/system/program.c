@@ -28,6 +28,7 @@ program_beside(const char *name)
 int
 program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance gets)
 {
+    const bool has_watchdog = gets.watchdog >= PROGRAM_WATCHDOG;
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
     sigset_t none;
@@ -45,8 +46,12 @@ program_spawn(pid_t *child, const char *program, char *const arguments[], struct
         posix_spawn_file_actions_adddup2(&files, gets.socket, PROGRAM_SOCKET);
     if (gets.memory >= 0)
         posix_spawn_file_actions_adddup2(&files, gets.memory, PROGRAM_MEMORY);
+    else
+        posix_spawn_file_actions_addclose(&files, PROGRAM_MEMORY);
+    if (has_watchdog)
+        posix_spawn_file_actions_adddup2(&files, gets.watchdog, PROGRAM_WATCHDOG);
     posix_spawn_file_actions_addclosefrom_np(&files,
-        PROGRAM_SOCKET + (gets.socket >= 0) + (gets.memory >= 0));
+        gets.socket >= 0 ? PROGRAM_WATCHDOG + has_watchdog : PROGRAM_SOCKET);
     error = posix_spawnp(child, program, &files, &how, arguments, gets.environment);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);

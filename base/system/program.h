@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-enum { PROGRAM_SOCKET = 3, PROGRAM_MEMORY };
+enum { PROGRAM_SOCKET = 3, PROGRAM_MEMORY, PROGRAM_WATCHDOG };
 
 /* The path of `name` beside the running program; the file may be missing. The caller frees it. */
 char *program_beside(const char *name);
@@ -19,6 +19,7 @@ struct inheritance {
     int socket; /* becomes PROGRAM_SOCKET */
     int memory; /* becomes PROGRAM_MEMORY, and is no lower; needs a socket */
     char **environment;
+    int watchdog; /* becomes PROGRAM_WATCHDOG, unless it is lower; needs a socket */
 };
 
 /* Start a child process. Returns 0 or an errno. */

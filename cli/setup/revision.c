@@ -263,7 +263,7 @@ revision_check_backup(struct revision *self, const char *name)
     pid_t child;
 
     if (dprintf(input, "%s", self->text) < 0 ||
-        program_spawn(&child, program, words, (struct inheritance){ input, -1, -1, environ }) !=
+        program_spawn(&child, program, words, (struct inheritance){ input, -1, -1, environ, -1 }) !=
             0 ||
         waitpid(child, &status, 0) < 0 || !WIFEXITED(status))
         self->code = call_failed("the program %s could not check the backup", program);

@@ -19,6 +19,7 @@ enum {
     HEADER_BYTES = 32 << 10, /* for each connection: the headers, and a part of a body */
     WRITES_MAX = 32,         /* of a loop, including the writes that jobs have taken over */
     HANDOVER_MS = 500,       /* until a job takes over a write */
+    POLL_MS = 100,           /* between two looks for a ping, if the loop never sleeps */
 };
 
 struct quick {
@@ -39,6 +40,12 @@ struct loop {
     struct exchange *watched[WRITES_MAX];
     size_t count;
     atomic_size_t writes; /* each write holds a session */
+
+    atomic_int ping_input; /* the socket, in the first loop; or -1 */
+    atomic_bool has_ping;
+    struct loop *next; /* gets the ping after a whole turn of this loop */
+    int ping_output;   /* the socket, if there is no next loop */
+    uint64_t polled_ms;
 };
 
 static _Thread_local struct loop *current_loop;
@@ -120,6 +127,43 @@ poll_writes(struct loop *self)
             self->watched[i] = self->watched[--self->count];
 }
 
+/* ---- pings ------------------------------------------------------------------------------- */
+
+void
+loops_answer_pings(struct gateway *gateway, int socket)
+{
+    struct loop *const *loops = gateway->loops;
+
+    for (size_t i = 1; i < HTTP_THREADS; i++)
+        loops[i - 1]->next = loops[i];
+    loops[HTTP_THREADS - 1]->ping_output = socket;
+    loops[0]->ping_input = socket;
+    eventfd_write(loops[0]->wakeup, 1);
+}
+
+/* The server closes its end when it replaces this gateway. */
+static void
+receive_ping(struct loop *self)
+{
+    if (recv(self->ping_input, &(char){ 0 }, 1, 0) == 1)
+        self->has_ping = true;
+    else
+        self->ping_input = -1;
+}
+
+static void
+pass_ping(struct loop *self)
+{
+    const char has_clients = self->admission.gateway->connections > 0;
+
+    if (self->next) {
+        self->next->has_ping = true;
+        eventfd_write(self->next->wakeup, 1);
+    } else {
+        send(self->ping_output, &has_clients, 1, MSG_NOSIGNAL);
+    }
+}
+
 /* ---- the thread -------------------------------------------------------------------------- */
 
 struct loop *
@@ -155,20 +199,25 @@ sleep_ms(struct loop *self, int max_ms)
 static void
 await_events(struct loop *self, int max_ms)
 {
-    struct pollfd all[2 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 } };
-    struct pollfd *answers = all + 2;
+    struct pollfd all[3 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 },
+        { self->ping_input, POLLIN, 0 } };
+    struct pollfd *answers = all + 3;
+    const uint64_t now_ms = clock_ms();
     const int timeout_ms = sleep_ms(self, max_ms);
     eventfd_t wakeups;
 
-    if (timeout_ms == 0 && self->count == 0)
+    if (timeout_ms == 0 && self->count == 0 && now_ms < self->polled_ms + POLL_MS)
         return;
+    self->polled_ms = now_ms;
     for (size_t i = 0; i < self->count; i++)
         answers[i] = (struct pollfd){ put_descriptor(self->watched[i]->quick->put), POLLIN, 0 };
-    poll(all, 2 + self->count, timeout_ms);
+    poll(all, 3 + self->count, timeout_ms);
     for (size_t i = 0; i < self->count; i++)
         self->watched[i]->quick->may_have_answer = answers[i].revents != 0;
     if (all[1].revents)
         eventfd_read(self->wakeup, &wakeups);
+    if (all[2].revents)
+        receive_ping(self);
 }
 
 static void *
@@ -180,12 +229,16 @@ run_thread(void *context)
     pthread_setname_np(pthread_self(), "http");
     for (;;) {
         const int sweep_ms = admission_sweep(&self->admission);
+        bool has_ping;
 
         await_events(self, MIN(sweep_ms, HANDOVER_MS));
+        has_ping = atomic_exchange(&self->has_ping, false);
         poll_writes(self);
         self->has_resumed = false;
         MHD_run(self->daemon);
         poll_writes(self); /* the first poll of new writes */
+        if (has_ping)
+            pass_ping(self);
     }
     return NULL;
 }
@@ -234,6 +287,7 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
     self->admission.gateway = gateway;
     self->daemon = daemon;
     self->wakeup = wakeup;
+    self->ping_input = -1;
     self->epoll = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     if (pthread_create(&thread, NULL, run_thread, self) != 0)
         memory_exhausted();

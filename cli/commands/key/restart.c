@@ -27,7 +27,8 @@ spawn(const struct conversion *self, int socket)
     int error;
 
     snprintf(parent, sizeof parent, "%d", (int) getpid());
-    error = program_spawn(&child, program, words, (struct inheritance){ -1, socket, -1, environ });
+    error =
+        program_spawn(&child, program, words, (struct inheritance){ -1, socket, -1, environ, -1 });
     if (error != 0)
         call_failed("%s cannot be started: %s", program, strerror(error));
     free(program);

@@ -270,7 +270,7 @@ accept_workspace(struct recovery *self)
     pid_t child = 0;
     int status = -1;
 
-    if (program_spawn(&child, program, words, (struct inheritance){ -1, -1, -1, environ }) == 0)
+    if (program_spawn(&child, program, words, (struct inheritance){ -1, -1, -1, environ, -1 }) == 0)
         waitpid(child, &status, 0);
     free(program);
     return status == 0

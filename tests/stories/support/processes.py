@@ -29,15 +29,25 @@ def ptrace(request, thread):
         raise OSError(ctypes.get_errno(), "ptrace")
 
 
-@contextlib.contextmanager
+def threads_named(pid, name):
+    threads = "/proc/%d/task/" % pid
+    return [int(each) for each in os.listdir(threads) if content_of(threads + each + "/comm").decode() == name + "\n"]
+
+
 def stopped_thread(process, name):
     """Stop the thread of one actor during the block, while the other threads go on. A signal would stop them all."""
-    threads = "/proc/%d/task/" % process.pid
-    thread = next(int(each) for each in os.listdir(threads) if content_of(threads + each + "/comm").decode() == name + "\n")
+    return held(threads_named(process.pid, name)[0])
+
+
+@contextlib.contextmanager
+def held(thread):
     ptrace(PTRACE_SEIZE, thread)
     ptrace(PTRACE_INTERRUPT, thread)
     os.waitpid(thread, WAIT_FOR_THREADS)
     try:
         yield
     finally:
-        ptrace(PTRACE_DETACH, thread)
+        try:
+            ptrace(PTRACE_DETACH, thread)
+        except ProcessLookupError:  # it was killed
+            os.waitpid(thread, WAIT_FOR_THREADS)
