@@ -169,7 +169,8 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     redirects_open(self);
     changes_open(self);
     scans_open(self);
-    journal_health_open(self, a->primary_directory);
+    self->primary_directory = a->primary_directory;
+    journal_health_open(self);
     reload_open(self, a->describe, a->context);
     checkpoint_open(self);
     folders_follow_conf(self);

@@ -7,6 +7,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/journal/rows/uploads.h"
 #include "actors/policy/rules.h"
 #include "backends/place/place.h"
 #include "backends/request.h"
@@ -25,28 +26,6 @@
 enum { PAGE_FILES = 1024 };
 
 /* ---- unfinished S3 uploads ------------------------------------------------------------------- */
-
-static void
-take_path(void *path, const struct catalog_row *row)
-{
-    strcpy(path, row->path);
-}
-
-/* Find the directory of uploads in the next account. Begin with an empty `after`. */
-static bool
-next_uploads(struct journal *self, char after[PATH_BYTES_MAX + 3], char path[PATH_BYTES_MAX + 1])
-{
-    while (catalog_rows(self->catalog, "/", after, 1, take_path, after) > 0) {
-        const int length = 1 + (int) strcspn(after + 1, "/");
-
-        if (!after[length] || after[length + 1] == '\xff') /* "/a-b" lies between "/a" and "/a/b" */
-            continue;
-        snprintf(path, PATH_BYTES_MAX + 1, "%.*s/" BUCKETS_SCOPE "/" UPLOADS_BUCKET, length, after);
-        strcpy(after + length, "/\xff");
-        return true;
-    }
-    return false;
-}
 
 static bool
 count_upload(void *count, const struct catalog_row *row)
@@ -77,7 +56,7 @@ find_uploads(struct journal *self, bool ends)
     char after[PATH_BYTES_MAX + 3] = "", path[PATH_BYTES_MAX + 1];
     uint64_t count = 0;
 
-    while (next_uploads(self, after, path)) {
+    while (uploads_next(self, after, path)) {
         const uint64_t before = count;
 
         catalog_outline_below(self->catalog, path, self->lost_position, count_upload, &count);

@@ -14,6 +14,7 @@
 #include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
+#include "conf/gateway/key_list.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -23,6 +24,11 @@ enum { TAIL_BYTES_MAX = 64 << 20 }; /* the journal copies a tail in one step */
 bool
 is_small(const struct request *r, uint64_t size)
 {
+    const bool fits_segment = size <= r->router->conf->settings.journal_segment_bytes / 2;
+
+    /* A stage needs free space, but a key must be revocable on a full disk. */
+    if (fits_segment && size <= KEY_LIST_BYTES_MAX && strcmp(r->path, KEY_LIST_PATH) == 0)
+        return true;
     return size <= r->router->conf->settings.journal_body_bytes;
 }
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/system/reserve.h"
 #include "conf/changes.h"
 #include "conf/promotion.h"
 
@@ -412,7 +413,7 @@ prepare(struct server *s, const struct conf_backend *backup, struct report *repo
     struct place place;
     enum outcome outcome;
 
-    workspace_free_reserve(&s->workspace);
+    reserve_free(s->conf->workspace, s->workspace.primary);
     outcome = promotion_try_marker(s->conf, &s->conf->primary, report);
     if (outcome == DONE)
         outcome = inspect(s->conf, backup, &place, report);

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/notify.h"
+#include "base/system/reserve.h"
 
 #include <czmq.h>
 #include <inttypes.h>
@@ -320,7 +321,7 @@ start(struct server *s, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    workspace_free_reserve(&s->workspace);
+    reserve_free(s->conf->workspace, -1);
     outcome = workspace_check_recovered(s->workspace.directory, report);
     if (outcome == DONE)
         outcome = worker_keys_prepare(s->conf, report);
@@ -328,6 +329,8 @@ start(struct server *s, struct report *report)
         outcome = node_start(s, report);
     if (outcome == DONE)
         outcome = begin_primary(s, report);
+    if (outcome == DONE)
+        reserve_free(s->conf->workspace, s->workspace.primary);
     if (outcome == DONE)
         outcome = workers_open(&s->workers, s->conf, false, report);
     if (outcome == DONE)
@@ -347,7 +350,7 @@ start(struct server *s, struct report *report)
     if (outcome == DONE)
         outcome = start_router(s, report);
     if (outcome == DONE)
-        workspace_take_reserve(&s->workspace);
+        reserve_take(s->conf->workspace, s->options.only_replays ? -1 : s->workspace.primary);
     return outcome;
 }
 

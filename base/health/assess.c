@@ -2,8 +2,10 @@
 
 #include "base/bytes.h"
 #include "base/health/remedy.h"
+#include "base/memory.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
+#include "base/names/size.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -29,7 +31,8 @@ has_many_causes(enum health_code code)
 {
     return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
         code == HEALTH_BACKUP_DOWN || code == HEALTH_COPIES_FAILING ||
-        code == HEALTH_FOLDER_UNREADABLE;
+        code == HEALTH_FOLDER_UNREADABLE || code == HEALTH_API_DOWN ||
+        code == HEALTH_PRIMARY_FULL || code == HEALTH_UPLOADS_UNFINISHED;
 }
 
 /* Advice at the end of the text knows the cause better than the table does, so it is the remedy. */
@@ -168,18 +171,47 @@ assess_node(const struct node_health *node, const char *leader, struct health *h
             "the node '%s' cannot share the workers' keys: %s", node->name, node->keys_failure);
 }
 
+#define DISK_IS_FULL "the disk of the primary or of the workspace is full, so writes are refused"
+#define UPLOADS_TAKE "unfinished S3 uploads of the account '%s' take %s"
+
+/* No listing of the buckets shows these parts, so "remove files" alone would not help. */
+static void
+assess_uploads(const struct health_facts *facts, struct health *health)
+{
+    const char *account = facts->uploads.account;
+    char size[SIZE_TEXT_BYTES];
+    char *remedy =
+        memory_print("to give up these uploads, including those that are still running: " CMD
+                     "knarr rm -r s3://.uploads --account %s" CMD_END,
+            shell_word(account).text);
+
+    size_text(facts->uploads.bytes, size);
+    if (facts->is_full)
+        add(health, HEALTH_PRIMARY_FULL, "primary", NULL,
+            DISK_IS_FULL "; " UPLOADS_TAKE ". " ADVICE "remove files, or enlarge the disk. Or, %s",
+            account, size, remedy);
+    else
+        add(health, HEALTH_UPLOADS_UNFINISHED, "primary", NULL,
+            "the primary's disk is nearly full, and " UPLOADS_TAKE ". " ADVICE "%s", account, size,
+            remedy);
+    free(remedy);
+}
+
 static void
 assess_primary(const struct health_facts *facts, struct health *health)
 {
     if (facts->detached_primary)
         add(health, HEALTH_PRIMARY_DETACHED, "primary", NULL,
             "the primary's directory %s was unmounted, moved or removed", facts->detached_primary);
+    else if (facts->is_full && facts->uploads.bytes > 0)
+        assess_uploads(facts, health);
     else if (facts->is_full)
-        add(health, HEALTH_PRIMARY_FULL, "primary", NULL,
-            "the disk of the primary or of the workspace is full, so writes are refused");
+        add(health, HEALTH_PRIMARY_FULL, "primary", NULL, DISK_IS_FULL);
     else if (facts->write_error)
         add(health, HEALTH_PRIMARY_UNWRITABLE, "primary", NULL, "the primary refuses writes: %s",
             facts->write_error);
+    else if (facts->uploads.bytes > 0)
+        assess_uploads(facts, health);
     if (facts->has_unlisted_directories)
         add(health, HEALTH_UNLISTED_DIRECTORIES, "primary", NULL,
             "knarr has no permission to list some directories on the primary, so they are not "

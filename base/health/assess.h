@@ -115,6 +115,10 @@ struct health_facts {
 
     const char *detached_primary; /* the path, which no longer leads to the open directory */
     bool is_full;
+    struct {
+        char *account;  /* that has the most */
+        uint64_t bytes; /* 0 unless the primary needs this space */
+    } uploads;          /* unfinished ones, of S3 */
     const char *write_error;
     bool has_unlisted_directories, has_unknown_redirects;
     bool is_unverified; /* no scan has read the content since a promotion */

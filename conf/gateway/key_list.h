@@ -26,6 +26,7 @@
 
 #define GATEWAY_ACCOUNT "knarr.gateway"
 #define KEY_LIST_URI "viking://resources/keys"
+#define KEY_LIST_PATH "/" GATEWAY_ACCOUNT "/resources/keys"
 
 enum {
     KEY_LIST_LEASE_MS = 500,

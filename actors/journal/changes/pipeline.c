@@ -19,6 +19,9 @@
 #include "actors/journal/rows/rows.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
+#include "base/names/object.h"
+#include "base/system/reserve.h"
+#include "conf/gateway/key_list.h"
 
 #include <assert.h>
 #include <string.h>
@@ -132,6 +135,15 @@ makes_long_path(struct journal *self, const struct op *op)
         longest + strlen(op->to) - strlen(op->path) > PATH_BYTES_MAX;
 }
 
+/* Return true for the changes with which an operator stops a client that has filled the disk. */
+static bool
+may_use_reserve(const struct op *op)
+{
+    if (op->kind == REMOVE_TREE) /* which begins with a rename */
+        return path_is_in_uploads(view_of(op->path));
+    return op->kind == PUT && strcmp(op->path, KEY_LIST_PATH) == 0;
+}
+
 /*
  * Return true if the change would leave the catalog no space to grow. The first change of a group
  * asks for the whole group. The rename of a directory may double the rows.
@@ -145,7 +157,8 @@ lacks_space(struct journal *self, const struct op *op)
         self->changes->lacks_space = journal_has_less_space(self, RESERVED_BYTES);
     if (row_bytes > RESERVED_BYTES)
         return journal_has_less_space(self, row_bytes);
-    return self->changes->lacks_space && (op->kind == PUT || op->kind == MKDIR);
+    return self->changes->lacks_space && (op->kind == PUT || op->kind == MKDIR) &&
+        !may_use_reserve(op);
 }
 
 /*
@@ -344,6 +357,21 @@ on_applied(struct journal *self, struct step *step)
     op_free(&op);
 }
 
+/* A disk applies a change without yielding, so no other client can take the freed reserve. */
+static enum outcome
+step_apply(struct journal *self, struct step *step)
+{
+    enum outcome outcome = op_apply(self, step);
+
+    if (outcome == DONE || step->report.cause != CAUSE_NO_SPACE || !self->primary_directory ||
+        !may_use_reserve(step->op))
+        return outcome;
+    reserve_free(self->conf->workspace, *self->primary_directory);
+    outcome = op_apply(self, step);
+    reserve_take(self->conf->workspace, *self->primary_directory);
+    return outcome;
+}
+
 void
 change_apply(struct journal *self, struct op *op)
 {
@@ -351,7 +379,7 @@ change_apply(struct journal *self, struct op *op)
     if (!self->standby)
         rows_expect(self, op);
     primary_start(self,
-        (struct step){ .run = op->lacks_source ? op_apply_as_put : op_apply,
+        (struct step){ .run = op->lacks_source ? op_apply_as_put : step_apply,
             .ended = on_applied,
             .path = op->path,
             .to = op->to,

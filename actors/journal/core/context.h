@@ -27,7 +27,8 @@ struct journal {
     const struct conf *conf;
     struct catalog *catalog;
     struct wal *wal;
-    int directory_fd; /* of the log's segments */
+    int directory_fd;             /* of the log's segments */
+    const int *primary_directory; /* as in journal_args */
 
     /* The places. */
     const struct backend_kind *primary_kind;

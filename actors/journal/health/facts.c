@@ -154,6 +154,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
     if (self->leader)
         collect_cluster(self, all);
     health = health_assess(&all->facts);
+    free(all->facts.uploads.account);
     free(all);
     return health;
 }

@@ -394,7 +394,7 @@ folders_resume(struct journal *self)
 static uint64_t
 free_bytes(const struct journal *self)
 {
-    const int *primary = self->health->primary_directory;
+    const int *primary = self->primary_directory;
     struct statvfs space;
 
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;

@@ -6,10 +6,9 @@
 #include <stdlib.h>
 
 void
-journal_health_open(struct journal *self, const int *primary_directory)
+journal_health_open(struct journal *self)
 {
     self->health = memory_new(sizeof *self->health);
-    self->health->primary_directory = primary_directory;
     self->health->replay_began_ns = clock_ns();
 }
 

@@ -19,7 +19,7 @@
 
 #include "actors/journal/core/context.h"
 
-void journal_health_open(struct journal *, const int *primary_directory);
+void journal_health_open(struct journal *);
 void journal_health_close(struct journal *);
 void folders_follow_conf(struct journal *); /* at a start, and with each new configuration */
 /* A healthy watcher goes on without a new comparison if the server only restarts itself. */

@@ -24,8 +24,7 @@ struct journal_health {
         uint64_t alive_until_ms;
         struct report failure;
     } snapshots;
-    const int *primary_directory; /* as in journal_args */
-    uint64_t silent_etcd;         /* as in ETCD_STATE */
+    uint64_t silent_etcd; /* as in ETCD_STATE */
     uint64_t replay_began_ns, replay_ns;
     struct durations checkpoint_times;
 };

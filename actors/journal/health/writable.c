@@ -9,10 +9,14 @@
 
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/journal/rows/uploads.h"
 #include "base/disk.h"
 
 #include <errno.h>
 #include <fcntl.h>
+
+/* A disk is nearly full if less than a quarter is free, and S3's largest part would not fit. */
+enum { NEARLY_FULL_DIVISOR = 4, PART_GIB_MAX = 5 };
 
 /*
  * Return true if the path is gone, or leads to another directory. An open directory keeps its
@@ -54,11 +58,26 @@ is_log_full(const struct journal *self)
     return changes_log_is_full(self) && journal_has_less_space(self, wal_segment_bytes(self->wal));
 }
 
+/* A large part is refused long before the disk counts as full. */
+static void
+add_uploads(struct journal *self, struct health_facts *facts)
+{
+    const struct space space = primary_space(self);
+    const bool has_room = space.free_bytes >= space.total_bytes / NEARLY_FULL_DIVISOR ||
+        space.free_bytes >> 30 >= PART_GIB_MAX;
+
+    if (has_room && space.free_files > 0)
+        return;
+    facts->uploads.account = uploads_find_largest(self, &facts->uploads.bytes);
+    if (!facts->is_full && facts->uploads.bytes <= space.free_bytes)
+        facts->uploads.bytes = 0;
+}
+
 void
 writable_add_facts(struct journal *self, struct health_facts *facts)
 {
     const struct report *failure = &primary_failure(self)->report;
-    const int *primary = self->health->primary_directory;
+    const int *primary = self->primary_directory;
 
     facts->is_full = journal_has_less_space(self, RESERVED_BYTES) || is_log_full(self) ||
         failure->cause == CAUSE_NO_SPACE;
@@ -71,4 +90,5 @@ writable_add_facts(struct journal *self, struct health_facts *facts)
         add_file_system(*primary, facts);
     if (primary && is_detached(*primary, self->conf->primary.place))
         facts->detached_primary = self->conf->primary.place;
+    add_uploads(self, facts);
 }

@@ -20,7 +20,6 @@
  */
 enum { OWN_MODE = 0710 };
 enum { LOCK_TRIES = 500, LOCK_AGAIN_MS = 2 };
-enum { RESERVE_FILES = 8, RESERVE_FILE_BYTES = 256 << 10 };
 
 /*
  * Create a directory durably. If the primary is on another disk, no other sync would do that, and a
@@ -170,38 +169,6 @@ workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *
     outcome = workspace_open(workspace, conf, report);
     workspace->primary = primary;
     return outcome;
-}
-
-static char *
-reserve_path(const struct workspace *workspace, int number)
-{
-    return memory_print("%s/reserve.%d", workspace->directory, number);
-}
-
-void
-workspace_free_reserve(const struct workspace *workspace)
-{
-    for (int i = 0; i < RESERVE_FILES; i++) {
-        char *path = reserve_path(workspace, i);
-
-        disk->unlinkat(AT_FDCWD, path, 0);
-        free(path);
-    }
-}
-
-void
-workspace_take_reserve(const struct workspace *workspace)
-{
-    for (int i = 0; i < RESERVE_FILES; i++) {
-        char *path = reserve_path(workspace, i);
-        const int fd = disk->openat(AT_FDCWD, path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-
-        if (fd >= 0) {
-            disk->allocate(fd, 0, RESERVE_FILE_BYTES);
-            disk->close(fd);
-        }
-        free(path);
-    }
 }
 
 int

@@ -6,8 +6,7 @@
  *
  *     lock       a flock by the server, or by a command that changes the catalog;
  *                contains the pid
- *     reserve.N  blocks and inodes for a start on a full disk: for the sockets, and for the
- *                temporary files of a replay
+ *     reserve.N  see base/system/reserve.h
  *     journal/   catalog.db   knarr.sock
  */
 
@@ -32,10 +31,6 @@ void workspace_close(struct workspace *);
 /* Rename the directory to the next free name, such as .knarr.old-1, and open a new directory. */
 enum outcome workspace_set_aside(struct workspace *, const struct conf *, char *name,
     size_t capacity, struct report *);
-
-/* Free the reserve before a start, and take it again afterwards, as far as the disk allows. */
-void workspace_free_reserve(const struct workspace *);
-void workspace_take_reserve(const struct workspace *);
 
 /* Open the catalog of any workspace read-only, without its lock. NULL: none can be read. */
 struct catalog *workspace_read_catalog(const char *workspace);
