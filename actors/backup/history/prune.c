@@ -48,16 +48,18 @@ prune_keep_days(const struct prune_scope *scope, uint64_t recorded_days, uint64_
 }
 
 /*
- * Return the latest time at which the content may have ended. After a crash we may know only for how
- * long we have kept it, and yesterday's version must not go with those of last month.
+ * Return the time at which the content has ended. After a crash, a row may still name a redirected
+ * file's content by its path, so we go by how long we have kept it. Other content without a row serves
+ * no version, and we may have found it long after its end, so any prune frees it.
  */
 static uint64_t
-latest_end_ns(const struct message_segment *head, const struct message_item *prior)
+content_end_ns(const struct message_segment *head, const struct message_item *prior)
 {
     const uint64_t kept_ns = head->use_ns - MIN(prior->end_use_ns, head->use_ns);
 
-    return prior->end_ns != UNKNOWN_NS ? prior->end_ns
-                                       : head->clock_ns - MIN(kept_ns, head->clock_ns);
+    if (prior->end_ns != UNKNOWN_NS || view_begins(prior->path, PRIOR_DIRECTORY))
+        return prior->end_ns;
+    return head->clock_ns - MIN(kept_ns, head->clock_ns);
 }
 
 /* Return true if the scope covers all old rows of the content, or, without any, its own end. */
@@ -79,7 +81,7 @@ covers_content(struct manifest *manifest, const struct prune_scope *scope, const
             searches[i].arrival = MAX(old.row.arrival, 1);
         }
     item_fini(&old);
-    own.end_ns = latest_end_ns(&manifest->head, &own);
+    own.end_ns = content_end_ns(&manifest->head, &own);
     return has_row ? is_covered : prune_covers(scope, &own);
 }
 
