@@ -15,7 +15,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -27,7 +26,7 @@ enum {
     BUFFER_BYTES = 1 << 20,
     BUFFER_BYTES_MIN = 64 << 10,
     BUFFERED_BYTES = 256 << 20, /* of all requests; above, each request gets less */
-    POLL_MS = 5,
+    STUCK_MS = 3000,            /* a loop that has not noticed the drain by then never will */
 };
 
 static char *
@@ -91,7 +90,10 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
 {
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
-    *self = (struct gateway){ .conf = conf, .root = -1, .listener = listener };
+    *self = (struct gateway){ .conf = conf,
+        .root = -1,
+        .listener = listener,
+        .accepting = HTTP_THREADS };
     self->listener_conf = is_s3 ? &conf->s3.listener : &conf->http.listener;
     listener_url(listener, conf_listener_scheme(self->listener_conf), self->url);
     if (tls_init(&self->tls, self->listener_conf, report) != DONE)
@@ -134,19 +136,19 @@ gateway_buffer_bytes(const struct gateway *self, const struct budget *budget)
 }
 
 void
-gateway_drain(struct gateway *self)
+gateway_drain(struct gateway *self, bool is_stopping)
 {
+    self->drained_ms = clock_ms();
+    self->is_stopping = is_stopping;
     self->is_draining = true;
     for (size_t i = 0; i < HTTP_THREADS; i++)
-        loop_stop_accepting(self->loops[i]);
-    close(self->listener);
+        loop_wake(self->loops[i]);
 }
 
-void
-gateway_finish(struct gateway *self, uint64_t by_ms)
+bool
+gateway_is_drained(const struct gateway *self)
 {
-    const struct timespec pause = { 0, POLL_MS * 1000000 };
+    const bool may_accept = self->accepting > 0 && clock_ms() < self->drained_ms + STUCK_MS;
 
-    while (atomic_load(&self->requests) > 0 && clock_ms() < by_ms)
-        nanosleep(&pause, NULL);
+    return self->is_draining && !may_accept && self->connections == 0;
 }

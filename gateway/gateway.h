@@ -46,10 +46,11 @@ struct gateway {
     int listener;
     struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
     atomic_bool is_draining;          /* every answer ends its connection */
+    _Atomic uint64_t drained_ms;      /* since then */
+    atomic_bool is_stopping;          /* no other gateway follows */
+    atomic_size_t accepting;          /* loops that still use the listener */
     size_t connections_max;
     atomic_size_t connections; /* open */
-    atomic_size_t unanswered;  /* open connections without a first answer */
-    atomic_size_t requests;    /* under way */
     atomic_size_t waits;       /* requests that wait for backups */
     atomic_size_t buffered;    /* bytes of content in memory, of all requests */
 };
@@ -66,10 +67,10 @@ size_t gateway_buffer_bytes(const struct gateway *, const struct budget *);
 enum outcome gateway_start(struct gateway *, const struct conf *, const struct client_key *,
     bool is_s3, int listener, struct report *);
 /*
- * gateway_drain() stops accepting connections. gateway_finish() waits for the requests under way,
- * until `by_ms` at the latest.
+ * Accept no more connections, and let the open ones end (gateway/http/admission.h). A second call
+ * can turn a replacement into a stop.
  */
-void gateway_drain(struct gateway *);
-void gateway_finish(struct gateway *, uint64_t by_ms);
+void gateway_drain(struct gateway *, bool is_stopping);
+bool gateway_is_drained(const struct gateway *); /* then an exit fails no request */
 
 #endif

@@ -28,7 +28,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { STOP_MS = 3000 };
+enum { STOP_MS = 3000, POLL_MS = 5 };
 enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct options {
@@ -68,32 +68,25 @@ block_signals(sigset_t *ends)
 }
 
 /*
- * Return true while an exit would fail a request.  Clients repeat a request if a used connection
- * ends, but not if a new connection ends.  The login timeout limits the wait for a first request.
- */
-static bool
-has_clients(const struct gateway *gateway)
-{
-    return gateway->unanswered > 0 || gateway->requests > 0;
-}
-
-/*
  * Wait for a signal, then exit.  SIGTERM: the requests under way get a few seconds.  SIGHUP:
- * another gateway has taken over, and the requests under way get as long as they need.  The process
+ * another gateway takes over, and the requests under way get as long as they need.  The process
  * exits without a stop of the library and its threads.
  */
 static _Noreturn void
 wait_for_end(struct gateway *gateway, const sigset_t *ends)
 {
-    const struct timespec while_draining = { 1, 0 };
+    const struct timespec while_draining = { 0, POLL_MS * 1000000 };
+    uint64_t by_ms = UINT64_MAX;
     int number = 0;
 
     sigwait(ends, &number);
-    gateway_drain(gateway);
-    while (number == SIGHUP && has_clients(gateway))
-        if (sigtimedwait(ends, NULL, &while_draining) == SIGTERM)
-            number = SIGTERM;
-    gateway_finish(gateway, clock_ms() + STOP_MS);
+    while (!gateway_is_drained(gateway) && clock_ms() < by_ms) {
+        if (number > 0 && !gateway->is_stopping) {
+            gateway_drain(gateway, number != SIGHUP);
+            by_ms = number == SIGHUP ? UINT64_MAX : clock_ms() + STOP_MS;
+        }
+        number = sigtimedwait(ends, NULL, &while_draining);
+    }
     fflush(NULL);
     _exit(EXIT_DONE);
 }

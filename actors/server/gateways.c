@@ -521,12 +521,12 @@ gateways_reap(struct gateway_process all[GATEWAYS], pid_t child, int status)
  * connection, but not a broken connection.
  */
 void
-gateways_begin_stop(struct gateway_process all[GATEWAYS])
+gateways_begin_stop(struct gateway_process all[GATEWAYS], bool hands_over)
 {
     for (struct gateway_process *self = all; self < all + GATEWAYS; self++) {
         close_listener(self);
         for (size_t i = 0; i < self->running_count; i++)
-            kill(self->running[i], SIGTERM);
+            kill(self->running[i], hands_over ? SIGHUP : SIGTERM);
     }
 }
 

@@ -80,9 +80,10 @@ void gateways_take_over(struct gateway_process[GATEWAYS], json_t *);
 
 /*
  * gateways_begin_stop() asks the gateways to end. gateways_stop() waits for the end, and kills the
- * gateways after `by_ms`.
+ * gateways after `by_ms`. With `hands_over`, the clients will go on, so the gateways linger as after
+ * a reload.
  */
-void gateways_begin_stop(struct gateway_process[GATEWAYS]);
+void gateways_begin_stop(struct gateway_process[GATEWAYS], bool hands_over);
 void gateways_stop(struct gateway_process[GATEWAYS], uint64_t by_ms);
 
 #endif

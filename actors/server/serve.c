@@ -34,7 +34,7 @@
 enum { STOP_MS = 8000, FINISH_MS = 4000, LATE_MS = 200 };
 enum { REQUESTS_MS = 1000 }; /* of STOP_MS, for HTTP requests under way */
 /* A restart is more patient: clients should see no error, and after a late stop no server runs. */
-enum { RESTART_STOP_MS = 30000, RESTART_REQUESTS_MS = 3000 };
+enum { RESTART_STOP_MS = 30000, RESTART_REQUESTS_MS = 4000 };
 enum { RETRY_MS = 5000 }; /* until the next attempt to reach the primary */
 
 /* Measured with all directories cached: 29 for each place.  The rest is for clients. */
@@ -385,7 +385,7 @@ stop_clients(struct server *s)
     if (hands_over)
         handoff_collect(s);
     watchers_stop(s);
-    gateways_begin_stop(s->gateways);
+    gateways_begin_stop(s->gateways, hands_over);
     gateways_stop(s->gateways, clock_ms() + (hands_over ? RESTART_REQUESTS_MS : REQUESTS_MS));
     actors_stop_by(by_ms);
     actor_stop_by(&s->recovery, 0);

@@ -7,6 +7,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 #include <utlist.h>
 #include <xxhash.h>
 
@@ -18,6 +19,8 @@ enum {
     GROUPS = 1024,        /* of addresses, for counting */
     EVICTED_DIVISOR = 16, /* a sweep of a full gateway frees connections_max / this */
     NETWORK_BYTES = 8,    /* of an IPv6 address */
+    LINGER_MS = 1000,
+    STOP_LINGER_MS = 250,
     UNSENT_BYTES = 128 << 10,
 };
 
@@ -42,6 +45,7 @@ http_client_of(struct MHD_Connection *connection)
 void
 http_client_begin_request(struct http_client *self)
 {
+    self->has_request = true;
     if (self->state == HTTP_IDLE)
         set_state(self, HTTP_UNAUTHENTICATED);
 }
@@ -81,8 +85,8 @@ http_client_admit(struct http_client *self, struct budget *budget)
 void
 http_client_end_request(struct http_client *self)
 {
-    if (!self->was_answered)
-        self->admission->gateway->unanswered--;
+    self->has_request = false;
+    self->active_ms = clock_ms();
     self->was_answered = true;
     if (self->has_authenticated)
         set_state(self, HTTP_IDLE);
@@ -112,7 +116,7 @@ add_client(struct admission *self, struct MHD_Connection *connection)
 {
     struct http_client *client = memory_new(sizeof *client);
 
-    self->gateway->unanswered++;
+    client->active_ms = clock_ms();
     client->admission = self;
     client->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     client->address = address_of(connection);
@@ -138,8 +142,6 @@ admission_on_connection(void *admission, struct MHD_Connection *connection, void
     DL_DELETE(self->clients, client);
     leave_budget(client);
     self->gateway->connections--;
-    if (!client->was_answered)
-        self->gateway->unanswered--;
     free(client);
 }
 
@@ -206,23 +208,52 @@ evict_unauthenticated(struct admission *self, uint64_t now_ms)
         }
 }
 
+/*
+ * Return true if a draining gateway should wait for a request on this connection.  A stop waits only
+ * for a busy client.  Otherwise a first request has the login timeout, because even clients that
+ * repeat a request on a used connection do not do so on a new one.
+ */
+static bool
+lingers(const struct http_client *client, uint64_t now_ms)
+{
+    const struct gateway *gateway = client->admission->gateway;
+
+    if (gateway->is_stopping)
+        return now_ms < client->active_ms + STOP_LINGER_MS;
+    return !client->was_answered ||
+        now_ms < MAX(client->active_ms, gateway->drained_ms) + LINGER_MS;
+}
+
+/* If we left this to the exit, requests would still arrive while the kernel frees our memory. */
+static void
+disconnect_idle(struct admission *self, uint64_t now_ms)
+{
+    for (struct http_client *at = self->clients; at; at = at->next)
+        if (at->state != HTTP_CLOSING && !at->has_request && !lingers(at, now_ms) &&
+            recv(at->fd, &(char){ 0 }, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
+            disconnect(at);
+}
+
 int
 admission_sweep(struct admission *self)
 {
     const size_t open = self->gateway->connections, max = self->gateway->connections_max;
     const uint64_t now_ms = clock_ms();
+    const bool is_draining = self->gateway->is_draining;
     /* After its connection limit, the library needs one more turn to accept again. */
     const bool is_at_rest = !self->clients && !self->had_clients;
 
     self->had_clients = self->clients != NULL;
     if (is_at_rest)
         return -1;
-    if (now_ms >= self->swept_ms + (open >= max ? BUSY_SWEEP_MS : SWEEP_MS)) {
+    if (now_ms >= self->swept_ms + (open >= max || is_draining ? BUSY_SWEEP_MS : SWEEP_MS)) {
         self->swept_ms = now_ms;
         for (struct http_client *at = self->clients; at; at = at->next)
             check_deadline(at, now_ms);
         if (open >= max)
             evict_unauthenticated(self, now_ms);
+        if (is_draining)
+            disconnect_idle(self, now_ms);
     }
-    return open > max / 2 ? BUSY_SWEEP_MS : SWEEP_MS;
+    return open > max / 2 || is_draining ? BUSY_SWEEP_MS : SWEEP_MS;
 }

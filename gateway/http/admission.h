@@ -15,6 +15,10 @@
  * gateway has no free connection, the address with the most such clients loses the oldest.  So an
  * address has no fixed limit: a proxy may use all connections for admitted clients.
  *
+ * While the gateway drains, each answer ends its connection.  An idle connection lingers, because its
+ * next request may be on its way, and some clients repeat nothing.  HTTP has no other way to warn
+ * them, so a request can still cross our close, but only after a pause as long as the linger.
+ *
  * Only the thread of the loop may call these functions.
  */
 
@@ -39,8 +43,10 @@ struct http_client { /* a connection */
     struct budget *budget;  /* counts this connection, also while it is idle; or NULL */
     bool has_authenticated; /* in any request */
     bool was_answered;      /* at least once */
+    bool has_request;       /* under way */
     bool has_job;           /* so the connection cannot end now */
     uint64_t since_ms;      /* the beginning of the state */
+    uint64_t active_ms;     /* the accept, or the end of the last answer */
     uint64_t deadline_ms;
 };
 

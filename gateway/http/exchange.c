@@ -113,7 +113,6 @@ exchange_begin(void *context, const char *target, struct MHD_Connection *connect
     struct gateway *gateway = context;
     const char *problem = gateway->protocol->parse(&self->target, target);
 
-    atomic_fetch_add(&gateway->requests, 1);
     self->protocol = gateway->protocol;
     self->connection = connection;
     self->client = http_client_of(connection);
@@ -157,13 +156,13 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
 {
     struct exchange *self = *exchange;
 
+    (void) gateway;
     (void) connection;
     (void) code;
     if (!self)
         return;
     if (self->has_begun)
         audit_request(self);
-    atomic_fetch_sub(&((struct gateway *) gateway)->requests, 1);
     http_client_end_request(self->client);
     if (self->has_begun)
         self->protocol->count_end(&self->request);

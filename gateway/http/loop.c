@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <sys/eventfd.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 enum {
     IDLE_SECONDS = 120,
@@ -37,6 +38,7 @@ struct loop {
     int epoll;        /* of the library */
     int wakeup;       /* an eventfd, for jobs */
     bool has_resumed; /* the library has work without an event */
+    bool is_quiesced; /* it accepts no more connections */
     struct exchange *watched[WRITES_MAX];
     size_t count;
     atomic_size_t writes; /* each write holds a session */
@@ -220,6 +222,18 @@ await_events(struct loop *self, int max_ms)
         receive_ping(self);
 }
 
+/* Only the loop itself knows that it is not in the middle of accepting a connection. */
+static void
+stop_accepting(struct loop *self)
+{
+    struct gateway *gateway = self->admission.gateway;
+
+    self->is_quiesced = true;
+    MHD_quiesce_daemon(self->daemon);
+    if (--gateway->accepting == 0)
+        close(gateway->listener);
+}
+
 static void *
 run_thread(void *context)
 {
@@ -233,6 +247,8 @@ run_thread(void *context)
 
         await_events(self, MIN(sweep_ms, HANDOVER_MS));
         has_ping = atomic_exchange(&self->has_ping, false);
+        if (self->admission.gateway->is_draining && !self->is_quiesced)
+            stop_accepting(self);
         poll_writes(self);
         self->has_resumed = false;
         MHD_run(self->daemon);
@@ -296,7 +312,7 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
 }
 
 void
-loop_stop_accepting(struct loop *self)
+loop_wake(struct loop *self)
 {
-    MHD_quiesce_daemon(self->daemon);
+    eventfd_write(self->wakeup, 1);
 }

@@ -22,7 +22,7 @@ struct loop *loop_current(void);
 /* Resume a suspended connection of the loop, from any thread. */
 void loop_resume(struct loop *, struct MHD_Connection *);
 
-/* Accept no more connections.  The listener stays open. */
-void loop_stop_accepting(struct loop *);
+/* Let the loop notice that the gateway drains, from any thread. */
+void loop_wake(struct loop *);
 
 #endif

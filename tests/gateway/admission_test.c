@@ -8,7 +8,7 @@ after_request(struct http_client *client, bool has_key)
     http_client_begin_request(client);
     check(client->state == HTTP_UNAUTHENTICATED);
     if (has_key)
-        http_client_admit(client, true);
+        http_client_admit(client, NULL);
     http_client_end_request(client);
     return client->state;
 }
@@ -16,26 +16,26 @@ after_request(struct http_client *client, bool has_key)
 static void
 a_connection_may_be_idle_only_after_a_key(void)
 {
-    struct gateway gateway = { .unanswered = 1 };
+    struct gateway gateway = { .connections = 1 };
     struct admission admission = { .gateway = &gateway };
     struct http_client client = { .admission = &admission, .state = HTTP_UNAUTHENTICATED };
 
     check(after_request(&client, false) == HTTP_UNAUTHENTICATED);
     check(after_request(&client, true) == HTTP_IDLE);
     check(after_request(&client, false) == HTTP_IDLE);
-    check(gateway.unanswered == 0); /* only the first answer counts */
 }
 
 static void
 a_public_read_renews_no_grace(void)
 {
-    struct gateway gateway = { .unanswered = 1 };
+    struct gateway gateway = { .connections = 1 };
     struct admission admission = { .gateway = &gateway };
     struct http_client client = { .admission = &admission,
         .state = HTTP_UNAUTHENTICATED,
         .since_ms = 1 };
 
-    http_client_admit(&client, false);
+    gateway.guests.max[CONNECTIONS] = 1;
+    http_client_admit(&client, &gateway.guests);
     check(client.state == HTTP_ADMITTED);
     http_client_end_request(&client);
     check(client.state == HTTP_UNAUTHENTICATED && client.since_ms == 1);
