@@ -20,6 +20,7 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "conf/conf.h"
 
 #include <fcntl.h>
@@ -241,6 +242,28 @@ open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     return outcome;
 }
 
+/*
+ * Remove the index that the place had while it was plain, or at a worker. Nobody updates it any
+ * more, so its plain hashes would stay for ever.
+ */
+static void
+remove_former_index(struct backup *self, struct fiber *fiber)
+{
+    const struct backend_args *args = &self->args.backend;
+    const struct blocking place = backup_place(self, fiber);
+    struct change removal = { .kind = REMOVE_TREE, .path = INDEX_DIRECTORY };
+    const bool is_in_use = strstr(self->args.indexes, INDEX_DIRECTORY) != NULL;
+    struct report report;
+
+    if (is_in_use || args->bucket || !is_encrypting(&args->encrypted) ||
+        blocking_lookup(place, &(struct lookup){ .path = INDEX_DIRECTORY }, &report) != DONE)
+        return;
+    removal.seq = ++self->number;
+    if (blocking_change(place, &removal, NULL, &report) != DONE)
+        LOG(WARN, "old_hashes_not_erased", "in=%s reason=%s", log_quote(args->place),
+            log_quote(report.text));
+}
+
 static enum outcome
 open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
@@ -258,6 +281,8 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     if (outcome == DONE)
         outcome =
             manifest_renew_head(&self->manifest, backup_place(self, fiber), ++self->number, report);
+    if (outcome == DONE)
+        remove_former_index(self, fiber);
     if (outcome == DONE)
         outcome = target_open(self, fiber, report);
     if (outcome == DONE)

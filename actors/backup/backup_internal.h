@@ -629,6 +629,7 @@ void expiry_note_vanished(struct backup *);    /* a recorded copy may be a prior
 void expiry_note_prior(struct backup *, uint64_t until);
 /* Call this before you forget a prior, so that an encrypted backup erases its plain hash. */
 void expiry_note_removal(struct backup *, const struct item *prior);
+void expiry_note_replaced(struct backup *, const struct copy *); /* the same for a present copy */
 bool expiry_is_running(const struct backup *);
 uint64_t expiry_work(struct backup *); /* returns the next due time */
 

@@ -192,9 +192,11 @@ item_is_prior(const struct item *self)
 bool
 item_has_plain_hash(const struct item *self)
 {
+    const bool got_new_form = self->row.excluded && self->row.until == self->row.seq;
+
     if (self->copy.exists)
         return copy_is_plain(&self->copy);
-    return self->row.hash.length > 0 && self->row.mac == 0 && item_is_prior(self);
+    return self->row.hash.length > 0 && (self->row.mac == 0 || got_new_form) && item_is_prior(self);
 }
 
 struct view

@@ -70,7 +70,10 @@ bool row_holds_in_place(const struct message_item *);
 
 /* True for an old row, a kept point, and content that stays only for such items. */
 bool item_is_prior(const struct item *);
-/* True for a plain copy, and for an old row with a hash from a server without encryption. */
+/*
+ * True for a plain copy, and for an old row with a hash from a server without encryption. Also for
+ * an excluded file's row that only a new hash has ended, since we cannot tell what the old one was.
+ */
 bool item_has_plain_hash(const struct item *);
 /* The path of the row for clients. A prior row has another path in the manifest. */
 struct view item_origin(const struct item *);

@@ -321,8 +321,8 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     char **clear = &self->jobs.clear_parent;
     const uint64_t due_ms = retries_note(job, outcome, report);
 
-    self->manifest.has_secrets |= outcome == DONE && is_encrypting(&self->args.backend.encrypted) &&
-        copy_is_plain(&job->old.copy);
+    if (outcome == DONE)
+        expiry_note_replaced(self, &job->old.copy);
     if (item_is_lacking(&job->old))
         point_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)

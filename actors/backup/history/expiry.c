@@ -38,11 +38,33 @@ expiry_note_prior(struct backup *self, uint64_t until)
     self->expiry.is_due |= self->point.lacks_room || point_has_passed(self, until);
 }
 
+/*
+ * An encrypting server signs the rows of a plain backup, too, so an old row does not show whether
+ * its hash is plain. The index therefore remembers when the last plain copy went.
+ */
+#define PLAIN_UNTIL "plain_until" /* an arrival */
+
+void
+expiry_note_replaced(struct backup *self, const struct copy *copy)
+{
+    if (!is_encrypting(&self->args.backend.encrypted) || !copy_is_plain(copy))
+        return;
+    self->manifest.has_secrets = true;
+    catalog_note_number(self->manifest.index, PLAIN_UNTIL, self->manifest.head.arrival);
+}
+
+static bool
+predates_encryption(const struct backup *self, const struct message_item *old)
+{
+    return old->hash.length > 0 && old->end_arrival > 0 &&
+        old->end_arrival <= catalog_number(self->manifest.index, PLAIN_UNTIL);
+}
+
 void
 expiry_note_removal(struct backup *self, const struct item *prior)
 {
-    self->manifest.will_have_secrets |=
-        is_encrypting(&self->args.backend.encrypted) && item_has_plain_hash(prior);
+    self->manifest.will_have_secrets |= is_encrypting(&self->args.backend.encrypted) &&
+        (item_has_plain_hash(prior) || predates_encryption(self, &prior->row));
 }
 
 static struct retention

@@ -120,6 +120,8 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
 
     audit->has_plain |= m->plain > 0 || strstr(remedy_plain(unseen), "run " PLAIN_FILES_COMMAND);
     audit->has_open_plain |= backup && backup->receives && !*unseen && m->plain > 0;
+    audit->has_only_rows |= backup && backup->receives && !*unseen && m->files == 0 &&
+        (self->conf->has_excludes || self->conf->has_redirects);
     audit->has_old_history |= m->old_history > 0;
     audit->is_complete &= !obstacle;
     audit_add_line(text, name, "%s", obstacle ? obstacle : "all files are encrypted");
