@@ -187,6 +187,21 @@ def test_one_command_protects_a_folder_in_a_private_home(machine, shell):
     assert machine.shell("find /etc/systemd/system -name 'knarr-folder@*'; pidof knarr || true") == ""
 
 
+def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
+    """The folder contains a private directory of another user."""
+    shell.compare(beginning)
+    machine.shell("mkdir -p /srv/all/ann; echo a >/srv/all/ann/a; chown -R ann /srv/all/ann; chmod -R go= /srv/all")
+    run_ok(shell, "sudo knarr folder add /srv/all all")
+    until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches")
+    has(machine.shell("cat /proc/$(pidof knarr)/status"), "Uid:\t0\t", "CapEff:\t%016x" % 4, "CapBnd:\t%016x" % 4)
+    filters = [machine.shell("systemctl show --value -p SystemCallFilter " + unit).split()
+               for unit in ("knarr-folder@srv-all", "knarr-worker@a")]
+    assert filters[0] == filters[1] and "read" in filters[0]
+    machine.shell("echo b >>/srv/all/ann/a")
+    until(lambda: run_ok(shell, "knarr cat all/ann/a").split() == ["a", "b"], "the change arrives")
+    run_ok(shell, "knarr wait && knarr status --check")
+
+
 def test_a_paused_disk_can_be_ejected(shell):
     shell.compare(beginning)
     run_ok(shell, "knarr backup pause disk && sudo umount /mnt/usb && plug usb && knarr backup resume disk")
