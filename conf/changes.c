@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "base/names/url.h"
 #include "conf/policy.h"
 #include "conf/sections/sections.h"
 #include "conf/sections/stores.h"
@@ -9,15 +10,41 @@
 #include <inttypes.h>
 #include <string.h>
 
+/* Remove the logins from an address, or from a list of addresses. */
+static char *
+hide_logins(char *take_text)
+{
+    struct bytes hidden = { NULL, 0, 0 };
+
+    for (const char *at = take_text; *at;) {
+        const char *next = strstr(at, ", http");
+        char *item = memory_copy(at, next ? (size_t) (next + 2 - at) : strlen(at));
+
+        at += strlen(item);
+        bytes_add_text(&hidden, url_has_login(item) ? url_drop_login(item) : item);
+        free(item);
+    }
+    free(take_text);
+    return bytes_text(&hidden);
+}
+
 /* Record a change if the texts differ. Frees or keeps all three texts. */
 static void
 note(struct conf_changes *changes, char *path, char *from, char *to, bool needs_restart)
 {
-    if (strcmp(from, to) == 0 && !changes->keeps_unchanged) {
+    const bool is_same = strcmp(from, to) == 0;
+
+    if (is_same && !changes->keeps_unchanged) {
         free(path);
         free(from);
         free(to);
         return;
+    }
+    from = hide_logins(from);
+    to = hide_logins(to);
+    if (strcmp(from, to) == 0 && !is_same) {
+        free(to);
+        to = memory_print("%s (with another login)", from);
     }
     changes->at = memory_resize(changes->at, (changes->count + 1) * sizeof *changes->at);
     changes->at[changes->count++] = (struct conf_change){ path, from, to, needs_restart };

@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/names/base64.h"
+#include "base/names/url.h"
 
 #include <curl/curl.h>
 #include <inttypes.h>
@@ -131,7 +132,8 @@ etcd_call(struct etcd *self, const char *method, json_t *take_request, struct re
     answer = curl_easy_perform(self->curl) == CURLE_OK ? read_answer(self) : NULL;
     if (!answer) {
         report_set(report, RETRY, CAUSE_NETWORK,
-            "etcd does not answer, or has no majority (%.200s: %s)", member, self->error);
+            "etcd does not answer, or has no majority (%.200s: %s)", url_public(member).text,
+            self->error);
         self->member = self->conf->etcd[self->member + 1] ? self->member + 1 : 0;
         end_watch(&self->watch);
     }

@@ -20,6 +20,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
+#include "base/names/url.h"
 
 #include <jansson.h>
 #include <openssl/crypto.h>
@@ -93,8 +94,8 @@ report_status(const struct vault *self, int status, const json_t *answer, const 
     while (i < sizeof rows / sizeof *rows && rows[i].status != status)
         i++;
     return report_set(report, i < 3 ? rows[i].outcome : RETRY, i < 3 ? rows[i].cause : CAUSE_IO,
-        "Vault at %.200s answers %d to /v1/%.200s: %.200s", self->conf->address, status, path,
-        error_text(answer));
+        "Vault at %.200s answers %d to /v1/%.200s: %.200s", url_public(self->conf->address).text,
+        status, path, error_text(answer));
 }
 
 static enum outcome
@@ -156,7 +157,8 @@ static enum outcome
 report_bad_secret(const struct vault *self, const char *what, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED, "Vault at %.200s: %s in %.100s/%.100s",
-        self->conf->address, what, self->conf->kv_mount_point, self->conf->encrypted_root_key_key);
+        url_public(self->conf->address).text, what, self->conf->kv_mount_point,
+        self->conf->encrypted_root_key_key);
 }
 
 /* Decrypt a stored root key: base64 of Vault's ciphertext. */
@@ -340,7 +342,7 @@ vault_make(const struct conf *conf, struct report *report)
     outcome = read_secret(&self, &fields, &version, report);
     if (outcome == DONE) {
         outcome = report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
-            "Vault at %.200s has a root key already", self.conf->address);
+            "Vault at %.200s has a root key already", url_public(self.conf->address).text);
     } else if (report->cause == CAUSE_NOT_FOUND) {
         prepare_transit(&self);
         outcome = make_root(&self, &encrypted, report);
@@ -403,7 +405,7 @@ static char *
 vault_name(const struct conf *conf)
 {
     return memory_print("the secret %.100s/%.100s of Vault at %.200s", conf->vault.kv_mount_point,
-        conf->vault.encrypted_root_key_key, conf->vault.address);
+        conf->vault.encrypted_root_key_key, url_public(conf->vault.address).text);
 }
 
 const struct key_store key_store_vault = {

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/names/url.h"
 #include "base/system/reserve.h"
 #include "conf/changes.h"
 #include "conf/promotion.h"
@@ -59,12 +60,16 @@ static bool
 read_record(const struct conf *conf, const char *name, struct promotion *self)
 {
     char text[RECORD_BYTES], *rest = text;
+    bool is_valid;
 
     workspace_read_text(conf->workspace, name, text, sizeof text);
-    return view_begins(view_of(strsep(&rest, "\n")), PROMOTING) && rest &&
+    is_valid = view_begins(view_of(strsep(&rest, "\n")), PROMOTING) && rest &&
         take_line(&rest, self->backup, sizeof self->backup) &&
         take_line(&rest, self->old_name, sizeof self->old_name) &&
         take_line(&rest, self->place, sizeof self->place);
+    if (is_valid && url_has_login(self->place)) /* as 1.0 wrote it */
+        url_drop_login(self->place);
+    return is_valid;
 }
 
 bool

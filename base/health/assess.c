@@ -6,6 +6,7 @@
 #include "base/names/moment.h"
 #include "base/names/shell.h"
 #include "base/names/size.h"
+#include "base/names/url.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -143,8 +144,8 @@ assess_server(const struct health_facts *facts, struct health *health)
         add(health, HEALTH_NO_STANDBY_YET, "", NULL,
             "writes are on one node only, until a standby has all files");
     for (size_t i = 0; i < facts->silent_etcd_count; i++)
-        add(health, HEALTH_ETCD_MEMBER_DOWN, facts->silent_etcd[i], NULL,
-            "the etcd member %s does not answer", facts->silent_etcd[i]);
+        add(health, HEALTH_ETCD_MEMBER_DOWN, url_public(facts->silent_etcd[i]).text, NULL,
+            "the etcd member %s does not answer", url_public(facts->silent_etcd[i]).text);
 }
 
 static void

@@ -1,6 +1,7 @@
 /* cluster - reads storage.agfs.knarr.cluster; see conf/cluster.h. */
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/url.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
 
@@ -24,7 +25,7 @@ read_etcd(struct conf_reader *self, json_t *value, const struct json_path *where
     for (char **url = cluster->etcd; url && *url; url++)
         if (!view_begins(view_of(*url), "http://") && !view_begins(view_of(*url), "https://"))
             complain(self, where, "%s is not a URL such as 'https://a:2379'",
-                show_text(*url, &shown));
+                show_text(url_public(*url).text, &shown));
         else if ((*url)[strlen(*url) - 1] == '/')
             (*url)[strlen(*url) - 1] = '\0';
 }

@@ -1,6 +1,7 @@
 #include "conf/sections/stores.h"
 
 #include "base/memory.h"
+#include "base/names/url.h"
 #include "conf/places.h"
 #include "conf/text/expand.h"
 
@@ -156,6 +157,10 @@ const struct object bucket_object = OBJECT("a bucket", bucket_keys);
 
 /* ---- checks and results --------------------------------------------------------------------- */
 
+/*
+ * A login in the endpoint has no use, because the signature occupies the header Authorization. We
+ * drop it here, so that no message can show it.
+ */
 static char *
 server_of(const struct store_parameters *given)
 {
@@ -169,7 +174,7 @@ server_of(const struct store_parameters *given)
                                      : memory_print("%s://%s", scheme, endpoint);
     while (server[strlen(server) - 1] == '/')
         server[strlen(server) - 1] = '\0';
-    return server;
+    return url_drop_login(server);
 }
 
 static void

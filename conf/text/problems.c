@@ -3,6 +3,7 @@
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/url.h"
 #include "conf/text/locate.h"
 
 #include <ctype.h>
@@ -29,8 +30,11 @@ is_printable(const char *text)
 const char *
 show_text(const char *text, struct shown *shown)
 {
+    const struct public_url url = url_public(text);
     size_t used = 0, i;
 
+    if (url_has_login(text))
+        text = url.text;
     shown->text[used++] = '\'';
     for (i = 0; text[i] && used < SHOWN_BYTES; i++)
         if (iscntrl((unsigned char) text[i]))

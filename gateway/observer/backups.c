@@ -50,16 +50,13 @@ counts_json(const struct knarr_backup_status *status)
         (json_int_t) status->left_out);
 }
 
-/*
- * Return the address of a place, without credentials.  The address of a bucket may have a password
- * before an '@'.
- */
+/* Return the directory or the URL of a place, or "" if it has neither. */
 static json_t *
 address_json(const struct conf_backend *backend)
 {
-    const char *place = backend->place ? backend->place : "", *at = strrchr(place, '@');
+    const char *place = backend->place ? backend->place : "";
 
-    return text_json(at && strstr(place, "://") ? at + 1 : strchr(place, '/') ? place : "");
+    return text_json(strchr(place, '/') ? place : "");
 }
 
 /*

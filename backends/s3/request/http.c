@@ -7,6 +7,7 @@
 
 #include "backends/s3/request/flow.h"
 #include "base/clock.h"
+#include "base/names/url.h"
 #include "base/system/lease.h"
 #include "base/system/thread.h"
 
@@ -404,11 +405,20 @@ is_plain_answer(const char *why)
         strstr(why, "unexpected TLS packet");
 }
 
+/* libcurl quotes the address of a proxy that it cannot use, with the password. */
+static const char *
+error_of(const struct transfer *transfer, CURLcode code)
+{
+    if (view_begins(view_of(transfer->error), "Unsupported proxy"))
+        return "the address in $https_proxy, $http_proxy or $all_proxy is not valid";
+    return *transfer->error ? transfer->error : curl_easy_strerror(code);
+}
+
 static enum outcome
 outcome_of(const struct transfer *transfer, CURLcode code, struct report *report)
 {
-    const char *url = transfer->call->url,
-               *why = *transfer->error ? transfer->error : curl_easy_strerror(code);
+    const struct public_url shown = url_public(transfer->call->url);
+    const char *url = shown.text, *why = error_of(transfer, code);
     size_t i = 0;
 
     if (code == CURLE_OK || transfer->is_start)

@@ -6,6 +6,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/names/url.h"
 #include "base/system/listener.h"
 #include "cli/output/text.h"
 #include "cli/setup/install.h"
@@ -44,7 +45,8 @@ nodes_check_etcd(const struct conf_cluster *conf, bool needs_all, struct cluster
             outcome = REFUSED;
             break;
         } else {
-            text_line(stderr, "warning: the etcd member %s does not answer", conf->etcd[member]);
+            text_line(stderr, "warning: the etcd member %s does not answer",
+                url_public(conf->etcd[member]).text);
         }
     }
     etcd_free(&etcd);

@@ -4,6 +4,7 @@
 #include "actors/cluster/etcd.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
+#include "base/names/url.h"
 #include "cli/output/text.h"
 #include "cli/setup/safeguards.h"
 
@@ -115,7 +116,7 @@ find_silent_members(const struct run *self)
 
     for (size_t member = 0; self->conf->etcd[member]; member++)
         if (!etcd_member_answers(self->etcd, member, &ignored))
-            json_array_append_new(silent, json_string(self->conf->etcd[member]));
+            json_array_append_new(silent, json_string(url_public(self->conf->etcd[member]).text));
     return silent;
 }
 

@@ -6,6 +6,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/names/url.h"
 #include "base/system/mount.h"
 #include "base/system/rights.h"
 #include "cli/commands/cluster/leader.h"
@@ -187,7 +188,7 @@ check_key(struct conf *conf, struct checks *checks)
         return false;
     }
     if (conf->keys && conf->key_provider == KEY_VAULT)
-        checks_pass(checks, "Root key", "Vault at %s has it", conf->vault.address);
+        checks_pass(checks, "Root key", "Vault at %s has it", url_public(conf->vault.address).text);
     return true;
 }
 

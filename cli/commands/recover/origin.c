@@ -21,6 +21,7 @@
 #include "backends/shorthand.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
+#include "base/names/url.h"
 #include "base/names/utf8.h"
 #include "cli/setup/prompt.h"
 #include "conf/invitation.h"
@@ -41,6 +42,10 @@ take_place(struct recovery *self)
 {
     struct draft *draft = &self->draft;
 
+    if (url_has_login(self->location)) /* a bucket ignores it, and our advice would repeat it */
+        url_drop_login(self->location);
+    if (draft->endpoint)
+        url_drop_login(draft->endpoint);
     if (draft->access_key)
         prompt_secret("Secret key (not shown)", &draft->secret_key);
     if (draft->access_key && !draft->secret_key)

@@ -8,6 +8,7 @@
 #include "cli/commands/recover/recover_internal.h"
 
 #include "base/health/remedy.h"
+#include "base/names/url.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
@@ -104,7 +105,8 @@ list_secrets(const struct recovery *self, json_t *json, char *take_path, size_t 
     json_t *value;
     size_t index;
 
-    if (json_string_length(json) > 0 && names_secret(take_path) &&
+    if (json_string_length(json) > 0 &&
+        (names_secret(take_path) || url_has_login(json_string_value(json))) &&
         strcmp(take_path, KEY_FILE_SETTING) != 0 && (*count)++ < NAMES_MAX)
         recovery_say(self, "    %.200s", take_path);
     json_object_foreach(json, key, value)
