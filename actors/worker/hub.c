@@ -152,6 +152,7 @@ thread_main(zsock_t *pipe, void *arg)
     zsock_signal(pipe, 0);
     while (!(items[0].revents & ZMQ_POLLIN) || take_order(self, pipe)) {
         zmq_poll(items, 4, send_more(self));
+        sessions_follow_reload(self);
         receive_some(self);
         sessions_tick(self);
         relay_tick(self);

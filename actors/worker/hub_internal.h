@@ -55,6 +55,7 @@ struct hub {
     char **order;       /* names of backups, in the order of ov.conf */
     size_t order_count;
     pthread_mutex_t order_mutex;
+    _Atomic bool was_reloaded;    /* so the keys must be checked before the next message */
     uint64_t ticket;              /* of the last ACCESS */
     uint64_t all_vacant_until_ms; /* deadline for workers of the previous server */
     struct vacancy *vacancies;
@@ -83,6 +84,7 @@ void session_receive(struct hub *, struct parcel *);
 bool is_vacant(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
+void sessions_follow_reload(struct hub *);
 /* Send data that waited for bandwidth.  Returns the time of the next call or tick; or UINT64_MAX. */
 uint64_t sessions_pump(struct hub *);
 

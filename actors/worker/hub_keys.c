@@ -26,6 +26,7 @@ hub_set_order(struct hub *self, const char *const *backups, size_t count)
     for (size_t i = 0; i < count; i++)
         self->order[i] = memory_copy(backups[i], strlen(backups[i]));
     self->order_count = count;
+    self->was_reloaded = true;
     pthread_mutex_unlock(&self->order_mutex);
 }
 

@@ -402,6 +402,24 @@ sessions_tick(struct hub *self)
         vacancy_free(self, self->vacancies);
 }
 
+/* After a reload, a revoked worker must not go on until its next heartbeat. */
+void
+sessions_follow_reload(struct hub *self)
+{
+    struct session *session, *next;
+    char why[REASON_BYTES];
+
+    if (!self->was_reloaded)
+        return;
+    self->was_reloaded = false;
+    self->keys_ms = 0;
+    DL_FOREACH_SAFE(self->sessions, session, next)
+    {
+        if (!keys_allow(self, session->key, session->backup, why))
+            session_end(self, session, "its key was revoked");
+    }
+}
+
 void
 sessions_free(struct hub *self)
 {

@@ -567,6 +567,11 @@ def test_a_workers_key_gives_access_only_to_its_own_backup(site):
     site.knarr("backup", "allow", "far", "--", public_key(site, "far-key"))
     until(lambda: site.status("far")["pending"] == 0, "the backup is in sync again")
     assert content_of(site.path("far/default/resources/a")) == b"2"
+    site.knarr("backup", "revoke", "far")
+    site.knarr("config", "reload")  # which does not wait for a heartbeat
+    site.write(ROOT + "a", "3")
+    until(lambda: site.status("far")["state"] == "down", "the worker is refused again")
+    assert content_of(site.path("far/default/resources/a")) == b"2"
 
 
 def test_a_key_that_two_backups_share_works_only_for_the_first_backup(site):
