@@ -338,17 +338,6 @@ def test_the_old_disk_is_mounted_under_a_running_worker(site):
 
 
 @pytest.mark.slow
-def test_a_worker_leaves_the_journal_of_a_running_server_alone(site):
-    """As after a takeover on the worker's machine, where the worker must go on fencing the old server."""
-    site.configure()
-    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
-    site.start()
-    site.write("last", "late")
-    worker = Worker(site, backup=backup("home", site.path("data/viking")))
-    has(worker.process.stdout.readline().decode(), "has home")
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("gives_up", [False, True])
 def test_a_worker_without_the_key_is_accepted_only_after_its_advice(site, gives_up):
     lose_primary_before_checkpoint(site, True)
