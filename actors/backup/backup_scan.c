@@ -237,6 +237,21 @@ is_own_aside(const char *path, const struct item *item)
 }
 
 /*
+ * Return false if the copy is plain, however it begins. One that we have found after a crash has the
+ * hash of its stored bytes in either form, so only a row with that hash settles it.
+ */
+static bool
+may_be_encrypted(struct backup *self, const struct copy *copy)
+{
+    struct item old = { .path = NULL };
+    const bool is_plain = copy_is_plain(copy) &&
+        (copy->label != LABEL_UNKNOWN || history_row_with(&self->manifest, copy->hash, 0, &old));
+
+    item_fini(&old);
+    return !is_plain;
+}
+
+/*
  * Describe what the scan should find at the path. Names at the top that are no accounts belong to
  * other programs, but a lost primary may have an account that the server has never heard of.
  */
@@ -257,7 +272,7 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     expected->object.etag =
         backup_is_bucket(self) ? item.copy.etag : 0; /* a disk may be a download */
     expected->object.checked_s = self->scan.checked_s;
-    expected->is_encrypted = !copy_is_plain(&item.copy) || item.copy.label == LABEL_UNKNOWN;
+    expected->is_encrypted = may_be_encrypted(self, &item.copy);
     expected->is_explained =
         item_is_explained(&item, &self->manifest.head) || is_own_aside(path, &item);
     if (path_is_internal(view_of(path)))

@@ -509,6 +509,24 @@ def test_files_that_only_seem_encrypted_survive_a_loss_or_a_change_before_their_
 
 
 @pytest.mark.slow
+def test_a_version_that_only_seems_encrypted_needs_no_key_after_a_crash(site):
+    site.configure([backup("b1", site.path("b1"), keep_days=30)])
+    site.server_environment = {"KNARR_FAULT": "call=rename path=b1/default/resources/foreign do=kill-after"}
+    site.start()
+    site.run("put", "-", "foreign", stdin=FOREIGN + bytes(1 << 20))
+    until(lambda: "fault: kill" in site.logged(), "the backup has the file, but has not recorded it")
+    site.stop(signal.SIGKILL)
+    site.server_environment = {}
+    os.rename(site.path("b1"), site.path("away"))
+    site.start()
+    site.knarr("rm", "foreign")
+    os.rename(site.path("away"), site.path("b1"))
+    site.in_sync()
+    has(site.knarr("key", "encrypt"), DONE)
+    site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
 @with_each_primary
 def test_the_server_starts_if_its_only_file_seems_to_have_another_key(site):
     site.configure([backup("b1", site.path("b1")), FAR])
