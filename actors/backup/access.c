@@ -285,8 +285,7 @@ replay_old_journal(const struct backup *self, struct report *report)
         return DONE;
     return report_set(report, REFUSED, CAUSE_CONFIG,
         "'%s' was a primary, and its journal may have the last writes, but the worker cannot "
-        "replay "
-        "it. The worker's log says why, and what to do",
+        "replay it. The worker's log says why, and what to do",
         self->args.backend.name);
 }
 
