@@ -14,6 +14,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -40,18 +41,18 @@ make_uploads(const struct conf *conf)
 
 /*
  * Return the number of connections that the limit of descriptors allows.  Clients above the limit
- * wait in the queue of the socket.
+ * wait in the queue of the socket.  Readers may have half of the connections, each with an open file.
  */
 static unsigned
 connections_max(void)
 {
     struct rlimit limit;
 
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 ||
-        limit.rlim_cur > CONNECTIONS_MAX + OTHER_DESCRIPTORS)
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur / 2 > CONNECTIONS_MAX)
         return CONNECTIONS_MAX;
-    return limit.rlim_cur > 2 * OTHER_DESCRIPTORS ? (unsigned) limit.rlim_cur - OTHER_DESCRIPTORS
-                                                  : (unsigned) limit.rlim_cur / 2;
+    if (limit.rlim_cur < 4 * OTHER_DESCRIPTORS)
+        return (unsigned) limit.rlim_cur / 2;
+    return (unsigned) MIN((limit.rlim_cur - OTHER_DESCRIPTORS) * 2 / 3, CONNECTIONS_MAX);
 }
 
 /* Return the number of threads for password hashes.  Wrong keys must not take all processors. */

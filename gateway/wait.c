@@ -88,15 +88,16 @@ bool
 wait_for_backups(struct request *request, const struct wait_options *self, uint64_t seq,
     const char *uri)
 {
-    atomic_size_t *waits = &request->gateway->waits;
-    const unsigned max = request->exchange->is_read_only ? READERS_THREADS / 2 : WAITS_MAX;
+    struct budget *budget = exchange_budget(request->exchange);
+    atomic_size_t *waits = budget ? &budget->waits : &request->gateway->waits;
+    const size_t max = budget ? budget->waits_max : WAITS_MAX;
     bool has_arrived = false;
 
     if (atomic_fetch_add(waits, 1) < max)
         has_arrived = poll_backups(request, self, seq, uri);
     else
         answer_error(request, CAUSE_BUSY, NULL,
-            "%u requests wait for backups already; what was written is safe on the primary", max);
+            "%zu requests wait for backups already; what was written is safe on the primary", max);
     atomic_fetch_sub(waits, 1);
     return has_arrived;
 }

@@ -154,13 +154,15 @@ take_context(struct grep_search *self, struct view *text, int64_t line, int64_t 
 {
     json_t *lines = json_array();
 
-    for (; count > 0 && text->length > 0 && self->context_bytes <= READ_BYTES_MAX; count--) {
+    for (; count > 0 && text->length > 0 && !self->has_failed &&
+         self->context_bytes <= READ_BYTES_MAX;
+         count--) {
         struct view content = content_take_lines(text, 1);
 
         self->context_bytes += content.length + LINE_OBJECT_BYTES;
         while (content.length > 0 && memchr("\r\n", content.at[content.length - 1], 2))
             content.length--;
-        json_array_append_new(lines,
+        self->has_failed = !answer_add_item(self->request, lines,
             json_pack("{s:I, s:o}", "line", (json_int_t) line++, "content", text_json_of(content)));
     }
     return lines;
@@ -209,8 +211,8 @@ add_line(void *context, const char *uri, uint64_t line, const char *text)
     match = json_pack("{s:I, s:o, s:o, s:o*}", "line", (json_int_t) line, "uri", text_json(uri),
         "content", text_json(text), "tags",
         tags_are_wanted(self->request) ? tags_of(self->request, uri) : NULL);
-    add_context(self, match, (int64_t) line);
     self->has_failed |= !answer_add_item(self->request, self->matches, match);
+    add_context(self, match, (int64_t) line);
     return !self->has_failed && json_array_size(self->matches) < self->limit;
 }
 

@@ -77,9 +77,13 @@ answer_list(struct request *request, enum history_rows rows,
     self.listing.on_backup = add_problem;
     (rows == ROWS_ALL ? earlier_list : earlier_list_deleted)(request->knarr, &self.listing,
         &self.result);
-    answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:b, s:o}", "entries", self.list, "has_more",
-            json_array_size(self.list) == limit, "unseen", self.problems));
+    if (!self.is_answered)
+        answer_outcome(request, &self.result, self.uri,
+            json_pack("{s:O, s:b, s:O}", "entries", self.list, "has_more",
+                json_array_size(self.list) == limit, "unseen", self.problems));
+    knarr_result_clear(&self.result);
+    json_decref(self.list);
+    json_decref(self.problems);
 }
 
 static bool
@@ -107,9 +111,9 @@ add_deleted(void *context, const struct earlier_entry *found)
     const char *uri = found->entry.uri;
 
     if (access_shows(self->request, uri))
-        json_array_append_new(self->list,
+        self->is_answered |= !answer_add_item(self->request, self->list,
             json_pack("{s:o, s:b}", "uri", text_json(uri), "isDir", found->entry.is_directory));
-    return json_array_size(self->list) < NAMES_MAX;
+    return !self->is_answered && json_array_size(self->list) < NAMES_MAX;
 }
 
 void

@@ -2,16 +2,38 @@
 
 #include "gateway/http/jobs.h"
 
-enum { TIGHT_DIVISOR = 8 };
+#include <malloc.h>
+#include <sys/param.h>
+
+enum {
+    TIGHT_DIVISOR = 8,
+    LARGE_BYTES = 4 << 20,
+    THREADS_MIN = 2,
+    THREADS_MAX = 64,
+    CONNECTIONS_PER_THREAD = 16, /* a thread's session needs descriptors, too */
+};
 
 void
 budgets_init(struct budget *readers, struct budget *guests, size_t connections_max)
 {
-    *readers = (struct budget){ .jobs = jobs_new(READERS_THREADS),
+    const size_t threads =
+        MIN(MAX(connections_max / CONNECTIONS_PER_THREAD, THREADS_MIN), THREADS_MAX);
+
+    *readers = (struct budget){ .jobs = jobs_new(threads),
+        .waits_max = threads / 2,
         .max = { connections_max / 2, READERS_BYTES } };
     *guests = (struct budget){ .parent = readers,
-        .jobs = jobs_new(READERS_THREADS / 2),
+        .jobs = jobs_new(threads / 2),
+        .waits_max = threads, /* only uploads wait, on the threads of writers */
         .max = { connections_max / 4, READERS_BYTES / 2 } };
+}
+
+/* After a large answer, glibc would keep up to 64 MiB of freed memory for each thread. */
+static void
+return_large_blocks(void)
+{
+    mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
+    mallopt(M_TRIM_THRESHOLD, 4 * LARGE_BYTES); /* as after memory_keep_freed() */
 }
 
 bool
@@ -19,6 +41,8 @@ budget_take(struct budget *self, enum resource resource, size_t amount)
 {
     if (!self)
         return true;
+    if (amount > LARGE_BYTES)
+        return_large_blocks();
     if (atomic_fetch_add(&self->used[resource], amount) + amount <= self->max[resource] &&
         budget_take(self->parent, resource, amount))
         return true;

@@ -20,7 +20,6 @@
 
 enum {
     READERS_BYTES = 256 << 20,
-    READERS_THREADS = 64,
     /* A reader's largest body. An answer of this size costs nothing, so that monitoring goes on. */
     SMALL_BYTES = 64 << 10,
 };
@@ -32,6 +31,8 @@ struct budget {
     struct jobs *jobs;     /* gateway/http/jobs.h */
     size_t max[RESOURCES];
     atomic_size_t used[RESOURCES];
+    size_t waits_max;
+    atomic_size_t waits; /* for backups; these count neither in the parent nor in the gateway */
 };
 
 /* Set up both budgets of a gateway that can have so many connections. */

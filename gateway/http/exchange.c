@@ -166,6 +166,8 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     http_client_end_request(self->client);
     if (self->has_begun)
         self->protocol->count_end(&self->request);
+    if (self->status == 0) /* a stream that was never sent would keep the exchange forever */
+        answer_forget(&self->request);
     exchange_drop(self);
     *exchange = NULL;
 }

@@ -26,7 +26,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/param.h>
 
 #define SCHEME "viking://"
 
@@ -34,6 +33,7 @@ enum { RECORD_MAX = URI_BYTES_MAX + 64, PART_BYTES = 256 << 10 };
 
 enum {
     BUFFERS_BYTES = 1 << 20,
+    RECORD_HEAD_BYTES = 26,
     SPOOLS_PER_LIST = 6, /* the manifest and the ZIP directory repeat each name, and add to it */
 };
 
@@ -47,6 +47,8 @@ struct export
     struct report report; /* the error of a spool */
     struct upload list;   /* records of add_record() */
     uint64_t at;          /* position in the list */
+    size_t held;          /* bytes of request_hold() */
+    bool is_refused;      /* by request_hold(), which has answered */
     struct upload manifest;
     struct zip_writer zip;
     size_t taken; /* bytes taken from zip.out */
@@ -73,6 +75,8 @@ struct child {
 };
 
 struct children {
+    struct export *export;
+    struct request *request;
     struct child *at;
     size_t count, capacity;
 };
@@ -83,6 +87,22 @@ compare(const void *a, const void *b)
     return strcmp(((const struct child *) a)->uri, ((const struct child *) b)->uri);
 }
 
+/*
+ * Hold the bytes of a name in all spools.  A tree of any size can be exported, but readers get only
+ * one huge package at a time.
+ */
+static bool
+hold_name(struct export *self, struct request *request, const char *uri)
+{
+    const size_t bytes = SPOOLS_PER_LIST * (RECORD_HEAD_BYTES + strlen(uri));
+
+    if (self->held <= READERS_BYTES / 2) {
+        self->held += bytes;
+        self->is_refused |= !request_hold(request, bytes);
+    }
+    return !self->is_refused;
+}
+
 static bool
 add_child(void *context, const struct knarr_entry *entry)
 {
@@ -90,6 +110,8 @@ add_child(void *context, const struct knarr_entry *entry)
 
     if (strcmp(strrchr(entry->uri, '/') + 1, ".relations.json") == 0) /* only for OpenViking */
         return true;
+    if (!hold_name(self->export, self->request, entry->uri))
+        return false;
     if (self->count == self->capacity) {
         self->capacity = self->capacity ? 2 * self->capacity : 64;
         self->at = memory_resize(self->at, self->capacity * sizeof *self->at);
@@ -165,7 +187,7 @@ list_children(struct export *self, struct request *request, const struct childre
 static bool
 list_tree(struct export *self, struct request *request, const char *directory)
 {
-    struct children children = { NULL, 0, 0 };
+    struct children children = { .export = self, .request = request };
     struct knarr_result result;
     enum cause cause = CAUSE_IO;
     bool is_done = true;
@@ -180,7 +202,7 @@ list_tree(struct export *self, struct request *request, const char *directory)
     knarr_result_clear(&result);
     if (children.count > 0)
         qsort(children.at, children.count, sizeof *children.at, compare);
-    is_done = is_done && list_children(self, request, &children);
+    is_done = is_done && !self->is_refused && list_children(self, request, &children);
     for (size_t i = 0; i < children.count; i++)
         free(children.at[i].uri);
     free(children.at);
@@ -450,31 +472,20 @@ export_new(const struct request *request, char *take_base, char *take_name)
     return self;
 }
 
-/*
- * Estimate the bytes of the buffers and the spools.  A tree of any size can be exported, but readers
- * get only one huge package at a time.
- */
-static size_t
-bytes_needed(const struct export *self)
-{
-    return (
-        size_t) MIN(BUFFERS_BYTES + SPOOLS_PER_LIST * upload_size(&self->list), READERS_BYTES / 2);
-}
-
 static void
 answer_export(struct request *request, struct export *take_export, bool is_listed)
 {
     const struct stream stream = { more, export_free, take_export, .size = KNARR_SIZE_UNKNOWN };
     char *name;
 
-    if (is_listed && request_hold(request, bytes_needed(take_export))) {
+    if (is_listed && request_hold(request, BUFFERS_BYTES)) {
         answer_stream(request, 200, "application/zip", &stream);
         name = memory_print("%s.ovpack", take_export->name);
         answer_attachment(request, name);
         free(name);
         return;
     }
-    if (!is_listed)
+    if (!is_listed && !take_export->is_refused)
         answer_error(request, take_export->report.cause, NULL, "%s", take_export->report.text);
     export_free(take_export);
 }

@@ -39,6 +39,14 @@ call_of(struct request *request)
     return self;
 }
 
+static atomic_size_t *
+waits_of(const struct call *self)
+{
+    struct gateway *gateway = self->request->gateway;
+
+    return call_is_guest(self) ? &gateway->guests.waits : &gateway->waits;
+}
+
 static void
 end(struct request *request)
 {
@@ -46,7 +54,7 @@ end(struct request *request)
 
     if (!self)
         return;
-    atomic_fetch_sub(&request->gateway->waits, self->is_waiting);
+    atomic_fetch_sub(waits_of(self), self->is_waiting);
     relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
@@ -163,6 +171,8 @@ read_write_options(struct call *self)
 {
     const char *acks = call_header(self, "x-knarr-acks");
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
+    const size_t waits_max =
+        call_is_guest(self) ? self->service->gateway->guests.waits_max : WAITS_MAX;
     struct knarr_write_options *options = &self->options;
 
     *options = (struct knarr_write_options){ .wait = acks && strcmp(acks, "all") == 0,
@@ -178,9 +188,9 @@ read_write_options(struct call *self)
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-timeout-ms must be between 1 and %d.", WAIT_MS_MAX);
     self->is_waiting = acks || timeout;
-    if (self->is_waiting && atomic_fetch_add(&self->service->gateway->waits, 1) >= WAITS_MAX)
-        return refuse(&self->refusal, S3_SLOW_DOWN, "%d requests wait for backups already.",
-            WAITS_MAX);
+    if (self->is_waiting && atomic_fetch_add(waits_of(self), 1) >= waits_max)
+        return refuse(&self->refusal, S3_SLOW_DOWN, "%zu requests wait for backups already.",
+            waits_max);
     return true;
 }
 

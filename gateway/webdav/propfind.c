@@ -189,6 +189,19 @@ struct listing {
     bool has_failed; /* the error is answered */
 };
 
+/*
+ * Hold the bytes of an entry.  A directory of any size can be listed, unless the request inflates its
+ * entries, but readers get only one huge listing at a time.
+ */
+static bool
+hold_entry(struct listing *self, size_t bytes)
+{
+    enum { USUAL_ENTRY_BYTES_MAX = 4096 };
+
+    return (self->spool->stored > READERS_BYTES / 2 && bytes <= USUAL_ENTRY_BYTES_MAX) ||
+        request_hold(self->request, bytes);
+}
+
 static bool
 add_entry(void *context, const struct knarr_entry *entry)
 {
@@ -199,7 +212,7 @@ add_entry(void *context, const struct knarr_entry *entry)
 
     self->is_directory = entry->is_directory;
     add_response(buffer, &self->body, entry);
-    if (!request_hold(self->request, buffer->length - before)) {
+    if (!hold_entry(self, buffer->length - before)) {
         self->has_failed = true;
     } else if (upload_spool(self->spool, self->request->gateway->uploads, &report) != DONE) {
         answer_error(self->request, report.cause, NULL, "%s", report.text);

@@ -10,7 +10,12 @@
 #include <expat.h>
 #include <stdio.h>
 
-enum { DOCUMENT_BYTES_MAX = 64 << 10, DEPTH_MAX = 16, OWNER_BYTES_MAX = 1024 };
+enum {
+    DOCUMENT_BYTES_MAX = 64 << 10,
+    DEPTH_MAX = 16,
+    OWNER_BYTES_MAX = 1024,
+    NAMESPACE_BYTES_MAX = 256,
+};
 
 /* ---- reading -------------------------------------------------------------------------------- */
 
@@ -89,27 +94,58 @@ on_doctype(void *context, const char *name, const char *system, const char *publ
     stop(context, "a document type is refused");
 }
 
+static void
+check_namespaces(void *context, const char *name, const char **attributes)
+{
+    (void) name;
+    for (; *attributes; attributes += 2)
+        if (view_begins(view_of(attributes[0]), "xmlns") &&
+            strlen(attributes[1]) > NAMESPACE_BYTES_MAX)
+            stop(context, "a namespace is longer than 256 bytes");
+}
+
+/* Run the parser, and free it.  Return the parser's error, or NULL. */
+static const char *
+parse(struct reading *self, struct view document)
+{
+    const char *error = NULL;
+
+    XML_SetUserData(self->parser, self);
+    XML_SetStartDoctypeDeclHandler(self->parser, on_doctype);
+    if (XML_Parse(self->parser, document.at, (int) document.length, 1) != XML_STATUS_OK)
+        error = XML_ErrorString(XML_GetErrorCode(self->parser));
+    XML_ParserFree(self->parser);
+    return error;
+}
+
+/*
+ * Parse twice, first without namespaces.  Expat copies a namespace for each attribute before a
+ * handler can stop it, so 64 KiB could take over 100 MiB.
+ */
 const char *
 webdav_body_parse(struct webdav_body *body, struct view document)
 {
     struct reading self = { .body = body };
+    const char *error;
 
     *body = (struct webdav_body){ .count = 0 };
     if (document.length == 0)
         return NULL;
+    self.parser = XML_ParserCreate(NULL);
+    if (!self.parser)
+        memory_exhausted();
+    XML_SetStartElementHandler(self.parser, check_namespaces);
+    parse(&self, document);
+    if (self.problem)
+        return self.problem;
     self.parser = XML_ParserCreateNS(NULL, '\n');
     if (!self.parser)
         memory_exhausted();
-    XML_SetUserData(self.parser, &self);
     XML_SetElementHandler(self.parser, on_begin, on_end);
     XML_SetCharacterDataHandler(self.parser, on_text);
-    XML_SetStartDoctypeDeclHandler(self.parser, on_doctype);
-    if (XML_Parse(self.parser, document.at, (int) document.length, 1) != XML_STATUS_OK &&
-        !self.problem)
-        self.problem = XML_ErrorString(XML_GetErrorCode(self.parser));
-    XML_ParserFree(self.parser);
+    error = parse(&self, document);
     *bytes_more(&body->owner, 1) = '\0';
-    return self.problem;
+    return self.problem ? self.problem : error;
 }
 
 bool
