@@ -283,8 +283,8 @@ def test_an_old_primary_that_takes_no_write_is_found_before_any_change(site):
         has(site.refused("promote", "new", "--yes"), "the old primary must take one last write", "remove a file")
         os.unlink(site.path("old/filler"))
 
-        command = start_and_freeze(site)
-        subprocess.run("cat /dev/zero >old/filler", shell=True, cwd=site.directory, capture_output=True)
+        command = start_and_freeze(site)  # with its reserve, the disk would take the write
+        subprocess.run("rm old/files/.knarr-reserve.*; cat /dev/zero >old/filler", shell=True, cwd=site.directory, capture_output=True)
         command.send_signal(signal.SIGCONT)
         has(command.communicate()[1].decode(), "nothing was changed")
         os.unlink(site.path("old/filler"))
