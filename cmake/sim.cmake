@@ -11,6 +11,8 @@ target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end) # tests/sim/promotions/planned.c
 target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c
   -Wl,--wrap=sender_is_owner,--wrap=program_beside,--wrap=restart_execute)
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=fault_reach) # tests/sim/scene.c
+set_property(SOURCE tests/sim/main.c PROPERTY COMPILE_DEFINITIONS SCENES="${CMAKE_SOURCE_DIR}/tests/sim/scenes")
 
 function(simulation name part)
   set(test ${KNARR_TEST_PREFIX}sim/${name})
@@ -30,6 +32,15 @@ simulation(more_same_again sim ${tests}/same_again.sh "11 21 31" $<TARGET_FILE:k
 if(KNARR_SANITIZE MATCHES thread)
   return() # a world has only one thread
 endif()
+file(GLOB scenes CONFIGURE_DEPENDS ${tests}/scenes/*.scene)
+foreach(file ${scenes})
+  get_filename_component(scene ${file} NAME_WE)
+  simulation(scenes/${scene} quick knarr-sim --scene ${scene} --orders 3)
+endforeach()
+simulation(scenes/must_reach_their_points quick knarr-sim --scene wrong/unreached_point)
+set_tests_properties(${KNARR_TEST_PREFIX}sim/scenes/must_reach_their_points
+  PROPERTIES PASS_REGULAR_EXPRESSION "the point promotion_begun is never reached")
+
 # Runs the first seeds of a scenario.  A world takes several times as long with sanitizers.
 function(scenario name seeds)
   if(KNARR_SANITIZE)

@@ -47,6 +47,7 @@
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/request.h"
+#include "base/fault/fault.h"
 #include "base/health/remedy.h"
 
 #include <errno.h>
@@ -695,6 +696,7 @@ apply_unannounced(struct job *job, struct report *report)
 enum outcome
 apply_row(struct job *job, struct report *report)
 {
+    fault_point("row_begun");
     begin(job);
     if (row_is_done(&job->facts))
         return DONE;

@@ -12,6 +12,7 @@
 
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 
 enum {
     RUNNING_MAX = 768,
@@ -321,6 +322,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     char **clear = &self->jobs.clear_parent;
     const uint64_t due_ms = retries_note(job, outcome, report);
 
+    fault_point("row_ended");
     if (outcome == DONE)
         expiry_note_replaced(self, &job->old.copy);
     if (item_is_lacking(&job->old))

@@ -241,6 +241,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     struct rounds *rounds = &self->rounds;
     enum outcome outcome;
 
+    fault_point("segment_due");
     if (self->jobs.unannounced) {
         rounds->pace_ms = clock_ms() - rounds->announced_ms;
         rounds->announced_ms += rounds->pace_ms;

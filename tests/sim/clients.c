@@ -23,6 +23,7 @@
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
+#include "tests/sim/scene.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 
@@ -238,6 +239,7 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_LOSS: losses_plan(action->amount); return;
     case ACTION_UNPLUG: losses_plan_unplug(action->device); return;
     case ACTION_PROMOTE: planned_begin(action->amount); return;
+    case ACTION_SCENE: scene_perform(action); return;
     case ACTION_BLOCK: device->failing_name = strrchr(action->step.path, '/') + 1; break;
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;
@@ -365,6 +367,7 @@ on_answer(const struct client *client, const struct message_answer *m)
 
     if (action->kind == ACTION_CHANGE && !is_uncertain)
         acks_on_answer(client->action, m->seq, m->acked);
+    scene_note_answer(action, m->seq);
     losses_note_change(client->began_ns, m->seq);
     if (action->kind == ACTION_READ && m->cause == CAUSE_NOT_FOUND)
         world_record("r %" PRIu64 " %" PRIu64 " 0 - 0 - " SIM_PREFIX "%s\n", client->began_ns,
@@ -457,6 +460,8 @@ act(struct client *client)
     case IDLE:
         if (client == &clients[OPERATOR])
             run_operator(client);
+        else if (scene_holds_client())
+            set_state(client, IDLE, 1);
         else if (planned_is_preparing() && random_chance(&world->random, 900))
             set_state(client, IDLE, POLL_MS); /* save some actions for the switch itself */
         else

@@ -9,6 +9,7 @@
  *     knarr-sim --seconds N [--from N]               for N seconds, and at least --seeds
  *               [--seeds N]                          worlds; by default from a new seed
  *     knarr-sim --file FILE                          the worlds in FILE, one per line
+ *     knarr-sim --scene NAME [--trace] [--orders N]  a scene of tests/sim/scenes/
  *
  * With --scenario all, the seeds take all scenarios in turn.
  *
@@ -24,6 +25,7 @@
 
 #include <getopt.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -32,6 +34,7 @@ struct options {
     struct trial trial;
     uint64_t count, seconds, orders;
     const char *file;
+    char scene[PATH_MAX];
     bool has_all_scenarios, keeps_going, is_shrunk, has_first;
 };
 
@@ -88,6 +91,11 @@ run(struct options *options, struct totals *totals)
     if (is_good)
         return;
     totals->failures++;
+    if (trial.scene) {
+        printf("%s breaks %s with --order %" PRIu64 "\n  %s\n", trial.scene, world->rule,
+            trial.order, world->violation);
+        return;
+    }
     if (options->keeps_going) {
         printf("%" PRIu64 " %s %s: %.200s\n", trial.seed, trial.scenario->name, world->rule,
             world->violation);
@@ -167,6 +175,7 @@ read_options(struct options *self, int argc, char **argv)
     static const struct option known[] = {
         { "seed", required_argument, NULL, 's' },
         { "scenario", required_argument, NULL, 'S' },
+        { "scene", required_argument, NULL, 'e' },
         { "trace", no_argument, NULL, 't' },
         { "order", required_argument, NULL, 'c' },
         { "orders", required_argument, NULL, 'C' },
@@ -202,6 +211,10 @@ read_options(struct options *self, int argc, char **argv)
         case 'a': self->keeps_going = true; break;
         case 'u': self->is_shrunk = true; break;
         case 'T': self->seconds = strtoull(optarg, NULL, 10); break;
+        case 'e':
+            snprintf(self->scene, sizeof self->scene, SCENES "/%s.scene", optarg);
+            self->trial.scene = self->scene;
+            break;
         case 'f': self->file = optarg; break;
         default: return false;
         }
@@ -212,7 +225,8 @@ read_options(struct options *self, int argc, char **argv)
 static void
 print_usage(void)
 {
-    fputs("usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE [--scenario all",
+    fputs("usage: knarr-sim --seed N | --seeds N | --seconds N | --file FILE | --scene NAME "
+          "[--scenario all",
         stderr);
     for (uint64_t i = 0; i == 0 || scenario_at(i) != scenario_at(0); i++)
         fprintf(stderr, "|%s", scenario_at(i)->name);

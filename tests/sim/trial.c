@@ -90,7 +90,7 @@ trial_run(const struct trial *trial)
 {
     enum end end;
 
-    world_new(trial->seed, trial->order, trial->scenario);
+    world_new(trial);
     for (size_t i = 0; i < world->script.count; i++)
         world->script.actions[i].is_left_out = trial->is_left_out[i];
     do

@@ -15,6 +15,7 @@ struct trial {
     uint64_t seed;
     uint64_t order; /* selects another order of events for the script; 0: the seed's order */
     const struct scenario *scenario;
+    const char *scene;             /* a file that replaces the scenario; or NULL */
     bool is_left_out[ACTIONS_MAX]; /* of the script */
 };
 

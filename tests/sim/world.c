@@ -12,6 +12,8 @@
 #include "tests/sim/promotions/planned.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
+#include "tests/sim/scene.h"
+#include "tests/sim/trial.h"
 
 #include <fcntl.h>
 #include <stdarg.h>
@@ -67,14 +69,17 @@ world_write_conf(void)
 }
 
 void
-world_new(uint64_t seed, uint64_t order, const struct scenario *scenario)
+world_new(const struct trial *trial)
 {
     arena_clear();
     world = arena_new(sizeof *world);
     world->history = arena_new(HISTORY_BYTES);
     world->last_capture = &world->captures;
-    random_seed(&world->random, seed, 'w' + (order << 8));
-    script_write(&world->script, seed, scenario);
+    random_seed(&world->random, trial->seed, 'w' + (trial->order << 8));
+    if (trial->scene)
+        scene_read(&world->script, trial->scene);
+    else
+        script_write(&world->script, trial->seed, trial->scenario);
     sim_clock_new(BEGIN_NS);
     sim_clock()->drift_ppm = world->script.settings.drift_ppm;
     sim_sum_new();

@@ -99,7 +99,8 @@ struct simulation {
 
 extern struct simulation *world;
 
-void world_new(uint64_t seed, uint64_t order, const struct scenario *);
+struct trial;
+void world_new(const struct trial *);
 void world_record(const char *format, ...)
     __attribute__((format(printf, 1, 2))); /* a history line */
 /* Record a broken promise.  Only the first violation counts. */

@@ -520,7 +520,7 @@ script_print_action(const struct action *action, FILE *out)
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
         "config apply", "rot", "network", "worker", "another root key", "failing name", "loss",
-        "unplugged disk", "promotion" };
+        "unplugged disk", "promotion", "step of the scene" };
     const struct step *step = &action->step;
 
     if (action->kind == ACTION_READ) {

@@ -42,6 +42,7 @@ enum action_kind {
     ACTION_LOSS,    /* the primary or its catalog is lost when this run ends, by `amount` */
     ACTION_UNPLUG,  /* likewise, a backup's disk leaves until some time after the recovery */
     ACTION_PROMOTE, /* a planned promotion of a backup, chosen by `amount` */
+    ACTION_SCENE,   /* a step of tests/sim/scene.h */
     ACTION_KINDS
 };
 

@@ -210,6 +210,32 @@ settings_may_lack(const struct settings *s, unsigned place)
 }
 
 void
+settings_make_plain(struct settings *s)
+{
+    *s = (struct settings){ .clients = 1,
+        .has_ordered_disks = true,
+        .acks = 1,
+        .answer_ns = PRIMARY_NS,
+        .page_keys = 1000,
+        .stall_ms = 30000,
+        .connections = 32,
+        .part_bytes = 8 * MIB,
+        .segments_from = 8 * MIB,
+        .body_bytes = 65536,
+        .checkpoint_ms = 2000,
+        .window_bytes = 4 * MIB,
+        .in_flight = 4096,
+        .flush_delay_ms = 5,
+        .flush_items = 512,
+        .breaker_ms = 500,
+        .quarantine_ms = 1000,
+        .quarantine_after = 9,
+        .late_ms = 1,
+        .batch_max = 512,
+        .devices = { 0, 1, 2, 3, 4 } };
+}
+
+void
 settings_choose(struct settings *s, struct random *random)
 {
     choose_changeable(s, random);

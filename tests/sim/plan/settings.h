@@ -82,6 +82,8 @@ struct backup_name {
     char text[4];
 };
 
+/* For a scene: one client, no backup yet, and no faults. */
+void settings_make_plain(struct settings *);
 void settings_choose(struct settings *, struct random *);
 /* Choose the machine and its disks. A separate random stream leaves other settings unchanged. */
 void settings_choose_machine(struct settings *, uint64_t seed, uint64_t workers_per_mille);

@@ -1,0 +1,376 @@
+#include "tests/sim/scene.h"
+
+#include "tests/sim/checks/trace.h"
+#include "tests/sim/disk/disk.h"
+#include "tests/sim/past/ledger.h"
+#include "tests/sim/rekey.h"
+#include "tests/sim/runtime/arena.h"
+#include "tests/sim/runtime/clock.h"
+#include "tests/sim/world.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { MS_NS = 1000000, AWAIT_MS = 60000, LINE_BYTES = 256 };
+
+/* A step that is no request of the client. */
+struct cue {
+    void (*perform)(unsigned backup); /* NULL: nothing happens */
+    unsigned backup;
+    const char *point; /* NULL: perform it at once */
+    uint64_t passes;   /* how often the point must still be reached */
+    unsigned line;
+    struct cue *next; /* in `armed` */
+};
+
+/* In the arena, so it outlives a crash. NULL in other worlds. */
+static struct {
+    struct cue cues[ACTIONS_MAX]; /* by the index of their actions */
+    struct cue *armed;            /* only the first one watches for its point */
+    uint64_t await_until_ns;      /* or 0 */
+    const struct step *change;    /* the last one that was answered */
+    uint64_t seq;                 /* of that change */
+} * self;
+
+/* ---- the steps ------------------------------------------------------------------------------- */
+
+static void
+kill_server(unsigned unused)
+{
+    (void) unused;
+    run_end(END_KILL);
+}
+
+static void
+cut_power(unsigned unused)
+{
+    (void) unused;
+    run_end(END_CUT);
+}
+
+static void
+await_points(unsigned unused)
+{
+    (void) unused;
+    self->await_until_ns = self->armed ? sim_now_ns() + AWAIT_MS * (uint64_t) MS_NS : 0;
+}
+
+static void
+rotate_key(unsigned unused)
+{
+    (void) unused;
+    rekey_begin(false);
+}
+
+static struct device *
+make_faulty(unsigned backup)
+{
+    struct device *device = sim_device(world->settings.devices[backup]);
+
+    device->bad_until_ns = UINT64_MAX;
+    return device;
+}
+
+static void
+fill_disk(unsigned backup)
+{
+    struct device *device = make_faulty(backup);
+
+    device->capacity_bytes = device->used_bytes + 1;
+    world->filled |= 1U << backup;
+    world->may_give_up |= world->filled;
+}
+
+static void
+fail_disk(unsigned backup)
+{
+    make_faulty(backup)->errors_per_mille = 1000;
+}
+
+static void
+repair_disk(unsigned backup)
+{
+    struct device *device = sim_device(world->settings.devices[backup]);
+
+    *device = (struct device){ .is_ordered = device->is_ordered, .used_bytes = device->used_bytes };
+}
+
+static void
+add_exclude(unsigned backup)
+{
+    world->settings.excludes |= 1U << backup;
+    world->has_other_conf = world->needs_config_apply = true;
+    world_write_conf();
+}
+
+static void
+expect_version(unsigned backup)
+{
+    char path[sizeof SIM_PREFIX + PLAN_PATH_BYTES];
+
+    if (!self->change || world->settings.keep_days == 0) {
+        world_fail("scene", "`expect` needs keep_days, and a change before it");
+        return;
+    }
+    snprintf(path, sizeof path, SIM_PREFIX "%s", self->change->path);
+    ledger_note_acknowledged(backup, path, self->seq);
+}
+
+static const struct {
+    const char *word;
+    void (*perform)(unsigned backup);
+    bool names_backup;
+} verbs[] = {
+    { "kill", kill_server, false },
+    { "cut", cut_power, false },
+    { "await", await_points, false },
+    { "rotate", rotate_key, false },
+    { "fill", fill_disk, true },
+    { "fail", fail_disk, true },
+    { "repair", repair_disk, true },
+    { "exclude", add_exclude, true },
+    { "expect", expect_version, true },
+};
+
+/* ---- performing ------------------------------------------------------------------------------ */
+
+static void
+perform(const struct cue *cue)
+{
+    sim_trace("SCENE: line %u", cue->line);
+    if (cue->perform)
+        cue->perform(cue->backup);
+}
+
+void
+scene_perform(const struct action *action)
+{
+    struct cue *cue = &self->cues[action - world->script.actions], **end = &self->armed;
+
+    while (*end)
+        end = &(*end)->next;
+    if (cue->point)
+        *end = cue;
+    else
+        perform(cue);
+}
+
+void
+scene_note_answer(const struct action *action, uint64_t seq)
+{
+    if (!self)
+        return;
+    if (seq == 0)
+        world_fail("scene", "the change of %s is refused", action->step.path);
+    self->change = &action->step;
+    self->seq = seq;
+}
+
+/* The linker leads each fault_point() here (cmake/sim.cmake). */
+void __wrap_fault_reach(const char *name);
+
+void
+__wrap_fault_reach(const char *name)
+{
+    struct cue *cue = self ? self->armed : NULL;
+
+    sim_trace("           %s", name);
+    if (!cue || strcmp(name + strlen("point:"), cue->point) != 0 || --cue->passes > 0)
+        return;
+    self->armed = cue->next;
+    if (!self->armed)
+        self->await_until_ns = 0;
+    perform(cue);
+}
+
+bool
+scene_holds_client(void)
+{
+    if (!self || self->await_until_ns == 0)
+        return false;
+    if (sim_now_ns() > self->await_until_ns)
+        world_fail("scene", "line %u: the point %s is never reached", self->armed->line,
+            self->armed->point);
+    return true;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct parser {
+    struct script *script;
+    const char *file;
+    unsigned line;
+    char *rest; /* of the line */
+};
+
+static noreturn void
+refuse(const struct parser *r, const char *expected, const char *word)
+{
+    printf("%s:%u: expected %s, not '%s'\n", r->file, r->line, expected, word);
+    exit(2);
+}
+
+/* Return the next word, or "" at the end of the line. */
+static const char *
+next_word(struct parser *r)
+{
+    const char *word = strtok_r(r->rest, " \n", &r->rest);
+
+    return word ? word : "";
+}
+
+static uint64_t
+number_of(const struct parser *r, const char *word)
+{
+    char *end;
+    const uint64_t number = strtoull(word, &end, 10);
+
+    if (!isdigit((unsigned char) *word) || *end || number == 0)
+        refuse(r, "a number above 0", word);
+    return number;
+}
+
+static void
+read_path(struct parser *r, char path[PLAN_PATH_BYTES])
+{
+    const char *word = next_word(r);
+
+    if (*word != '/' || strlen(word) >= PLAN_PATH_BYTES)
+        refuse(r, "a short path such as /a", word);
+    strcpy(path, word);
+}
+
+static unsigned
+read_backup(struct parser *r)
+{
+    const char *word = next_word(r);
+    const unsigned backup = settings_backup_of(view_of(word));
+
+    if (backup == 0 || backup > r->script->settings.backups)
+        refuse(r, "one of the backups, such as b1", word);
+    return backup;
+}
+
+static void
+read_backups(struct parser *r, struct settings *s)
+{
+    for (const char *kind = next_word(r); *kind; kind = next_word(r)) {
+        const bool is_versioned = strcmp(kind, "versioned") == 0;
+        const bool is_bucket = is_versioned || strcmp(kind, "bucket") == 0;
+
+        if (s->backups == SCRIPT_BACKUPS_MAX || (!is_bucket && strcmp(kind, "disk") != 0))
+            refuse(r, "up to four of disk, bucket and versioned", kind);
+        s->known_backups = ++s->backups;
+        s->in_buckets |= (unsigned) is_bucket << s->backups;
+        s->has_versioning |= is_versioned;
+    }
+}
+
+/* Return false if the word is no setting. */
+static bool
+read_setting(struct parser *r, const char *word)
+{
+    struct settings *s = &r->script->settings;
+
+    if (strcmp(word, "backups") == 0)
+        read_backups(r, s);
+    else if (strcmp(word, "keep_days") == 0)
+        s->keep_days = (unsigned) number_of(r, next_word(r));
+    else if (strcmp(word, "sync") == 0)
+        s->is_sync = true;
+    else if (strcmp(word, "encryption") == 0)
+        s->encrypts = true;
+    else
+        return false;
+    return true;
+}
+
+/* Return false if the word is no change. */
+static bool
+read_change(struct parser *r, const char *word, struct step *step)
+{
+    static const enum op_kind kinds[] = { OP_PUT, OP_APPEND, OP_REMOVE, OP_RENAME };
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (strcmp(word, op_names[kinds[i]]) != 0)
+            continue;
+        step->kind = kinds[i];
+        read_path(r, step->path);
+        if (step->kind == OP_RENAME)
+            read_path(r, step->to);
+        else if (step->kind != OP_REMOVE)
+            step->size = number_of(r, next_word(r));
+        return true;
+    }
+    return false;
+}
+
+static void
+read_cue(struct parser *r, const char *word, struct cue *cue)
+{
+    if (strcmp(word, "at") == 0) {
+        cue->point = arena_text(next_word(r));
+        word = next_word(r);
+    }
+    if (cue->point && isdigit((unsigned char) *word)) {
+        cue->passes = number_of(r, word);
+        word = next_word(r);
+    }
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+        if (strcmp(word, verbs[i].word) == 0) {
+            cue->perform = verbs[i].perform;
+            cue->backup = verbs[i].names_backup ? read_backup(r) : 0;
+            return;
+        }
+    if (*word || !cue->point || !*cue->point)
+        refuse(r, "a step", word);
+}
+
+static void
+read_step(struct parser *r, const char *word)
+{
+    const size_t index = r->script->count++;
+    struct action *action = &r->script->actions[index];
+
+    if (index == ACTIONS_MAX)
+        refuse(r, "a shorter scene", word);
+    *action = (struct action){ .kind = ACTION_SCENE };
+    self->cues[index] = (struct cue){ .passes = 1, .line = r->line };
+    if (strcmp(word, "sleep") == 0)
+        action->pause_ms = number_of(r, next_word(r));
+    else if (strcmp(word, "apply") == 0)
+        action->kind = ACTION_CONFIG_APPLY;
+    else if (read_change(r, word, &action->step))
+        action->kind = ACTION_CHANGE;
+    else
+        read_cue(r, word, &self->cues[index]);
+}
+
+void
+scene_read(struct script *script, const char *file)
+{
+    struct parser r = { .script = script, .file = file };
+    FILE *lines = fopen(file, "re");
+    char line[LINE_BYTES];
+
+    if (!lines)
+        refuse(&r, "a readable file", file);
+    self = arena_new(sizeof *self);
+    settings_make_plain(&script->settings);
+    while (fgets(line, sizeof line, lines)) {
+        const char *word;
+
+        line[strcspn(line, "#")] = '\0';
+        r.line++;
+        r.rest = line;
+        word = next_word(&r);
+        if (*word && (script->count > 0 || !read_setting(&r, word)))
+            read_step(&r, word);
+        word = next_word(&r);
+        if (*word)
+            refuse(&r, "the end of the line", word);
+    }
+    fclose(lines);
+    read_step(&r, "await");
+}
