@@ -173,6 +173,7 @@ def burn_while_away(life, name, file, extent):
     """If only the "machine" burns, the other backups give the newest files and settings. If these "backups" burn too, everything is
     as it was when the disk left."""
     real, others = life.real, life.model.backups - {name}
+    require(name in life.model.backups)
     require(others and all(has_all_files(life, one) for one in life.model.backups) and real.is_local(name))
     require(not any(disk.path.startswith(real.workspace.path) for one, disk in real.disks.items() if one != "primary"))
     require(extent == "machine" or all(map(real.is_local, others)))
