@@ -239,7 +239,6 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_LOSS: losses_plan(action->amount); return;
     case ACTION_UNPLUG: losses_plan_unplug(action->device); return;
     case ACTION_PROMOTE: planned_begin(action->amount); return;
-    case ACTION_SCENE: scene_perform(action); return;
     case ACTION_BLOCK: device->failing_name = strrchr(action->step.path, '/') + 1; break;
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;
@@ -305,6 +304,8 @@ do_next(struct client *client)
         begin_change(client, action, id);
     else if (action->kind == ACTION_READ)
         read_file(client, action, id);
+    else if (action->kind == ACTION_SCENE)
+        scene_perform(action);
     else
         do_fault(client, action);
     if (client->state == IDLE)
