@@ -178,6 +178,7 @@ enum note_kind {
     NOTE_ADDED,
     NOTE_ADDED_REDIRECTED,
     NOTE_DISPLACED,
+    NOTE_HIDDEN,
     NOTE_UNLISTED,
     NOTE_SET_ASIDE,
     NOTE_SUPERSEDED,
@@ -411,7 +412,7 @@ bool source_await_retry(struct recovery_run *, struct recovery_source *, struct 
 
 /* unlisted.c */
 fiber_job source_find_unlisted;
-/* If only its listing tells us a primary's files, report the directories that may have more. */
+/* If no catalog tells us a primary's files, report the directories that may have more. */
 void unlisted_note_partial(struct recovery_run *, const struct walk *);
 /* Return true if the entry cannot belong to a workspace. A backup may share its directory. */
 bool source_is_foreign(const struct walk *);

@@ -53,6 +53,10 @@ static const struct {
         "only a backup keeps these files. They are back, even if you had removed or renamed them" },
     [NOTE_DISPLACED] = { "displaced",
         "left out, because a newer file has the name of their removed directory" },
+    [NOTE_HIDDEN] = { "hidden",
+        "in these directories, MinIO cannot list names whose leading dots are followed by a blank "
+        "or a non-ASCII character. If such a file had reached no backup, download it by name with "
+        "an S3 client" },
     [NOTE_UNLISTED] = { "unlisted",
         "left out, because no backup lists them. To recover them, too: " CMD
         "knarr recover --unlisted" CMD_END },

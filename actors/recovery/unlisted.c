@@ -60,11 +60,15 @@ handle_primary_entry(struct recovery_run *self, struct recovery_source *source,
 void
 unlisted_note_partial(struct recovery_run *self, const struct walk *walk)
 {
-    if (!self->adopts && !run_reads_primary(self))
+    const bool has_backups = !self->adopts && !run_reads_primary(self);
+
+    if (has_backups &&
+        (!self->destination || self->destination->is_described || run_is_in_place(self)))
         return;
     for (size_t at = 0; at < walk->partial.length; at += strlen(walk->partial.at + at) + 1)
         if (view_begins(view_of(walk->partial.at + at), run_scope(self))) /* not its parents */
-            summary_note(self, NOTE_PARTIAL, walk->partial.at + at, NULL);
+            summary_note(self, has_backups ? NOTE_HIDDEN : NOTE_PARTIAL, walk->partial.at + at,
+                NULL);
 }
 
 /* Return true if the backup's marker knows of later changes than its manifest. */

@@ -400,6 +400,18 @@ def test_a_backup_names_the_files_that_a_surviving_primary_cannot_list(site, buc
     is_healthy(site)
 
 
+def test_a_recovery_names_the_directory_that_may_hide_a_file_without_a_backup(site, bucket):
+    site.configure([backup("usb", site.path("usb"))], agfs={"backend": "s3", "s3": store(bucket, prefix="old")["s3"]})
+    site.start()
+    site.write("listed", "x", "--wait")
+    site.knarr("backup", "pause", "usb")
+    site.write("notes/.é", "hidden")
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data"))
+    bucket.choose_fault = hide_like_minio
+    has(site.knarr("recover"), "hidden (1)", "viking://resources/notes")
+
+
 def test_a_file_whose_first_hash_arrives_during_a_read_is_not_damaged(site, bucket):
     reads = []
 
