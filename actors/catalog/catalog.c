@@ -576,15 +576,13 @@ catalog_commit(struct catalog *self, struct report *report)
     enum outcome outcome;
 
     catalog_save_positions(self);
-    catalog_change_begin(self, "/", NULL);
-    self->locks++; /* no other thread reads now, and none must wait for the lock during a sync */
+    catalog_exclude_readers(self); /* a lock would stop the router for the whole sync */
     outcome = catalog_run(self, catalog_begin(self, COMMIT), report);
     if (outcome == DONE) {
         reserve_space(self);
         outcome = catalog_run(self, catalog_begin(self, BEGIN), report);
     }
-    self->locks--;
-    catalog_change_end(self);
+    catalog_admit_readers(self);
     return outcome;
 }
 

@@ -267,6 +267,7 @@ struct catalog {
         const char *path, *to; /* of the change in progress; or NULL */
         uint64_t lost_position, recovered_ns;
         bool is_unverified;
+        bool is_exclusive; /* the owner uses `db` without the lock */
     } sharing;
     unsigned locks; /* nested locks of the owner */
 
@@ -325,6 +326,9 @@ void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
 /* files.c: for the owner. Calls may nest. */
 void catalog_lock(struct catalog *);
 void catalog_unlock(struct catalog *);
+/* Keep the other threads from the connection, without making them wait for the lock. */
+void catalog_exclude_readers(struct catalog *);
+void catalog_admit_readers(struct catalog *);
 
 /* catalog_findings.c */
 enum outcome catalog_load_sums(struct catalog *, struct report *);

@@ -2,6 +2,9 @@
  * All threads share the owner's connection, because only that connection sees the open transaction.
  * A second connection would need a commit for each answered change, and only a checkpoint may
  * commit. Each thread holds the lock for one short statement.
+ *
+ * The lock alone is not enough, because the owner commits without it. A thread must also wait for the
+ * end of `is_exclusive`, or two threads use SQLite's cache at once, which can damage the file.
  */
 
 #include "actors/catalog/files.h"
@@ -62,6 +65,29 @@ catalog_unlock(struct catalog *self)
         mutex_unlock(&self->sharing.lock);
 }
 
+static void
+set_exclusive(struct catalog *self, bool is_exclusive)
+{
+    catalog_lock(self);
+    self->sharing.is_exclusive = is_exclusive;
+    catalog_unlock(self);
+}
+
+void
+catalog_exclude_readers(struct catalog *self)
+{
+    set_exclusive(self, true);
+    self->locks++; /* so that the owner's statements do not take the lock */
+}
+
+void
+catalog_admit_readers(struct catalog *self)
+{
+    self->locks--;
+    set_exclusive(self, false);
+    condition_wake(self->sharing.changed);
+}
+
 void
 catalog_change_begin(struct catalog *self, const char *path, const char *to)
 {
@@ -114,7 +140,8 @@ affects(const char *changed, const char *path, bool is_listed)
 static bool
 is_changing(const struct sharing *self, const char *path, bool is_listed)
 {
-    return affects(self->path, path, is_listed) || affects(self->to, path, is_listed);
+    return self->is_exclusive || affects(self->path, path, is_listed) ||
+        affects(self->to, path, is_listed);
 }
 
 /* Wait until no change affects the path. After DONE, the caller has the lock. */
@@ -147,6 +174,7 @@ leave(struct catalog *self, sqlite3_stmt *statement, struct report *report)
     const bool is_broken =
         self->is_broken || (!self->is_read_only && sqlite3_get_autocommit(self->db));
 
+    assert(!self->sharing.is_exclusive);
     mutex_unlock(&self->sharing.lock);
     if (error == SQLITE_OK && !is_broken)
         return DONE;
@@ -267,6 +295,8 @@ files_is_recorded(void *catalog, const char *path, uint64_t size, uint64_t mtime
     bool fits;
 
     lock(&self->sharing);
+    while (self->sharing.is_exclusive)
+        condition_wait(self->sharing.changed, &self->sharing.lock, NO_DEADLINE);
     catalog_bind_path(row, 1, path);
     fits = catalog_step(row) && read_entry(self, row, &entry) && entry.size == size &&
         mtime_is_near(entry.mtime_ns, mtime_ns) && catalog_column_bytes(row, HASH).length > 0 &&

@@ -45,7 +45,10 @@ enum outcome files_lookup(struct catalog *, struct blocking primary, const char 
 enum outcome files_find(struct catalog *, struct fiber *, const char *path, struct file *,
     struct attributes *, struct report *);
 
-/* For encrypted_args. It waits for no change, so the catalog's owner may call it, too. */
+/*
+ * For encrypted_args. It waits for no change, so the catalog's owner may call it, too. During a
+ * commit, it blocks the calling thread.
+ */
 bool files_is_recorded(void *catalog, const char *path, uint64_t size, uint64_t mtime_ns);
 
 /* True if the size and the time of a file on the primary show no difference from the row. */

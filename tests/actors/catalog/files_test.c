@@ -4,13 +4,14 @@
 
 #include "actors/catalog/catalog_internal.h"
 #include "actors/catalog/files.h"
+#include "base/clock.h"
 #include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-enum { MANY = 1000, RENAMES = 20 };
+enum { MANY = 1000, RENAMES = 20, ANSWER_MS = 200 };
 
 static void
 put(const char *path, enum change_kind kind)
@@ -185,6 +186,50 @@ another_thread_sees_a_rename_whole_or_not_at_all(void)
     end_catalog();
 }
 
+static pthread_t asker;
+static atomic_bool is_answered, is_recorded;
+
+static void *
+ask_for_record(void *unused)
+{
+    is_recorded = files_is_recorded(catalog, "/a", 7, 5);
+    is_answered = true;
+    return unused;
+}
+
+/* SQLite calls this in the middle of a commit. */
+static int
+ask_during_commit(void *was_answered)
+{
+    const uint64_t until_ms = clock_ms() + ANSWER_MS;
+
+    check(pthread_create(&asker, NULL, ask_for_record, NULL) == 0);
+    while (!is_answered && clock_ms() < until_ms)
+        sched_yield();
+    *(bool *) was_answered = is_answered;
+    return 0;
+}
+
+static void
+no_other_thread_uses_the_connection_during_a_commit(void)
+{
+    bool was_answered = true;
+
+    begin_catalog();
+    catalog_row_put(catalog,
+        &(struct catalog_row){ .path = "/a",
+            .kind = PUT,
+            .size = 7,
+            .mtime_ns = 5,
+            .hash = { 1 } });
+    sqlite3_commit_hook(catalog->db, ask_during_commit, &was_answered);
+    check(catalog_checkpoint(catalog, 1, &catalog_report) == DONE);
+    sqlite3_commit_hook(catalog->db, NULL, NULL);
+    pthread_join(asker, NULL);
+    check(!was_answered && is_recorded);
+    end_catalog();
+}
+
 /* The instructions of SQLite for the name after "m". */
 static int
 steps_of_one_name(void)
@@ -259,6 +304,8 @@ static const struct test tests[] = {
         a_listing_has_attributes_and_marks_incomplete_rows },
     { "another thread sees a rename whole or not at all",
         another_thread_sees_a_rename_whole_or_not_at_all },
+    { "no other thread uses the connection during a commit",
+        no_other_thread_uses_the_connection_during_a_commit },
     { "the cost does not depend on other rows", the_cost_does_not_depend_on_other_rows },
     { "the cost of a write does not depend on other rows",
         the_cost_of_a_write_does_not_depend_on_other_rows },
