@@ -584,7 +584,7 @@ expiry_finish_series(struct backup *self)
  * Remove the old rows that a term of zero has ended, because a longer term cannot keep them:
  *
  *     1. We free a version. That is not worth a segment, so the manifest still lists it.
- *     2. The backup is removed, and added again with a term of 30 days.
+ *     2. The session ends without another segment, and the next one has a term of 30 days.
  *     3. The version would now count as kept, and a scan would report it as damaged.
  */
 void

@@ -76,15 +76,45 @@ rename_file(const char *from, const char *to, const char *content)
 }
 
 /* Reach a new point with a new directory, and so begin the reviews. A comparison needs a round. */
-static void
-tick(void)
+static enum outcome
+try_tick(void)
 {
     char path[32];
 
     snprintf(path, sizeof path, "/tick%d", (int) ++position);
     skipped_ns += SECOND_NS;
     offer_row(row_at(position, path, MKDIR), NULL, (struct message_offer){ .checks = true });
-    check(result_of(position) == DONE);
+    return result_of(position);
+}
+
+static void
+tick(void)
+{
+    check(try_tick() == DONE);
+}
+
+/* From now on, no segment fits. */
+static void
+fill_place(void)
+{
+    fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
+}
+
+/* Give the reviews of a full place time to run. */
+static void
+pass_while_full(void)
+{
+    for (int i = 0; i < 4; i++)
+        check(try_tick() == RETRY);
+}
+
+/* Lose all that no segment has yet. The next session has space. */
+static void
+crash(void)
+{
+    fill_place();
+    stop_backup();
+    fault_plan(NULL);
 }
 
 static void
@@ -140,6 +170,17 @@ static struct item
 oldest_row(const char *path)
 {
     return first_saved((struct item_search){ ITEMS_LATER, .path = path });
+}
+
+/* Return true if the oldest row of the path is a file with the size of this content. */
+static bool
+has_oldest_version(const char *path, const char *content)
+{
+    struct item old = oldest_row(path);
+    const bool has = old.path && old.row.kind == PUT && old.row.size == strlen(content);
+
+    item_fini(&old);
+    return has;
 }
 
 static uint64_t
@@ -483,7 +524,7 @@ a_full_place_only_delays_the_thinning(void)
 
     begin();
     tick();
-    fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
+    fill_place();
     for (int i = 0; i < 4 * DAILY_VERSIONS; i++) {
         skipped_ns += SECOND_NS;
         offer_file(++position, "/a", "old", plain);
@@ -528,8 +569,6 @@ redirected_content_stays_for_the_term(void)
 static void
 a_version_without_an_item_survives_a_later_session(void)
 {
-    struct item old;
-
     begin();
     check(offer_pulls(++position, "/b", "first"));
     supply_content("wrong");
@@ -543,9 +582,7 @@ a_version_without_an_item_survives_a_later_session(void)
                    "printf first >.knarr-prior/$(printf first | sha256sum | cut -c -64)"));
     start_backup();
     pass_days(2);
-    old = oldest_row("/b");
-    check(old.path && old.row.size == strlen("first") && keeps("first"));
-    item_fini(&old);
+    check(has_oldest_version("/b", "first") && keeps("first"));
     end_backup();
 }
 
@@ -647,7 +684,173 @@ a_content_file_that_no_row_has_used_stays_for_the_term(void)
     end_backup();
 }
 
+/* The versions up to "f" have ended durably. No segment has the end of "g", or of the thinning. */
+static void
+begin_with_thinning_in_full_place(void)
+{
+    begin();
+    for (char content[] = "a"; *content <= 'g'; content[0]++)
+        change("/a", content);
+    tick();
+    while (reported.saved < position)
+        receive_report();
+    fill_place();
+    offer_file(++position, "/a", "h", plain);
+    check(result_of(position) == RETRY);
+    pass_while_full();
+}
+
+/* See is_outermost(). After a crash, "d" would be one of the day's last three versions again. */
+static void
+a_full_place_counts_only_versions_whose_ends_are_durable(void)
+{
+    begin_with_thinning_in_full_place();
+    check(keeps("a b d e f old"));
+    end_backup();
+}
+
+/* See expiry_finish_thinning(). The crash brings the row of "c" back, without its content. */
+static void
+a_scan_misses_only_versions_that_a_full_place_would_have_kept(void)
+{
+    begin_with_thinning_in_full_place();
+    crash();
+    start_backup();
+    check(in_place("! grep -qx c .knarr-prior/*") && count_bad_versions() == 0);
+    check(in_place("rm $(grep -lx e .knarr-prior/*)") && count_bad_versions() == 1);
+    end_backup();
+}
+
+/* See is_unfinished(). The shell writes the file whose item the restart has lost. */
+static void
+an_old_row_stays_while_its_path_waits_for_space(void)
+{
+    begin();
+    check(offer_pulls(++position, "/b", "first"));
+    stop_backup();
+    check(in_place("printf first >b && touch -d @1 b"));
+    start_backup();
+    fill_place();
+    offer_file(++position, "/b", "new", plain);
+    check(result_of(position) == RETRY);
+    pass_while_full();
+    fault_plan(NULL);
+    change("/b", "new");
+    check(has_oldest_version("/b", "first") && keeps("first"));
+    end_backup();
+}
+
+/* A client has renamed /x to /y. The content lies at /y without an item, and only /x has ended. */
+static void
+begin_with_unrecorded_rename(void)
+{
+    begin();
+    check(offer_pulls(++position, "/x", "first") && offer_pulls(++position, "/y", "first"));
+    offer_file(++position, "/x", NULL, (struct message_offer){ .moved = true });
+    tick();
+    stop_backup();
+    check(in_place("printf first >y && touch -d @1 y"));
+    start_backup();
+    change("/x", NULL);
+}
+
+/* See has_unfinished_name(). The row of the new name is either still there, or has ended too. */
+static void
+an_old_row_stays_while_its_new_name_waits_for_space(void)
+{
+    for (int has_ended = 0; has_ended < 2; has_ended++) {
+        begin_with_unrecorded_rename();
+        fill_place();
+        if (has_ended) {
+            offer_file(++position, "/y", "new", plain);
+            check(result_of(position) == RETRY);
+        }
+        pass_while_full();
+        fault_plan(NULL);
+        change("/y", "new");
+        check(has_oldest_version("/x", "first") && keeps("first"));
+        end_backup();
+    }
+}
+
+/* See expiry_finish_series(). Only the last segment of the second series has its point. */
+static void
+a_row_ends_with_the_first_series_that_lacks_it(void)
+{
+    struct item old;
+
+    begin();
+    stop_backup();
+    now_ns = NOON + HOUR_NS;
+    offered_series++;
+    start_backup();
+    frozen_ns = monotonic_ns(); /* so no review runs in this session */
+    offer_file(++position, "/b", "new", (struct message_offer){ .inlined = true, .awaited = true });
+    check(result_of(position) == DONE);
+    stop_backup();
+    frozen_ns = 0;
+    now_ns = NOON + 2 * HOUR_NS;
+    offered_series++;
+    start_backup();
+    pass(SECOND_NS);
+    old = oldest_row("/a");
+    check(old.path && old.row.end_ns == NOON + HOUR_NS);
+    item_fini(&old);
+    end_backup();
+}
+
+/* See expiry_finish_zero_term(). */
+static void
+a_longer_term_brings_no_freed_version_back(void)
+{
+    begin_with_term(0);
+    change("/a", "new");
+    skipped_ns += SECOND_NS;
+    send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
+    while (!keeps(""))
+        check(clock_ms() < deadline_ms);
+    crash();
+    backup_keep_days = 30;
+    start_backup();
+    check(count_bad_versions() == 0);
+    end_backup();
+}
+
+/* See record_keep_proof(). A recovery has run without this disk, which has the only copy of /a. */
+static void
+the_row_of_a_missing_file_keeps_the_hash_of_its_copy(void)
+{
+    struct message_item missing = row_at(1, "/a", PUT);
+    struct item present;
+
+    begin();
+    stop_backup();
+    offered_series++;
+    start_backup();
+    missing.position = ++position;
+    missing.size = strlen("old");
+    offer_row(missing, NULL, (struct message_offer){ .lost = true });
+    check(result_of(position) == DONE);
+    present = first_saved((struct item_search){ ITEMS_AT, .path = "/a" });
+    check(present.row.position == position && copy_has(&present.copy, present.row.hash));
+    item_fini(&present);
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a full place counts only versions whose ends are durable",
+        a_full_place_counts_only_versions_whose_ends_are_durable },
+    { "a scan misses only versions that a full place would have kept",
+        a_scan_misses_only_versions_that_a_full_place_would_have_kept },
+    { "an old row stays while its path waits for space",
+        an_old_row_stays_while_its_path_waits_for_space },
+    { "an old row stays while its new name waits for space",
+        an_old_row_stays_while_its_new_name_waits_for_space },
+    { "a row ends with the first series that lacks it",
+        a_row_ends_with_the_first_series_that_lacks_it },
+    { "a longer term brings no freed version back", a_longer_term_brings_no_freed_version_back },
+    { "the row of a missing file keeps the hash of its copy",
+        the_row_of_a_missing_file_keeps_the_hash_of_its_copy },
     { "a prune by age spares a young content file without a row",
         a_prune_by_age_spares_a_young_content_file_without_a_row },
     { "a content file that no row has used stays for the term",

@@ -356,6 +356,41 @@ a_recovery_point_waits_for_a_change_that_has_ended_out_of_order(void)
     end_backup();
 }
 
+/* See needs_version(). The state after change 2 has the row of change 3, whose file never comes. */
+static void
+a_state_with_a_skipped_change_out_of_order_is_no_recovery_point(void)
+{
+    begin_backup();
+    unended_changes = 1;
+    check(offer_pulls(3, "/a", "third"));
+    unended_changes = 0;
+    supply_content("bad");
+    check(result_of(3) != DONE && offer_pulls(4, "/a", "fourth"));
+    supply_content("bad");
+    while (reported.saved < 4)
+        receive_report();
+    check(reported.recovery_seq == 1);
+    end_backup();
+}
+
+/* See the head of recovery_point.c. */
+static void
+a_file_that_overtakes_another_one_makes_no_recovery_point(void)
+{
+    begin_backup();
+    check(offer_pulls(2, "/pack", "large"));
+    offer_file(3, "/index", "small", inlined);
+    check(result_of(3) == DONE);
+    supply_content("bad");
+    while (reported.saved < 3)
+        receive_report();
+    check(reported.recovery_seq == 1);
+    offer_file(4, "/pack", "large", inlined);
+    while (reported.recovery_seq < 4)
+        receive_report();
+    end_backup();
+}
+
 static void
 a_new_place_opens_only_with_a_durable_marker(void)
 {
@@ -559,6 +594,10 @@ large_awaited_files_begin_in_their_order(void)
 }
 
 static const struct test tests[] = {
+    { "a file that overtakes another one makes no recovery point",
+        a_file_that_overtakes_another_one_makes_no_recovery_point },
+    { "a state with a skipped change out of order is no recovery point",
+        a_state_with_a_skipped_change_out_of_order_is_no_recovery_point },
     { "a recovery point waits for a change that has ended out of order",
         a_recovery_point_waits_for_a_change_that_has_ended_out_of_order },
     { "a freed prior causes no segment", a_freed_prior_causes_no_segment },

@@ -1,5 +1,6 @@
 #include "tests/actors/support/backup_fixture.h"
 
+#include "actors/scan/scan.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
@@ -51,6 +52,18 @@ on_progress(const struct message_progress *progress, struct view results)
     }
 }
 
+static void
+on_scanned(const struct message_scanned *scanned, struct view seen)
+{
+    struct message m;
+
+    check(scanned->reason.length == 0);
+    reported.scan_reports++;
+    reported.is_scan_over = scanned->is_over;
+    while (message_next(&seen, &m))
+        reported.bad_versions += m.seen.kind == FINDING_BAD_VERSION;
+}
+
 void
 receive_report(void)
 {
@@ -84,6 +97,8 @@ receive_report(void)
     reported.reports += m->tag == PROGRESS;
     if (m->tag == PROGRESS)
         on_progress(&m->progress, body_view(envelope_body(envelope)));
+    if (m->tag == SCANNED)
+        on_scanned(&m->scanned, body_view(envelope_body(envelope)));
     envelope_close(&envelope);
 }
 
@@ -213,6 +228,22 @@ ask_backup(uint64_t kind, const char *path)
     for (reported.was_accessed = false; !reported.was_accessed;)
         receive_report();
     return reported.access;
+}
+
+uint64_t
+count_bad_versions(void)
+{
+    static uint64_t ticket;
+    const struct message scan = { .tag = SCAN,
+        .scan = { .session = reported.session, .ticket = ++ticket, .depth = SCAN_CONTENT } };
+
+    reported.bad_versions = 0;
+    do {
+        send_to_backup(scan, view_of(""));
+        for (reported.scan_reports = 0; reported.scan_reports == 0;)
+            receive_report();
+    } while (!reported.is_scan_over);
+    return reported.bad_versions;
 }
 
 /* ---- the place ------------------------------------------------------------------------------ */

@@ -10,6 +10,7 @@ enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
 struct reported {
     uint64_t session, followed, cursor, saved, recovery_seq;
     uint64_t resends, reports;
+    uint64_t scan_reports, bad_versions;
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */
     uint64_t failed; /* the position of a failed path of an earlier session */
@@ -17,7 +18,7 @@ struct reported {
         bool has_ended, is_orphaned;
         enum outcome outcome;
     } rows[ROWS_MAX]; /* by position */
-    bool is_open, is_down, has_newer, was_accessed;
+    bool is_open, is_down, has_newer, was_accessed, is_scan_over;
     enum outcome access;
     char read[8];
 };
@@ -46,6 +47,7 @@ bool offer_row_pulls(struct message_item row, const char *content);
 bool offer_pulls(uint64_t position, const char *path, const char *content);
 void supply_content(const char *content);
 enum outcome ask_backup(uint64_t kind, const char *path);
+uint64_t count_bad_versions(void); /* with a scan */
 bool in_place(const char *what);
 /* The state that a start after a crash would find. */
 bool manifest_says(const char *path, uint64_t position, enum item_state state);
