@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MS_NS = 1000000, AWAIT_MS = 60000, LINE_BYTES = 256 };
+enum { MS_NS = 1000000, HOUR_MS = 3600000, AWAIT_MS = 60000, REMOVAL_MS = 3000, LINE_BYTES = 256 };
 
 /* A step that is no request of the client. */
 struct cue {
@@ -89,6 +89,12 @@ fail_disk(unsigned backup)
 }
 
 static void
+delay_removals(unsigned backup)
+{
+    make_faulty(backup)->slow_removal_ns = REMOVAL_MS * (uint64_t) MS_NS;
+}
+
+static void
 repair_disk(unsigned backup)
 {
     struct device *device = sim_device(world->settings.devices[backup]);
@@ -128,6 +134,7 @@ static const struct {
     { "rotate", rotate_key, false },
     { "fill", fill_disk, true },
     { "fail", fail_disk, true },
+    { "delay_removals", delay_removals, true },
     { "repair", repair_disk, true },
     { "exclude", add_exclude, true },
     { "expect", expect_version, true },
@@ -339,6 +346,8 @@ read_step(struct parser *r, const char *word)
     self->cues[index] = (struct cue){ .passes = 1, .line = r->line };
     if (strcmp(word, "sleep") == 0)
         action->pause_ms = number_of(r, next_word(r));
+    else if (strcmp(word, "hours") == 0)
+        *action = (struct action){ ACTION_CLOCK, .amount = number_of(r, next_word(r)) * HOUR_MS };
     else if (strcmp(word, "apply") == 0)
         action->kind = ACTION_CONFIG_APPLY;
     else if (read_change(r, word, &action->step))

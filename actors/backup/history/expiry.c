@@ -14,6 +14,7 @@
 #include "actors/backup/backup_internal.h"
 
 #include "base/clock.h"
+#include "base/fault/fault.h"
 #include "base/log.h"
 #include "base/names/object.h"
 
@@ -413,6 +414,7 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
         return outcome;
     if (path_is_object_version(prior->path)) /* only the bucket's lifecycle rule frees the bytes */
         return DONE;
+    fault_point("prior_removal");
     return job_change(job, removal, &report) == RETRY ? RETRY : DONE;
 }
 

@@ -310,6 +310,8 @@ plan(struct transfer *transfer)
     transfer->request.came_ns = sim_date_ns() + transfer->done_ns - sim_now_ns();
     if (is_bad)
         transfer->done_ns += device->slow_ns;
+    if (is_bad && transfer->request.method == HTTP_DELETE)
+        transfer->done_ns += device->slow_removal_ns;
     if (is_bad && device->hangs_until_ns > transfer->done_ns)
         transfer->done_ns = device->hangs_until_ns;
     transfer->ends_ns = transfer->done_ns + one_way_ns();

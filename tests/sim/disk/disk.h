@@ -40,6 +40,7 @@ struct device {
     unsigned losses;                 /* the number of failed syncs that dropped pages */
     unsigned short_per_mille;        /* partial writes */
     uint64_t slow_ns;                /* the extra time of each call */
+    uint64_t slow_removal_ns;        /* the extra time of each DELETE in a bucket */
     uint64_t hangs_until_ns;         /* calls block until this time */
 };
 
