@@ -358,6 +358,34 @@ the_first_append_after_a_rename_keeps_the_renamed_version(void)
     end_backup();
 }
 
+/* The tombstone of the rename comes while the append waits for its bytes. */
+static void
+overtake_rename_with_append(void)
+{
+    struct message_item tombstone = row_at(4, "/a", REMOVE);
+
+    begin();
+    check(!offer_pulls(2, "/b", "old"));
+    offer_file(3, "/b", "older", (struct message_offer){ .appended = true });
+    while (!reported.pull)
+        receive_report();
+    tombstone.seq = 2;
+    offer_row(tombstone, NULL, (struct message_offer){ .moved = true });
+    check(result_of(4) == DONE && reported.offset == 3);
+    supply_content("er");
+    check(result_of(3) == DONE && keeps("old") && in_place("grep -qx older b"));
+    end_backup();
+}
+
+static void
+an_append_that_overtakes_a_rename_keeps_the_renamed_version(void)
+{
+    is_in_server = true;
+    overtake_rename_with_append();
+    is_in_server = false;
+    overtake_rename_with_append();
+}
+
 static void
 prune(const char *path)
 {
@@ -488,6 +516,21 @@ an_unflushed_file_is_written_again_before_it_becomes_a_version(void)
     start_backup();
     change("/b", NULL);
     check(in_place(": >unflushed") && keeps("first"));
+    end_backup();
+}
+
+/* While the place is the primary, change 2 writes /a again, with the same size and time. */
+static void
+a_file_of_a_former_primary_is_not_taken_for_its_outdated_record(void)
+{
+    begin();
+    stop_backup();
+    check(in_place("printf two >a && touch -d @1 a && echo demoted 3 >>.knarr-place"));
+    offered_series++;
+    start_backup();
+    position = 2;
+    change("/a", "three");
+    check(keeps("two") && in_place("test -e .knarr-prior/$(printf two | sha256sum | cut -c -64)"));
     end_backup();
 }
 
@@ -857,6 +900,8 @@ static const struct test tests[] = {
         a_content_file_that_no_row_has_used_stays_for_the_term },
     { "a former primary keeps its rows although its marker does not fit",
         a_former_primary_keeps_its_rows_although_its_marker_does_not_fit },
+    { "a file of a former primary is not taken for its outdated record",
+        a_file_of_a_former_primary_is_not_taken_for_its_outdated_record },
     { "a full place only delays the thinning", a_full_place_only_delays_the_thinning },
     { "config apply keeps a version whose item a crash has lost",
         config_apply_keeps_an_unrecorded_version },
@@ -894,6 +939,8 @@ static const struct test tests[] = {
         a_file_stays_while_a_kept_version_is_its_head },
     { "the first append after a rename keeps the renamed version",
         the_first_append_after_a_rename_keeps_the_renamed_version },
+    { "an append that overtakes a rename keeps the renamed version",
+        an_append_that_overtakes_a_rename_keeps_the_renamed_version },
     { "a new series and a prune of files destroy no version",
         a_new_series_and_a_prune_of_files_destroy_no_version },
 };

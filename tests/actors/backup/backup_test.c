@@ -93,6 +93,87 @@ the_old_name_stays_while_the_new_name_has_failed(void)
     end_backup();
 }
 
+/* A new mode has put /b behind the tombstone: first into a later batch, then into the same one. */
+static void
+the_old_name_stays_until_a_later_row_has_brought_the_new_name(void)
+{
+    const struct message_offer renamed = { .moved = true };
+
+    begin_backup();
+    has_later_rows = true;
+    offer_file(2, "/a", NULL, renamed);
+    has_later_rows = false;
+    check(result_of(2) == RETRY && in_place("grep -qx old a"));
+    is_batch_open = true;
+    offer_file(3, "/a", NULL, renamed);
+    is_batch_open = false;
+    check(!offer_pulls(4, "/b", "old") && result_of(3) == RETRY);
+    offer_file(5, "/a", NULL, renamed);
+    check(result_of(5) == DONE && in_place("test ! -e a && grep -qx old b"));
+    end_backup();
+}
+
+/* Restart the backup, and let each flush fail once the first row has begun. */
+static void
+fail_flushes_after_announcement(void)
+{
+    stop_backup();
+    fault_plan("call=sync,syncfs after=point:row_begun do=EIO");
+    start_backup();
+}
+
+static void
+await_outage(void)
+{
+    while (!reported.is_down)
+        receive_report();
+}
+
+static void
+the_old_name_stays_until_the_new_name_is_durable(void)
+{
+    struct message_item tombstone = row_at(3, "/a", REMOVE);
+
+    begin_backup();
+    fail_flushes_after_announcement();
+    is_batch_open = true;
+    offer_file(2, "/b", "old", plain);
+    is_batch_open = false;
+    tombstone.seq = 2;
+    offer_row(tombstone, NULL, (struct message_offer){ .moved = true });
+    await_outage();
+    check(in_place("test a -ef b"));
+    end_backup();
+}
+
+static void
+a_link_replaces_a_file_only_once_its_prior_is_durable(void)
+{
+    begin_backup();
+    offer_file(2, "/b", "new", inlined);
+    check(result_of(2) == DONE);
+    fail_flushes_after_announcement();
+    offer_file(3, "/a", "new", plain);
+    await_outage();
+    check(in_place("test a -ef .knarr-prior/*"));
+    end_backup();
+}
+
+/* A client writes the same bytes again. The old row finds its small file only by the old time. */
+static void
+a_file_gets_a_new_time_only_once_its_prior_is_durable(void)
+{
+    struct message_item row = row_at(2, "/a", PUT);
+
+    begin_backup();
+    fail_flushes_after_announcement();
+    row.mtime_ns *= 9;
+    offer_row(row, "old", plain);
+    await_outage();
+    check(in_place("test a -ef .knarr-prior/* && test $(stat -c %Y a) = 1"));
+    end_backup();
+}
+
 static void
 needed_content_survives_a_new_file_at_its_old_name(void)
 {
@@ -617,6 +698,14 @@ static const struct test tests[] = {
         a_rotten_copy_is_not_the_source_of_a_new_file },
     { "the old name stays while the new name has failed",
         the_old_name_stays_while_the_new_name_has_failed },
+    { "the old name stays until a later row has brought the new name",
+        the_old_name_stays_until_a_later_row_has_brought_the_new_name },
+    { "the old name stays until the new name is durable",
+        the_old_name_stays_until_the_new_name_is_durable },
+    { "a link replaces a file only once its prior is durable",
+        a_link_replaces_a_file_only_once_its_prior_is_durable },
+    { "a file gets a new time only once its prior is durable",
+        a_file_gets_a_new_time_only_once_its_prior_is_durable },
     { "needed content survives a new file at its old name",
         needed_content_survives_a_new_file_at_its_old_name },
     { "needed content survives without its item", needed_content_survives_without_its_item },

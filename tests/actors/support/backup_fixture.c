@@ -11,12 +11,12 @@
 enum { TIMEOUT_MS = 20000 };
 
 struct reported reported;
-bool has_later_rows;
+bool has_later_rows, is_batch_open, is_in_server;
 char backup_directory[64];
 uint64_t backup_keep_days, offered_series = 7, deadline_ms, unended_changes;
 
 static struct actor *backup;
-static struct inbox *server;
+static struct inbox *server, *pulls; /* in the server: the journal and the reader */
 static zsock_t *to_backup;
 static struct report report;
 
@@ -64,10 +64,22 @@ on_scanned(const struct message_scanned *scanned, struct view seen)
         reported.bad_versions += m.seen.kind == FINDING_BAD_VERSION;
 }
 
+static struct envelope *
+next_message(void)
+{
+    struct envelope *envelope = NULL;
+
+    for (int ms = 0; !envelope && ms < TIMEOUT_MS; ms++) {
+        envelope = inbox_wait(pulls, -1, 0);
+        envelope = envelope ? envelope : inbox_wait(server, -1, 1);
+    }
+    return envelope;
+}
+
 void
 receive_report(void)
 {
-    struct envelope *envelope = inbox_wait(server, -1, TIMEOUT_MS);
+    struct envelope *envelope = next_message();
     const struct message *m;
 
     check(envelope && clock_ms() < deadline_ms);
@@ -108,12 +120,13 @@ start_backup(void)
     struct bytes known = { NULL, 0, 0 };
 
     reported = (struct reported){ .session = 0 };
-    server = inbox_open("server");
+    server = inbox_open(is_in_server ? "journal" : "server");
+    pulls = inbox_open("reader");
     backup = actor_start(&backup_actor, "backup/0",
         &(struct backup_args){ .kind = backend_kind_find("local"),
             .backend = { .name = "b1", .place = backup_directory, .keep_days = backup_keep_days },
             .indexes = "",
-            .relay = "server",
+            .relay = is_in_server ? NULL : "server",
             .piece_bytes = 4096 },
         &report);
     to_backup = zsock_new_push(">inproc://knarr/backup/0");
@@ -142,6 +155,7 @@ stop_backup(void)
     actor_stop(&backup);
     zsock_destroy(&to_backup);
     inbox_close(&server);
+    inbox_close(&pulls);
 }
 
 void
@@ -160,6 +174,9 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
     m.session = reported.session;
     m.item = bytes_view(&packed);
     send_to_backup((struct message){ .tag = OFFER, .offer = m }, view_of(m.inlined ? content : ""));
+    bytes_free(&packed);
+    if (is_batch_open)
+        return;
     send_to_backup((struct message){ .tag = OFFERED,
                        .offered = { .session = reported.session,
                            .position = row.position,
@@ -167,7 +184,6 @@ offer_row(struct message_item row, const char *content, struct message_offer m)
                            .seq = row.seq - unended_changes,
                            .wall_ns = 1 } },
         view_of(""));
-    bytes_free(&packed);
 }
 
 struct message_item
