@@ -181,7 +181,8 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
                 continue;
             history_page(&(struct history){ .manifest = &source->manifest,
                              .is_authentic = mac_is_required(conf) ? has_right_mac : NULL,
-                             .context = conf->keys },
+                             .context = conf->keys,
+                             .marker = source->is_rewound ? NULL : &source->marker },
                 &query, page);
             page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
             if (!authenticate_page(self->run, source, page, &query))
@@ -274,7 +275,7 @@ conclude(struct earlier *self, struct report *report)
             "nothing can be recovered: the backups that were seen have no %s of %s",
             query.is_consistent ? "recovery point with a file" : "file", time);
     if (base == self->count) {
-        summary_warn(run, "no backup's history goes back to %s", time);
+        summary_warn(run, "no backup's history covers %s", time);
     } else {
         run->point = self->pages[base].span.point;
         if (!past_is_covered(self->pages, self->count, &query))

@@ -530,6 +530,25 @@ explained_until(const struct recovery_run *self)
 }
 
 /*
+ * Record in the last run what the catalog explains. If the catalog has survived with every change of
+ * that run, we go one past its end, so that marker_lacks_tombstones() can tell. That explains no
+ * further file: a backup with such a change is ahead, and the server leaves it alone.
+ */
+static void
+explain_run(const struct recovery_run *self, struct server_run *last)
+{
+    const struct recovery_source *catalog = &self->sources[SOURCE_PRIMARY];
+    const bool has_all_tombstones = catalog->has_rows &&
+        journal_passed_seq(self->destination->catalog) == 0 &&
+        last_seq_of(catalog) + 1 >= last->until;
+
+    last->explained_until = explained_until(self);
+    if (has_all_tombstones && last->explained_until == last->until &&
+        last->explained_until != NOTHING_EXPLAINED)
+        last->explained_until++;
+}
+
+/*
  * Build the marker of the recovered primary. Each run ends with the last change that we have seen,
  * so the next start compares the backups that we read, and leaves alone any that is ahead. Without
  * these ends:
@@ -571,6 +590,5 @@ history_conclude(struct recovery_run *self)
                 memcpy(destination->marker.workspace, source->marker.workspace, PLACE_ID_BYTES);
         }
     if (destination->marker.run_count > 0)
-        destination->marker.runs[destination->marker.run_count - 1].explained_until =
-            explained_until(self);
+        explain_run(self, &destination->marker.runs[destination->marker.run_count - 1]);
 }

@@ -294,3 +294,17 @@ marker_explained_until(const struct marker *marker, uint64_t seq, bool skips_las
     }
     return lowest;
 }
+
+bool
+marker_lacks_tombstones(const struct marker *marker, uint64_t after_seq, uint64_t until_seq)
+{
+    for (const struct server_run *run = marker->runs; run < marker->runs + marker->run_count;
+         run++) {
+        const bool has_lost_catalog =
+            run->explained_until > 0 && run->explained_until <= run->until;
+
+        if (has_lost_catalog && after_seq + 1 < run->until && run->until <= until_seq)
+            return true;
+    }
+    return false;
+}

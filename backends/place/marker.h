@@ -27,7 +27,8 @@
  * The last number of such a line stands in for the tombstones that were lost with the catalog. A
  * recovery starts from a complete state of the primary, here the one after change 4708. If an older
  * file is not part of that state, a client has removed it, and a backup that still has the file
- * needs to raise no alarm. The markers carry this number from one recovery to the next.
+ * needs to raise no alarm. The markers carry this number from one recovery to the next. Only a
+ * catalog that has survived puts it above the number before it; see marker_lacks_tombstones().
  *
  * `demoted` is the first change that a former primary has not made as the primary. It warns that no
  * manifest describes the files yet, although the place may have one from an earlier time as a backup.
@@ -124,5 +125,10 @@ void run_limit_explained(struct server_run *, uint64_t until);
  * UINT64_MAX. `skips_last`: apart from the newest of them.
  */
 uint64_t marker_explained_until(const struct marker *, uint64_t seq, bool skips_last);
+/*
+ * Return true if a recovery without the catalog lies between these two changes, and has brought back
+ * changes after the first one. A backup that had only reached the first never gets their tombstones.
+ */
+bool marker_lacks_tombstones(const struct marker *, uint64_t after_seq, uint64_t until_seq);
 
 #endif

@@ -72,7 +72,7 @@ note_backup(void *context, const struct earlier_backup *backup)
 {
     struct coverage *self = context;
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
-        : backup->point_ns == 0               ? "has no versions from before that time"
+        : backup->point_ns == 0               ? "has no complete history of that time"
                                 : "has not caught up to that time. See " CMD "knarr status" CMD_END;
     char *warning = memory_print("'%s' %s", backup->name, lack);
 

@@ -143,6 +143,7 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
     } else if (message_next(&question, &message) && message.tag == LIST_PAST &&
         !path_flaw(message.list_past.path)) {
         add_pending(self, message.list_past.path, &history);
+        history.marker = &self->claim->marker;
         answer_listing(self, &history, &message.list_past, body);
     }
     item_fini(&row);

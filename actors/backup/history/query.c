@@ -1,6 +1,7 @@
 #include "actors/backup/history/query.h"
 
 #include "actors/backup/history/thinning.h"
+#include "backends/place/marker.h"
 #include "base/names/object.h"
 
 #include <stdio.h>
@@ -67,9 +68,27 @@ add_point(struct history_span *span, struct history_point point, uint64_t at_ns)
     }
 }
 
-static struct history_span
-span_at(struct manifest *manifest, const struct history_query *query)
+/*
+ * Return true if files may have come and gone unseen between the span's point and the time:
+ *
+ *     1. A disk is away while a client creates a file, and removes it again.
+ *     2. The catalog is lost. We promote the other backup, so its history is no longer read.
+ *     3. The disk returns and reaches its next point, but gets no tombstone. No row shows the file.
+ */
+static bool
+has_missed_tombstones(const struct history *self, const struct history_span *span,
+    const struct history_query *query)
 {
+    const uint64_t next_seq = span->next_point.arrival > 0 ? span->next_point.seq : UINT64_MAX;
+
+    return self->marker && !query->is_consistent && query->at_ns >= span->point.end_ns &&
+        marker_lacks_tombstones(self->marker, span->point.seq, next_seq);
+}
+
+static struct history_span
+span_at(const struct history *self, const struct history_query *query)
+{
+    struct manifest *manifest = self->manifest;
     const uint64_t at_ns = query->at_ns;
     const bool is_of_snapshot = path_is_in_snapshot(view_of(query->path));
     const struct message_segment *head = &manifest->head;
@@ -91,7 +110,7 @@ span_at(struct manifest *manifest, const struct history_query *query)
                 head->point_end_ns },
             at_ns);
     span.reached_ns = MAX(span.next_point.since_ns, MAX(span.point.since_ns, span.point.end_ns));
-    if (at_ns < head->complete_ns || head->series == 0)
+    if (at_ns < head->complete_ns || head->series == 0 || has_missed_tombstones(self, &span, query))
         span.point = (struct history_point){ .arrival = 0 };
     return span;
 }
@@ -380,7 +399,7 @@ history_page(const struct history *self, const struct history_query *query,
     char path[PATH_BYTES_MAX + 1];
 
     history_page_fini(page);
-    page->span = span_at(self->manifest, query);
+    page->span = span_at(self, query);
     if (resumes_path)
         add_changes(self, query->after, query->until_ns, page);
     else if (query->scope == SCOPE_PATH)

@@ -14,6 +14,8 @@
 #include "actors/backup/history/history.h"
 #include "base/names/history_scope.h"
 
+struct marker;
+
 struct history_query {
     const char *path, *after; /* `after` is a whole path, "" or NULL */
     enum history_scope scope;
@@ -54,6 +56,7 @@ struct history {
     /* May be NULL. With the root key, a reader chooses among the forms of a version. */
     bool (*is_authentic)(void *context, const struct message_item *row);
     void *context;
+    const struct marker *marker; /* may be NULL. It shows where a catalog was lost */
 };
 
 /* The texts are copies of the message's fields. For ROWS_ALL, `after` begins with `until_ns`. */

@@ -80,6 +80,9 @@ record_begin(struct backup *self, const struct message_feed *m)
         if (marker_was_primary_after(&self->claim->marker, head->recovery_seq) &&
             !m->has_tombstones)
             head->complete_ns = clock_wall_ns();
+        /* The last point before a lost catalog stays: it shows from when on we may have lagged. */
+        if (marker_lacks_tombstones(&self->claim->marker, MAX(head->point_seq, 1) - 1, UINT64_MAX))
+            head->point_use_ns = 0;
         /* Rows of a still earlier series may remain, and their limit with them. */
         head->explained_until = head->series_arrival > 0
             ? MIN(head->explained_until, m->explained_until)

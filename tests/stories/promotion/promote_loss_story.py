@@ -6,10 +6,11 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 
-from support import Site, backup, content_of, encryption, has, needs_private_mounts, replace, tree, until
+from support import LeftOut, Site, backup, clocks, content_of, encryption, has, manifest, needs_private_mounts, replace, tree, until
 from support.promotion import FILES, backups, begin, fill, inodes, is_healthy, serves_files, stored, two_backups
 from support.versions import moment, now
 
@@ -432,3 +433,67 @@ def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_m
     site.start()
     site.in_sync()
     has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
+
+
+def miss_a_file(site, lost):
+    """The disk "late" is away while a file comes and goes, and returns after the promotion. Returns a time with that file."""
+    then = miss_a_mode(site)
+    site.knarr("rm", "-r", "d")
+    site.knarr("wait", "--on", "new")
+    lose(site, lost)
+    os.rename(site.path("away"), site.path("late"))
+    site.knarr("promote", "new", "--yes")
+    site.start()
+    site.in_sync()
+    return then
+
+
+def test_a_backup_that_has_lagged_is_unsure_of_the_files_that_only_the_lost_catalog_knew(site):
+    then = miss_a_file(site, "data")
+    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "no backup reaches that time", "'late' has no complete history")
+    site.knarr("get", "-r", ".", site.path("present"), "--at", moment(site))
+    assert site.stop() == 0
+    has(site.knarr("recover", "--to", site.path("recovered"), "--at", then, code=1), "no backup's history covers")
+
+
+def test_a_catalog_that_survives_tells_a_lagging_backup_of_a_file_that_came_and_went(site):
+    then = miss_a_file(site, "data/viking")
+    doubts = site.refused("get", "-r", ".", site.path("past"), "--at", then)
+    has(doubts, "/d may have had")
+    assert "no backup reaches" not in doubts
+
+
+@pytest.mark.parametrize("lags", [False, True])
+def test_a_lost_catalog_casts_no_doubt_on_what_a_backup_has_seen(site, lags):
+    """That holds even when the points in between have been thinned out."""
+    def is_thinned():
+        site.write("later", "later")
+        site.in_sync()
+        return not any(item.get("period_ns") == 10 ** 9 and item["since_ns"] < lost_ns for item in manifest.items_of(site.path("b")).values())
+
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    site.configure([backup(name, site.path(name), keep_days=7) for name in ("new", "b")])
+    site.start()
+    site.write("file", "first")
+    times = {"first": moment(site)}
+    time.sleep(1)
+    site.write("file", "second")
+    idle = moment(site)
+    if lags:
+        site.knarr("backup", "pause", "b")
+        site.write("other", "other")
+        site.knarr("wait", "--on", "new")
+    else:
+        times["second"] = idle
+    lose(site)
+    lost_ns = time.time_ns()
+    site.knarr("promote", "new", "--yes")
+    site.start()
+    site.in_sync()
+    assert site.stop() == 0
+    clocks.start(site, "+2h")
+    until(is_thinned, "the points are thinned out")
+    for content, then in times.items():
+        site.knarr("get", "-r", ".", site.path(content), "--at", then)
+        assert tree(site.path(content)) == {b"file": content.encode()}

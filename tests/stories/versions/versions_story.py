@@ -180,8 +180,8 @@ def test_wrong_settings_and_wrong_times_are_refused(site):
     until(lambda: not glob.glob(site.path("c/.knarr-prior/*")), "only b keeps the first version")
     has(site.refused("restore", "--all", "--from", "c", "--at", "0s"), "keeps no versions")
     has(site.refused("restore", "--from", "d", "a", "--at", "0s"), "no backup 'd'")
-    has(site.refused("restore", "--all", "--from", "b", "--at", "3d"), "no versions from before")
-    has(site.refused("restore", "--all", "--from", "b", "--at", "2020-01-01 10:02"), "no versions from before")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "3d"), "no complete history")
+    has(site.refused("restore", "--all", "--from", "b", "--at", "2020-01-01 10:02"), "no complete history")
     has(site.refused("restore", "--all", "--from", "b", "--at", "2199-01-01", code=2), "future")
     has(site.refused("restore", "--all", "--from", "b", "--at", "1h", "--missing", code=2), "--missing")
     for wrong in ("soon", "5", "-1h", "2026-02-30", "2026-01-01 25:00", "2026-01-01 10", "99999999999999999999d"):
