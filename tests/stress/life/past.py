@@ -17,7 +17,7 @@ from installation import files_below, modes_below
 from model import ROOT, Files, is_within
 
 UNCOVERED = re.compile("no backup reaches|no backup's history covers|nothing can be recovered|keeps no versions")
-LOSSES = ("recover", "recover_consistent", "take_over", "promote_after_loss")
+LOSSES = ("recover", "recover_consistent", "take_over", "promote_after_loss", "lose_catalog", "lose_in_outage", "burn_after_move")
 LOSSES_WITH_LAG = ("recover_torn", "burn_while_away", "return_fresher")
 
 
@@ -49,15 +49,20 @@ def count_changes(steps, path):
             + days * 2 * is_within(path, day.HOME))
 
 
-def may_lose_tombstones(step):
-    """A backup that lags when the catalog is lost never learns what has come and gone since its last point."""
-    return step[0] in LOSSES_WITH_LAG or (step[0] in LOSSES and ("lagging" in step or "racing" in step))
+def may_lose_tombstones(steps):
+    """A backup that lags or is removed when the catalog is lost never learns what has come and gone since its last point."""
+    has_removed = False
+    for step in steps:
+        has_removed |= step[0] == "remove_backup"
+        if step[0] in LOSSES_WITH_LAG or (step[0] in LOSSES and (has_removed or "lagging" in step or "racing" in step)):
+            return True
+    return False
 
 
 def has_only_fair_doubts(life, mark, text):
     """A backup can miss a change only if a second change follows. If a removal was undone, nobody knows since when the file is there."""
     doubted, later = doubted_paths(text), life.done[mark.steps:]
-    if UNCOVERED.search(text) and any(map(may_lose_tombstones, later)):
+    if UNCOVERED.search(text) and may_lose_tombstones(later):
         return True
     return doubted and not UNCOVERED.search(text) and all(
         count_changes(later, path) > 1 or ("undone_removal", path) in later for path in doubted)
