@@ -463,6 +463,7 @@ def test_a_catalog_that_survives_tells_a_lagging_backup_of_a_file_that_came_and_
     assert "no backup reaches" not in doubts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lags", [False, True])
 def test_a_lost_catalog_casts_no_doubt_on_what_a_backup_has_seen(site, lags):
     """That holds even when the points in between have been thinned out."""
