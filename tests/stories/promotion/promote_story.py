@@ -11,6 +11,7 @@ import pytest
 
 from support import backup, content_of, encryption, has, needs_private_mounts, replace, tree, until
 from support.disks import Hanging
+from support.former_primary import promote_and_stop
 from support.promotion import FILES, backups, begin, fill, inodes, is_healthy, serves_files, stored, two_backups
 from support.redirects import extensions, rule
 from support.s3_endpoint import Endpoint
@@ -154,6 +155,26 @@ def test_redirected_files_stay_readable(site):
     site.knarr("promote", "new", "--yes")
     assert [site.knarr("cat", name) for name in ("released.zip", "unsent.zip")] == ["one", "two"]
     is_healthy(site)
+
+
+def test_a_redirected_file_that_is_overwritten_before_the_comparison_leaves_the_former_primary(site):
+    """The story puts the file back, as if the promotion had come just before its release. The new version is not released either."""
+    site.configure([backup("new", site.path("new")), backup("cold", site.path("cold"))],
+                   agfs={"redirects": [rule(extensions("zip"), "cold")]})
+    site.start()
+    site.write("a.zip", "one")
+    until(lambda: not os.path.exists(stored(site, "data/viking", "a.zip")), "the file has left the primary")
+    promote_and_stop(site, "new")
+    shutil.copy2(stored(site, "cold", "a.zip"), stored(site, "data/viking", "a.zip"))
+    os.rename(site.path("data/viking"), site.path("drawer"))
+    site.start()
+    site.knarr("backup", "pause", "cold")
+    site.write("a.zip", "two")
+    site.knarr("backup", "pause", "former-primary")
+    os.rename(site.path("drawer"), site.path("data/viking"))
+    site.knarr("backup", "resume", "former-primary")
+    site.knarr("wait", "--on", "former-primary")
+    assert not os.path.exists(stored(site, "data/viking", "a.zip"))
 
 
 def test_a_file_that_only_the_primary_has_prevents_the_promotion(site):

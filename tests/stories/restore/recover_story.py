@@ -1,5 +1,6 @@
 """The primary's disk is dead: `knarr recover` brings all files back from a backup."""
 
+import glob
 import json
 import os
 import shutil
@@ -501,6 +502,46 @@ def test_changes_that_no_backup_has_come_from_the_journal(site):
         has(site.knarr("recover", code=1), "missing (1)", ROOT + "lost")
     has_last(site, a=b"newer", new=b"new")
     site.knarr("drill")
+
+
+def put_link(site):
+    """Store link.zip, which only its attributes make a symbolic link."""
+    os.mkdir(site.path("files"))
+    os.symlink("anywhere", site.path("files/link.zip"))
+    site.knarr("put", "-r", site.path("files"), ROOT + "files")
+    site.in_sync()
+
+
+def link_comes_back(site):
+    site.knarr("recover")
+    site.start()
+    site.knarr("get", "-r", ROOT + "files", site.path("back"))
+    assert os.path.islink(site.path("back/link.zip"))
+
+
+def test_an_excluded_file_from_the_journal_keeps_its_attributes(site):
+    """The row comes from the backup, and the attributes from the journal's record. The record's content has none of its own."""
+    site.configure([backup("b", site.path("b"), excludes=[extensions("zip")])], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    site.in_sync()
+    put_link(site)
+    site.stop(signal.SIGKILL)
+    lose_primary(site)
+    for file in glob.glob(site.path("data/.knarr/catalog.db*")):
+        os.remove(file)
+    link_comes_back(site)
+
+
+def test_an_excluded_file_gets_its_attributes_from_a_row_with_an_earlier_key(site):
+    """The row comes from the plain backup, and gets its hash from the new key. The other backup has the same write under another hash."""
+    encrypt(site, backup("b", site.path("b"), excludes=[extensions("zip")], encryption={"enabled": False}), backup("c", site.path("c")))
+    site.start()
+    put_link(site)
+    site.knarr("key", "rotate", "--key-only")
+    site.in_sync()
+    assert site.stop() == 0
+    lose_primary(site, catalog=True)
+    link_comes_back(site)
 
 
 def test_changes_that_a_power_cut_took_from_a_backup_come_from_its_intake_log(site):
