@@ -50,7 +50,6 @@
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
 
-#include <errno.h>
 #include <unistd.h>
 
 /* ---- the path and its parents -------------------------------------------------------------- */
@@ -349,6 +348,13 @@ ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     return outcome;
 }
 
+/* Fail a row whose content we cannot get. The primary cannot verify it either, and tells us why. */
+static enum outcome
+fail_without_content(struct job *job, const struct inspection *here, struct report *report)
+{
+    return ask_primary(job, here, PULL_VERIFICATION, report);
+}
+
 /*
  * Return true if the recorded copy can stay, but old rows would no longer find it afterwards. They
  * search by hash, by chain and, for small files, by time, and keep_file() gives the copy the new
@@ -373,7 +379,7 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
     enum outcome outcome = DONE;
 
     if (job->item.row.hash.length == 0)
-        return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
+        return fail_without_content(job, here, report);
     if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
     if (is_copy_of_row(job, &here->occupant)) {
@@ -487,7 +493,7 @@ apply_redirected(struct job *job, struct inspection *here, struct report *report
     if (job->offer.lost) /* see record_keep_proof() */
         return DONE;
     if (!content.exists)
-        return ask_primary(job, here, PULL_VERIFICATION, report); /* always fails, and tells why */
+        return fail_without_content(job, here, report);
     outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
                                                  : give_up_file(job, here, report);
     return outcome == DONE ? show_content(job, &here->occupant, &content, report) : outcome;
@@ -690,7 +696,7 @@ apply_unannounced(struct job *job, struct report *report)
         if (outcome != DONE || !self->rounds.is_full)
             return outcome;
     }
-    return report_errno(report, ENOSPC, "%s: cannot write the manifest", self->args.backend.name);
+    return job_report_full_manifest(job, report);
 }
 
 enum outcome

@@ -86,15 +86,18 @@ struct job {
     struct read_position floor; /* the cursor stays here until the job is durable */
     uint64_t reserved;          /* the memory that the job may use, in bytes */
     struct fiber *fiber;
-    const char *source;     /* a path that we use, so that no other job may change it; or NULL */
-    bool is_awaited_source; /* another job waits to change that path */
-    bool is_replacing;      /* the old file at the path may go at any moment */
-    bool is_verifying;      /* the verifier reads a file for this job */
-    bool is_repair;         /* the old file does not become a kept version */
-    bool assumes_no_file;   /* only the index says that the path is free */
-    bool has_succession;    /* record_succession() has run, so the history has the old row */
-    struct bytes prior;     /* for the intake log: the item of the old content, and the content */
-    char *content_path;     /* owns the bytes of item.row.content_path; or NULL */
+    struct job *real; /* of a stand-in: the job that waits for it; else NULL */
+    struct {
+        const char *path; /* we use this file, so no other job may change it; or NULL */
+        bool is_awaited;  /* another job waits to change it */
+    } source;
+    bool is_replacing;    /* the old file at the path may go at any moment */
+    bool is_verifying;    /* the verifier reads a file for this job */
+    bool is_repair;       /* the old file does not become a kept version */
+    bool assumes_no_file; /* only the index says that the path is free */
+    bool has_succession;  /* record_succession() has run, so the history has the old row */
+    struct bytes prior;   /* for the intake log: the item of the old content, and the content */
+    char *content_path;   /* owns the bytes of item.row.content_path; or NULL */
     bool is_woken;
     struct written written;
     struct message_result result;
@@ -304,6 +307,17 @@ job_place(const struct job *job)
     return backup_place(job->backup, job->fiber);
 }
 
+/* Make a job that writes the item's file to `path`. It is in no list, and owns nothing. */
+static inline struct job
+job_stand_in(struct job *real, struct item item, char *path)
+{
+    return (struct job){ .backup = real->backup,
+        .real = real,
+        .fiber = real->fiber,
+        .item = item,
+        .content_path = path };
+}
+
 static inline bool
 backup_has(const struct backup *self, enum backend_trait trait)
 {
@@ -436,6 +450,7 @@ enum outcome job_await_round(struct job *, struct report *);
 enum outcome job_change(struct job *, struct change, struct report *);
 /* Put the row off, without counting a failure. The reason is for the operator. */
 enum outcome job_defer(struct job *, const char *reason, struct report *);
+enum outcome job_report_full_manifest(const struct job *, struct report *);
 
 /* rounds.c */
 enum round_timing {
@@ -626,6 +641,7 @@ void expiry_begin(struct backup *);
 void expiry_finish_zero_term(struct backup *); /* before the head gets a longer term */
 void expiry_finish_series(struct backup *);    /* before the head gets a new series */
 void expiry_note_vanished(struct backup *);    /* a recorded copy may be a prior without an item */
+void expiry_want_adoption(struct backup *);
 void expiry_note_prior(struct backup *, uint64_t until);
 /* Call this before you forget a prior, so that an encrypted backup erases its plain hash. */
 void expiry_note_removal(struct backup *, const struct item *prior);
@@ -653,6 +669,8 @@ uint64_t retries_note(struct job *, enum outcome, const struct report *);
 void retries_note_solved(struct backup *, enum cause); /* try the paths with this cause again */
 bool retries_is_unchanged(const struct job *);         /* after retries_note() */
 bool retries_is_announced(const struct job *);
+/* True for another attempt at a name that the place cannot take. It delays no recovery point. */
+bool retries_repeats_refusal(const struct job *);
 uint64_t retries_work(struct backup *); /* returns the next due time */
 void on_retry_now(void *, struct envelope *);
 

@@ -104,7 +104,7 @@ static bool
 is_held_by_job(const struct backup *self, const char *path)
 {
     for (const struct job *job = self->jobs.running; job; job = job->next)
-        if (job->source && strcmp(job->source, path) == 0)
+        if (job->source.path && strcmp(job->source.path, path) == 0)
             return true;
     return false;
 }
@@ -138,7 +138,7 @@ expect_prior(struct backup *self, struct view path, const struct item *item,
     if (view_is(path, PRIOR_DIRECTORY))
         expected->kind = EXPECT_ANYTHING;
     else if (!item->path && view_is(path_parent(path), PRIOR_DIRECTORY))
-        self->expiry.is_due = self->expiry.may_have_unlisted = true;
+        expiry_want_adoption(self);
     if (!item->copy.exists || is_newer_than_scan(self, item) || skips_object_version(self, item) ||
         is_held_by_job(self, item->path))
         return;
@@ -191,7 +191,7 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
         (item_is_prior(item) || path_overlaps(path, view_of(PRIOR_DIRECTORY)))) {
         expect_prior(self, path, item, expected);
     } else if (view_is(path, PRIOR_DIRECTORY)) {
-        self->expiry.is_due = self->expiry.may_have_unlisted = true;
+        expiry_want_adoption(self);
     } else if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
         expected->kind =
             copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;

@@ -136,8 +136,7 @@ content_set_aside(struct job *job, const struct verification *wrong, enum dispos
     if (outcome == DONE)
         outcome = job_await_manifest(job, report);
     if (outcome == DONE && is_newer && self->rounds.is_full)
-        return report_set(report, RETRY, CAUSE_NO_SPACE, "%s: no space left for the manifest",
-            self->args.backend.name);
+        return job_report_full_manifest(job, report);
     return outcome;
 }
 
@@ -163,14 +162,11 @@ await_round(void *job, struct report *report)
  * leave neither version. By itself, it syncs its own file, which blocks the whole actor. With
  * `await_flush`, it waits for the next round instead. Many overwrites then share one flush, which
  * also covers their priors (see keep_as_file()).
- *
- * But only the running job of a row can wait. A logged change has no fiber. And the stand-in jobs
- * of history/repair.c and of this file are in no list, so a round would never wake them.
+ * A logged change has no fiber, and cannot wait.
  */
 struct change
 content_change(struct job *job, uint64_t stored_size)
 {
-    const bool can_wait = job->run == apply_row && job->fiber;
     const struct message_item *row = &job->item.row;
 
     return (struct change){ .kind = PUT,
@@ -182,8 +178,8 @@ content_change(struct job *job, uint64_t stored_size)
         .as_of = row->seq,
         .attributes = row->attributes,
         .is_encrypted = !is_plain(job),
-        .await_flush = can_wait ? await_round : NULL,
-        .context = job,
+        .await_flush = job->fiber ? await_round : NULL,
+        .context = job->real ? job->real : job,
         .only_creates = job->assumes_no_file && !job->item.copy.exists,
         .replaces_file = job->item.copy.exists,
         .has_parents = true,
@@ -318,20 +314,30 @@ content_rewrite(struct job *job, const char *path, const struct copy *copy, stru
     return outcome;
 }
 
+/* Write a file's bytes to `to` unchecked, with the mode, the time and the attributes of `row`. */
+static enum outcome
+write_unchecked(struct job *job, const struct lookup *from, char *to, struct message_item row,
+    struct report *report)
+{
+    struct job writer = job_stand_in(job, (struct item){ .row = row, .path = to }, to);
+
+    return content_rewrite(&writer, from->path, &(struct copy){ .stored.size = from->entry.size },
+        report);
+}
+
 enum outcome
 content_rewrite_as_it_is(struct job *job, struct report *report)
 {
     struct attributes attributes;
     struct lookup found = { .path = job->item.path, .attributes = &attributes };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
-    struct job writer = { .backup = job->backup, .fiber = job->fiber, .item.path = job->item.path };
 
     if (outcome != DONE)
         return outcome;
-    writer.item.row = (struct message_item){ .mode = found.entry.mode,
-        .mtime_ns = found.entry.mtime_ns,
-        .attributes = attributes_view(&attributes) };
-    return content_rewrite(&writer, found.path, &(struct copy){ .stored.size = found.entry.size },
+    return write_unchecked(job, &found, job->item.path,
+        (struct message_item){ .mode = found.entry.mode,
+            .mtime_ns = found.entry.mtime_ns,
+            .attributes = attributes_view(&attributes) },
         report);
 }
 
@@ -341,15 +347,11 @@ upload_again(struct job *job, const char *from, char *to, struct report *report)
 {
     struct lookup found = { .path = from, .only_files = true };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
-    struct job writer = { .backup = job->backup,
-        .fiber = job->fiber,
-        .item = { .row = { .mode = 0600, .mtime_ns = found.entry.mtime_ns }, .path = to },
-        .content_path = to };
 
     if (outcome != DONE)
         return outcome;
-    return content_rewrite(&writer, from, &(struct copy){ .stored.size = found.entry.size },
-        report);
+    return write_unchecked(job, &found, to,
+        (struct message_item){ .mode = 0600, .mtime_ns = found.entry.mtime_ns }, report);
 }
 
 enum outcome

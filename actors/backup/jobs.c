@@ -14,6 +14,8 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 
+#include <errno.h>
+
 enum {
     RUNNING_MAX = 768,
     RUNNING_AWAITED_MAX = RUNNING_MAX + RUNNING_MAX / 4,
@@ -351,7 +353,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
 void
 job_record(struct job *job, enum outcome outcome, const struct report *report)
 {
-    assert(!job->backup->rounds.is_saving && !job->source);
+    assert(!job->backup->rounds.is_saving && !job->source.path);
     if (job->run == apply_row)
         record_row(job, outcome, report);
     if (job->item.path)
@@ -594,18 +596,18 @@ job_await_round(struct job *job, struct report *report)
 void
 job_hold_source(struct job *job, const char *path)
 {
-    assert(!job->source);
-    job->source = path;
+    assert(!job->source.path);
+    job->source.path = path;
     job->backup->jobs.source_count++;
 }
 
 void
 job_drop_source(struct job *job)
 {
-    assert(job->source && job->backup->jobs.source_count > 0);
-    job->source = NULL;
+    assert(job->source.path && job->backup->jobs.source_count > 0);
+    job->source.path = NULL;
     job->backup->jobs.source_count--;
-    if (job->is_awaited_source)
+    if (job->source.is_awaited)
         jobs_wake(job->backup);
 }
 
@@ -615,8 +617,8 @@ is_in_use(const struct job *job, const char *path)
     const struct jobs *jobs = &job->backup->jobs;
 
     for (struct job *other = jobs->running; other && jobs->source_count > 0; other = other->next)
-        if (other->source && strcmp(other->source, path) == 0) {
-            other->is_awaited_source = true;
+        if (other->source.path && strcmp(other->source.path, path) == 0) {
+            other->source.is_awaited = true;
             return true;
         }
     return false;
@@ -645,4 +647,11 @@ job_defer(struct job *job, const char *reason, struct report *report)
 {
     return report_set(report, RETRY, CAUSE_NONE, "%s: %s %s", job->backup->args.backend.name,
         path_excerpt(job->item.path).text, reason);
+}
+
+enum outcome
+job_report_full_manifest(const struct job *job, struct report *report)
+{
+    return report_errno(report, ENOSPC, "%s: cannot write the manifest",
+        job->backup->args.backend.name);
 }

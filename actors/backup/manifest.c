@@ -612,35 +612,17 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
     return outcome;
 }
 
-/*
- * Replay the items of MANIFEST_REDONE, unless a segment has followed. That segment has these rows,
- * too, and may have later ones. If we replayed them on top of it:
- *
- *     1. We redo version 1 of /a after a crash. The disk is full, so the next segment has to wait.
- *     2. Version 2 arrives and fails. When the segment fits at last, it has both rows.
- *     3. We crash before we have removed the file. Version 1 would be the present row again.
- */
+/* Replay the items of MANIFEST_REDONE. The next segment gets them, too. */
 static void
 replay_redone(struct manifest *self, struct view items)
 {
-    struct message logged;
+    struct message_segment logged;
 
     self->has_redone = items.length > 0;
-    if (!self->has_redone || !message_next(&items, &logged) || logged.tag != SEGMENT ||
-        self->head.number > logged.segment.number)
+    if (!intake_read_head(&self->head, &items, &logged))
         return;
     items.length = index_replay(self, items);
     bytes_add(&self->ready, items);
-    if (logged.segment.arrival > self->head.arrival)
-        self->head.arrival = logged.segment.arrival;
-    if (logged.segment.series != self->head.series ||
-        logged.segment.recovery_seq < self->head.recovery_seq)
-        return;
-    self->head.recovery_seq = logged.segment.recovery_seq;
-    self->head.recovery_ns = logged.segment.recovery_ns;
-    self->head.recovery_series = logged.segment.recovery_series;
-    self->head.recovery_mac = logged.segment.recovery_mac;
-    self->head.folder_ns = logged.segment.folder_ns;
 }
 
 enum outcome

@@ -69,21 +69,13 @@ search_segment(void *context, const struct message_segment *segment, struct view
     return true;
 }
 
-/* Search rows from the intake log, under the same conditions as an opening of the manifest. */
 static void
 search_logged(struct search *self, struct view items)
 {
-    struct message logged;
+    struct message_segment logged;
 
-    if (items.length == 0 || !message_next(&items, &logged) || logged.tag != SEGMENT ||
-        self->head.number > logged.segment.number)
-        return;
-    if (logged.segment.series == self->head.series &&
-        logged.segment.recovery_seq >= self->head.recovery_seq) {
-        self->head.recovery_seq = logged.segment.recovery_seq;
-        self->head.recovery_ns = logged.segment.recovery_ns;
-    }
-    search_items(self, &logged.segment, items);
+    if (intake_read_head(&self->head, &items, &logged))
+        search_items(self, &logged, items);
 }
 
 enum outcome

@@ -196,19 +196,6 @@ first_failed_seq(struct backup *self)
     return seq;
 }
 
-/* Return true for another attempt at a name that the place cannot take, which delays no point. */
-static bool
-repeats_refusal(struct backup *self, const struct job *job)
-{
-    struct item old = { .path = NULL };
-    const bool repeats = job->offer.resent && manifest_get(&self->manifest, job->item.path, &old) &&
-        old.row.state == ITEM_FAILED && old.row.seq == job->item.row.seq && old.row.kind == PUT &&
-        !old.row.excluded && !item_is_lacking(&old);
-
-    item_fini(&old);
-    return repeats;
-}
-
 static void
 set_point(struct message_segment *head, struct moment moment)
 {
@@ -242,7 +229,7 @@ point_advance(struct backup *self)
 
     for (const struct job *job = self->jobs.all; job && count > 0; job = job->newer)
         if (job->run == apply_row && job->state != JOB_OFFERED && job->item.row.kind == PUT &&
-            job->item.row.seq < lacking && !repeats_refusal(self, job))
+            job->item.row.seq < lacking && !retries_repeats_refusal(job))
             lacking = job->item.row.seq;
     if (lacking == UINT64_MAX) /* space may return without a change */
         self->point.lacks_room = self->rounds.is_full;

@@ -127,6 +127,25 @@ retries_is_unchanged(const struct job *job)
         is_quarantined(job->backup, &job->old) == is_quarantined(job->backup, &job->item);
 }
 
+/* Read the path's item into `old`. True if the job is a further attempt at that failed row. */
+static bool
+find_failed_row(const struct job *job, struct item *old)
+{
+    return job->offer.resent && manifest_get(&job->backup->manifest, job->item.path, old) &&
+        old->row.state == ITEM_FAILED && old->row.seq == job->item.row.seq;
+}
+
+bool
+retries_repeats_refusal(const struct job *job)
+{
+    struct item old = { .path = NULL };
+    const bool repeats = find_failed_row(job, &old) && old.row.kind == PUT && !old.row.excluded &&
+        !item_is_lacking(&old);
+
+    item_fini(&old);
+    return repeats;
+}
+
 /*
  * Return true if the job repeats a failed row, and so needs no new announcement: a reader of the
  * manifest expects that the file of a failed row may change at any time. That does not hold in a
@@ -144,14 +163,11 @@ retries_is_announced(const struct job *job)
     struct item old = { .path = NULL };
     bool has_failed, is_same_row;
 
-    if (!job->offer.resent || job_of_path(self, job->item.path) || self->rounds.is_full ||
-        self->manifest.has_gap)
+    if (job_of_path(self, job->item.path) || self->rounds.is_full || self->manifest.has_gap)
         return false;
-    manifest_get(&self->manifest, job->item.path, &old);
-    has_failed = old.row.state == ITEM_FAILED && old.row.series == self->manifest.head.series;
-    is_same_row = old.row.position == row->position && old.row.seq == row->seq &&
-        old.row.holds == row->holds && old.row.kind == row->kind &&
-        view_equal(old.row.hash, row->hash);
+    has_failed = find_failed_row(job, &old) && old.row.series == self->manifest.head.series;
+    is_same_row = old.row.position == row->position && old.row.holds == row->holds &&
+        old.row.kind == row->kind && view_equal(old.row.hash, row->hash);
     item_fini(&old);
     return has_failed && is_same_row;
 }

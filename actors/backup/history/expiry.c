@@ -22,15 +22,20 @@
 #include <sys/param.h>
 
 enum { PAUSE_MS = 1000, TURN_ITEMS = 64 };
-enum { LATER_NAMES = 64 }; /* limits the search among many files with the same content */
 
 #define NEVER_NS ((uint64_t) INT64_MAX)
+
+void
+expiry_want_adoption(struct backup *self)
+{
+    self->expiry.may_have_unlisted = self->expiry.is_due = true;
+}
 
 void
 expiry_note_vanished(struct backup *self)
 {
     if (!self->expiry.has_adopted)
-        self->expiry.may_have_unlisted = self->expiry.is_due = true;
+        expiry_want_adoption(self);
 }
 
 void
@@ -159,13 +164,9 @@ review_points_of(struct backup *self, const struct retention *r, const struct me
 static bool
 is_version(struct manifest *manifest, const struct message_item *row)
 {
-    struct bytes found = { NULL, 0, 0 };
-
     if (row->kind != PUT || row->excluded)
         return row->kind != REMOVE;
-    history_find_content(manifest, row, 1, &found);
-    free(found.at);
-    return found.length > 0;
+    return history_has_content(manifest, row);
 }
 
 /*
@@ -236,23 +237,22 @@ is_unfinished(struct backup *self, const char *path)
 static bool
 has_unfinished_name(struct backup *self, const struct message_item *row)
 {
-    struct item later = { .row.arrival = row->arrival };
-    uint8_t hash[CONTENT_HASH_BYTES];
+    struct bytes rows = { NULL, 0, 0 };
+    struct item later = { .path = NULL };
     bool is_found;
 
     if (row->hash.length == 0)
         return false;
-    content_hash_from(hash, row->hash);
     is_found = manifest_wants(&self->manifest, row->hash, "");
-    for (int i = 0; i < LATER_NAMES && !is_found &&
-         history_row_with(&self->manifest, hash, later.row.arrival, &later);
-         i++) {
+    history_later_rows(&self->manifest, row, LATER_ROWS, &rows);
+    for (struct view rest = bytes_view(&rows); !is_found && item_next(&rest, &later);) {
         char *path = view_dup(later.row.origin);
 
         is_found = is_unfinished(self, path);
         free(path);
     }
     item_fini(&later);
+    bytes_free(&rows);
     return is_found;
 }
 
@@ -313,6 +313,18 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
     return thinning_of_tombstone(r, &facts);
 }
 
+/* Call when an old row goes. Its content may go next, and after its term the history begins later. */
+static void
+release_row(struct backup *self, const struct item *old, bool is_expired)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (is_expired)
+        head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
+    expiry_note_removal(self, old);
+    catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
+}
+
 /* Remove an old row. No present or future point may have that row. */
 static void
 remove_row(struct backup *self, const struct retention *r, const struct item *old)
@@ -325,11 +337,8 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
         point_give_up(self);
     if (is_in_force(head, &old->row))
         head->point_arrival = 0;
-    if (thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns)
-        head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
-    expiry_note_removal(self, old);
+    release_row(self, old, thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns);
     manifest_forget(&self->manifest, old->path);
-    catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
 }
 
 static uint64_t
@@ -592,18 +601,14 @@ expiry_finish_series(struct backup *self)
 void
 expiry_finish_zero_term(struct backup *self)
 {
-    struct message_segment *head = &self->manifest.head;
     struct item_pages pages = { ITEMS_BELOW, .directory = OLD_ROWS };
     struct item *old = &pages.item;
 
     while (manifest_next_page(&self->manifest, &pages))
         while (item_pages_next(&pages)) {
-            if (!item_is_past(old, head))
+            if (!item_is_past(old, &self->manifest.head))
                 continue;
-            head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
-            catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash),
-                old->row.chain);
-            expiry_note_removal(self, old);
+            release_row(self, old, /* is_expired: */ true);
             old->row =
                 (struct message_item){ old->row.path, .kind = NO_ROW, .state = ITEM_APPLIED };
             manifest_put_now(&self->manifest, old, 0);

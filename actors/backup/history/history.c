@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LATER_ROWS = 64 }; /* limits the search among many files with the same content */
-
 const char *
 history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES])
 {
@@ -77,6 +75,16 @@ bool
 history_row_of_chain(struct manifest *manifest, uint64_t chain, struct item *row)
 {
     return manifest_first(manifest, (struct item_search){ ITEMS_CHAIN_ROWS, .number = chain }, row);
+}
+
+void
+history_later_rows(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    const struct item_search search = { ITEMS_ROWS_WITH, .number = manifest_key(row->hash),
+        .arrival = row->arrival, .limit = limit };
+
+    catalog_items(manifest->index, &search, found);
 }
 
 /* Append an item for the version of each found copy that an unfinished row may have replaced. */
@@ -170,13 +178,11 @@ static void
 find_later_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
     struct bytes *found)
 {
-    const struct item_search search = { ITEMS_ROWS_WITH, .number = manifest_key(row->hash),
-        .arrival = row->arrival, .limit = LATER_ROWS };
     const size_t begin = found->length;
     struct bytes rows = { NULL, 0, 0 };
     struct item later = { .path = NULL };
 
-    catalog_items(manifest->index, &search, &rows);
+    history_later_rows(manifest, row, LATER_ROWS, &rows);
     for (struct view rest = bytes_view(&rows); item_next(&rest, &later);)
         if (found->length == begin)
             find_content_files(manifest, &later.row, limit, found);
@@ -216,4 +222,14 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);
+}
+
+bool
+history_has_content(struct manifest *manifest, const struct message_item *row)
+{
+    struct bytes found = { NULL, 0, 0 };
+
+    history_find_content(manifest, row, 1, &found);
+    free(found.at);
+    return found.length > 0;
 }

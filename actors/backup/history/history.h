@@ -61,6 +61,14 @@ bool history_row_with(struct manifest *, const uint8_t hash[CONTENT_HASH_BYTES],
     struct item *);
 bool history_row_of_chain(struct manifest *, uint64_t chain, struct item *);
 
+/*
+ * Append up to `limit` packed old rows that came after this row, and may have its hash. They show the
+ * later names of a renamed file.
+ */
+void history_later_rows(struct manifest *, const struct message_item *row, size_t limit,
+    struct bytes *found);
+enum { LATER_ROWS = 64 }; /* limits that search among many files with the same content */
+
 #define UNKNOWN_NS UINT64_C(0)
 #define ARRIVAL_MAX ((uint64_t) INT64_MAX)
 #define UNKNOWN_SEQ UINT64_MAX /* as previous_seq: any change may have come before the row */
@@ -72,5 +80,6 @@ bool history_row_of_chain(struct manifest *, uint64_t chain, struct item *);
  */
 void history_find_content(struct manifest *, const struct message_item *row, size_t limit,
     struct bytes *found);
+bool history_has_content(struct manifest *, const struct message_item *row); /* any candidate */
 
 #endif

@@ -307,18 +307,6 @@ add_pair(const struct history *self, const struct history_query *query, const ch
     item_fini(&next);
 }
 
-static bool
-has_content(struct manifest *manifest, const struct message_item *row)
-{
-    struct bytes found = { NULL, 0, 0 };
-
-    if (row->kind != PUT)
-        return true;
-    history_find_content(manifest, row, 1, &found);
-    free(found.at);
-    return found.length > 0;
-}
-
 /* Add the path's rows up to a time, the newest first. A full page ends within the path. */
 static void
 add_changes(const struct history *self, const char *path, uint64_t until_ns,
@@ -329,7 +317,9 @@ add_changes(const struct history *self, const char *path, uint64_t until_ns,
     while (!page->end && history_previous(self, path, &item)) {
         if (history_since_ns(&item.row) > until_ns)
             continue;
-        item.row.state = has_content(self->manifest, &item.row) ? ITEM_APPLIED : ITEM_FAILED;
+        item.row.state = item.row.kind != PUT || history_has_content(self->manifest, &item.row)
+            ? ITEM_APPLIED
+            : ITEM_FAILED;
         item_pack(&(struct item){ .row = item.row }, &page->rows);
         if (page->rows.length >= CHANGES_BYTES)
             page->end = view_dup(view_of(path));
@@ -451,15 +441,13 @@ add_source(struct item source, struct view hash, struct bytes *found)
 static void
 add_other_names(struct manifest *manifest, const struct message_item *row, struct bytes *found)
 {
-    struct item_search search = { ITEMS_WANTING, .number = manifest_key(row->hash),
+    const struct item_search search = { ITEMS_WANTING, .number = manifest_key(row->hash),
         .limit = SOURCES_MAX };
     struct bytes items = { NULL, 0, 0 };
     struct item item = { .path = NULL };
 
     catalog_items(manifest->index, &search, &items);
-    search.query = ITEMS_ROWS_WITH;
-    search.arrival = row->arrival;
-    catalog_items(manifest->index, &search, &items);
+    history_later_rows(manifest, row, SOURCES_MAX, &items);
     for (struct view rest = bytes_view(&items); item_next(&rest, &item);) {
         add_source((struct item){ .row = { .path = item_origin(&item), .kind = NO_ROW } },
             row->hash, found);

@@ -120,13 +120,12 @@ record_offer(struct job *job)
     point_note_change(job->backup, row);
 }
 
-/* Return true if the rows describe the same change, and both have a MAC or neither has. */
+/* Return true if the old row's MAC can serve for the new row. Without encryption, neither has one. */
 static bool
-is_same_entry(const struct message_item *old, const struct message_item *new)
+can_share_mac(const struct message_item *old, const struct message_item *new)
 {
-    return old->kind == new->kind && old->seq == new->seq && old->changed_ns == new->changed_ns &&
-        old->size == new->size && old->mode == new->mode && old->mtime_ns == new->mtime_ns &&
-        (old->mac != 0) == (new->mac != 0);
+    return history_is_same_change(old, new) && old->seq == new->seq &&
+        old->changed_ns == new->changed_ns && (old->mac != 0) == (new->mac != 0);
 }
 
 /*
@@ -151,7 +150,7 @@ record_keep_proof(struct job *job, const struct item *old)
     struct view rest;
 
     if (!job->offer.lost || item.row.kind != PUT || item.row.hash.length > 0 || item.row.holds ||
-        !stays_true || !is_same_entry(&old->row, &item.row))
+        !stays_true || !can_share_mac(&old->row, &item.row))
         return;
     item.row.hash = old->row.hash;
     item.row.attributes = old->row.attributes;
@@ -457,6 +456,13 @@ end_point(struct backup *self)
         manifest_put_now(&self->manifest, &point, 0);
 }
 
+/* Return true if the moment becomes the first point after this arrival. */
+static bool
+is_first_after(const struct message_segment *head, const struct moment *reached, uint64_t arrival)
+{
+    return head->point_arrival < arrival && arrival <= reached->arrival;
+}
+
 /*
  * Put a point in force. The very first one counts as the end of a day, and so stays for the term,
  * because the first versions need a base. The same goes for the first point with OpenViking's
@@ -469,10 +475,8 @@ static void
 begin_point(struct backup *self, const struct moment *reached)
 {
     struct message_segment *head = &self->manifest.head;
-    const bool has_first_snapshot = head->point_arrival < self->point.snapshot_arrival &&
-        self->point.snapshot_arrival <= reached->arrival;
-    const bool shows_given_up = head->point_arrival < self->point.given_up_arrival &&
-        self->point.given_up_arrival <= reached->arrival;
+    const bool has_first_snapshot = is_first_after(head, reached, self->point.snapshot_arrival);
+    const bool shows_given_up = is_first_after(head, reached, self->point.given_up_arrival);
     const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
         head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
         has_first_snapshot || shows_given_up;

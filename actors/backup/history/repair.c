@@ -20,10 +20,7 @@ record_written(struct item *prior, const struct copy *written)
 static bool
 write_from(struct job *job, const struct item *other, struct item *prior)
 {
-    struct job writer = { .backup = job->backup,
-        .fiber = job->fiber,
-        .item = *other,
-        .content_path = prior->path };
+    struct job writer = job_stand_in(job, *other, prior->path);
     const bool has_row = other->row.kind == PUT && copy_has(&prior->copy, other->row.hash);
     struct report ignored;
 
@@ -41,13 +38,13 @@ write_from(struct job *job, const struct item *other, struct item *prior)
 static bool
 write_from_history(struct job *job, const struct item *old, struct item *prior)
 {
-    struct job writer = { .backup = job->backup, .fiber = job->fiber, .content_path = prior->path };
     struct item wanted = { .row = old->row, .path = view_dup(old->row.origin) };
+    struct job writer;
     struct report ignored;
     bool is_written;
 
     wanted.row.path = old->row.origin;
-    writer.item = wanted;
+    writer = job_stand_in(job, wanted, prior->path);
     writer.item.row.mode = 0600;
     is_written = content_fetch_old(&writer, &wanted, &ignored) == DONE;
     if (is_written)

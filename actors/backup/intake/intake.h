@@ -79,6 +79,12 @@ bool intake_is_flushed(const char *place, struct report *);
  * as it can: the last commit of a running backup may be unfinished.
  */
 void intake_read(const char *place, struct bytes *redone);
+/*
+ * Read the SEGMENT that opens such changes into `logged`, and advance `items`. False: the
+ * changes are outdated or invalid. Otherwise `head` takes over their recovery point, if that is newer.
+ */
+bool intake_read_head(struct message_segment *head, struct view *items,
+    struct message_segment *logged);
 
 /* NULL if this kind of place has no directory for a log. */
 struct intake *intake_new(const struct backend_kind *, struct backend *,

@@ -359,3 +359,32 @@ intake_redo(const struct backend_kind *kind, struct backend *backend,
     disk->close(directory);
     return outcome == DONE ? DONE : RETRY;
 }
+
+/*
+ * Rows from the intake log are outdated once a segment has followed them. That segment has these rows,
+ * too, and may have later ones. If we replayed them on top of it:
+ *
+ *     1. We redo version 1 of /a after a crash. The disk is full, so the next segment has to wait.
+ *     2. Version 2 arrives and fails. When the segment fits at last, it has both rows.
+ *     3. We crash before we have removed the file. Version 1 would be the present row again.
+ */
+bool
+intake_read_head(struct message_segment *head, struct view *items, struct message_segment *logged)
+{
+    struct message first;
+
+    if (items->length == 0 || !message_next(items, &first) || first.tag != SEGMENT ||
+        head->number > first.segment.number)
+        return false;
+    *logged = first.segment;
+    if (logged->arrival > head->arrival)
+        head->arrival = logged->arrival;
+    if (logged->series == head->series && logged->recovery_seq >= head->recovery_seq) {
+        head->recovery_seq = logged->recovery_seq;
+        head->recovery_ns = logged->recovery_ns;
+        head->recovery_series = logged->recovery_series;
+        head->recovery_mac = logged->recovery_mac;
+        head->folder_ns = logged->folder_ns;
+    }
+    return true;
+}
