@@ -9,32 +9,25 @@
  * segment ends the session, and the next opening is the probe. Any other failure concerns only its
  * own path.
  */
-#include "actors/backup/backup_internal.h"
-
-#include "actors/backup/intake/intake.h"
+#include "actors/backup/claim/claim.h"
+#include "actors/backup/progress/progress.h"
+#include "actors/backup/redirect/target.h"
+#include "actors/backup/requests/requests.h"
+#include "actors/backup/rounds/rounds.h"
+#include "actors/backup/versions/versions.h"
 #include "actors/scan/scan.h"
 #include "backends/backend.h"
-#include "backends/request.h"
-#include "backends/shorthand.h"
 #include "base/clock.h"
-#include "base/disk.h"
-#include "base/health/remedy.h"
 #include "base/hex.h"
-#include "base/log.h"
 #include "conf/conf.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 enum {
     FIBERS_MAX = 1024,
     READERS_MAX = 256,
-    DOUBLINGS_MAX = 20,
-    JITTER_PARTS = 8,
-    RETRY_MIN_MS = 20,
-    LOOK_MS = 1000,       /* between two looks for a paused disk */
-    INDEX_FAULTS_MAX = 2, /* then the index is kept in memory */
+    LOOK_MS = 1000, /* between two looks for a paused disk */
 };
 
 const char *
@@ -59,56 +52,13 @@ pin_path(uint64_t backup, const char *path, uint64_t position, char pin[PIN_PATH
     return pin;
 }
 
-enum outcome
-report_wrong_content(struct report *report, const char *place, const char *path)
-{
-    return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged, or another program has changed the file. " ADVICE "Run " CMD
-        "knarr verify --repair" CMD_END,
-        place, path_excerpt(path).text);
-}
-
-/* Send a message to the server. Each such message begins with the field `backup`. */
-void
-backup_post(struct backup *self, const char *to, struct message message, struct body *take)
-{
-    message.progress.backup = self->assigned.backup;
-    host_post(self->host, self->args.relay ? self->args.relay : to, &message, take);
-}
-
 static void
 post_pull(void *self, struct message message)
 {
     backup_post(self, message.tag == PULL ? "reader" : "verifier", message, NULL);
 }
 
-uint64_t
-backup_backoff_ms(const struct backup *self, uint64_t doublings, uint64_t most_ms)
-{
-    const uint64_t doubled = self->tune.backoff_ms
-        << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX);
-    const uint64_t ms = doubled < most_ms ? doubled : most_ms;
-
-    return RETRY_MIN_MS + ms + clock_ns() / 1000 % (1 + ms / JITTER_PARTS);
-}
-
 /* ---- the end of a session ------------------------------------------------------------------ */
-
-void
-backup_fail(struct backup *self, const struct report *report)
-{
-    const uint64_t most_ms =
-        self->tune.probe_max_ms < REPORT_MS ? self->tune.probe_max_ms : REPORT_MS;
-
-    if (self->phase == CLOSING)
-        return;
-    self->phase = CLOSING;
-    self->down = *report;
-    prune_advise(self, &self->down);
-    self->open_ms = clock_ms() +
-        (self->outages > 0 ? backup_backoff_ms(self, self->outages - 1, most_ms) : RETRY_MIN_MS);
-    self->outages++;
-}
 
 /* Close the backend. Unanswered reads begin again with the next handle. */
 static void
@@ -164,125 +114,13 @@ end_session_cleanly(struct backup *self)
 /* ---- the start of a session ---------------------------------------------------------------- */
 
 static enum outcome
-open_writer(struct backup *self, struct backend **backend, struct report *report)
-{
-    const struct backend_kind *kind = self->args.kind;
-    struct backend_args args = self->args.backend;
-    enum outcome outcome;
-
-    args.pool = backup_pool(self);
-    args.must_exist = true;
-    args.fence = self->claim ? &self->claim->fence : NULL;
-    outcome = kind->open(backend, &args, report);
-    if (outcome != DONE)
-        *backend = NULL;
-    if (outcome == DONE)
-        outcome = place_lock(kind, *backend, &self->args.backend, report);
-    return outcome == DONE ? intake_redo(kind, *backend, &self->args.backend, report) : outcome;
-}
-
-void
-backup_redo_intake(struct backup *self)
-{
-    struct backend *backend = NULL;
-    struct report ignored;
-    struct marker marker;
-    struct entry log;
-
-    if (self->args.kind->directory && !self->args.is_read_only &&
-        backend_lookup(self->args.kind, self->backend, "/" INTAKE_NAME, &log, &ignored) == DONE &&
-        marker_read(self->args.kind, self->backend, self->args.backend.place, &marker, &ignored) ==
-            DONE)
-        open_writer(self, &backend, &ignored);
-    self->args.kind->close(&backend);
-}
-
-static void
-remove_index(const char *path)
-{
-    const int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-
-    if (directory < 0)
-        return;
-    disk->unlinkat(directory, "catalog.db-wal", 0);
-    disk->unlinkat(directory, "catalog.db", 0);
-    disk->close(directory);
-}
-
-/*
- * Open the manifest with its index. We remove an index that has failed, and build it again. If the
- * new one fails, too, its disk may be full, so we keep the index in memory.
- */
-static enum outcome
-open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
-{
-    char *path = memory_print("%s/%s", self->args.indexes, self->claim->marker.id);
-    enum outcome outcome = DONE;
-
-    while (!self->manifest.index) {
-        const bool is_on_disk = !backup_is_volatile(self) && self->args.indexes[0] &&
-            self->index_faults < INDEX_FAULTS_MAX;
-
-        if (is_on_disk) {
-            disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
-            disk->mkdirat(AT_FDCWD, path, 0700);
-        }
-        if (self->index_faults > 0 && self->args.indexes[0])
-            remove_index(path);
-        outcome = manifest_open(&self->manifest, backup_place(self, fiber),
-            is_on_disk ? path : NULL, report);
-        if (!self->manifest.index)
-            self->index_faults++;
-        if (!is_on_disk) /* memory is the last resort */
-            break;
-    }
-    self->manifest.has_secrets =
-        self->manifest.had_plain && is_encrypting(&self->args.backend.encrypted);
-    free(path);
-    return outcome;
-}
-
-/*
- * Remove the index that the place had while it was plain, or at a worker. Nobody updates it any
- * more, so its plain hashes would stay for ever.
- */
-static void
-remove_former_index(struct backup *self, struct fiber *fiber)
-{
-    const struct backend_args *args = &self->args.backend;
-    const struct blocking place = backup_place(self, fiber);
-    struct change removal = { .kind = REMOVE_TREE, .path = INDEX_DIRECTORY };
-    const bool is_in_use = strstr(self->args.indexes, INDEX_DIRECTORY) != NULL;
-    struct report report;
-
-    if (is_in_use || args->bucket || !is_encrypting(&args->encrypted) ||
-        blocking_lookup(place, &(struct lookup){ .path = INDEX_DIRECTORY }, &report) != DONE)
-        return;
-    removal.seq = ++self->number;
-    if (blocking_change(place, &removal, NULL, &report) != DONE)
-        LOG(WARN, "old_hashes_not_erased", "in=%s reason=%s", log_quote(args->place),
-            log_quote(report.text));
-}
-
-static enum outcome
 open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct backup *self = owner;
     const struct message_segment *head = &self->manifest.head;
-    enum outcome outcome = claim_check(self, fiber, report);
+    enum outcome outcome = claim_open(self, fiber, report);
 
     (void) arg;
-    if (outcome == DONE)
-        outcome = open_writer(self, &self->backend, report);
-    if (outcome == DONE)
-        outcome = claim_check_writer(self, report);
-    if (outcome == DONE)
-        outcome = open_manifest(self, fiber, report);
-    if (outcome == DONE)
-        outcome =
-            manifest_renew_head(&self->manifest, backup_place(self, fiber), ++self->number, report);
-    if (outcome == DONE)
-        remove_former_index(self, fiber);
     if (outcome == DONE)
         outcome = target_open(self, fiber, report);
     if (outcome == DONE)
@@ -415,9 +253,9 @@ on_feed(void *arg, struct envelope *envelope)
 
     if (self->phase != OPENING || m->session != self->session || m->series == 0)
         return;
-    record_begin(self, m);
+    series_begin(self, m);
     point_begin(self, m);
-    expiry_begin(self);
+    upkeep_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;
     head->series = m->series;

@@ -16,20 +16,36 @@
  * There is no queue. Each place remembers a cursor, and the journal offers it the rows after that
  * cursor. Four rules keep this correct, and the files on the right explain them:
  *
- *     1. Rows with overlapping paths are applied in order. Other rows may overtake.       jobs.c
- *     2. The cursor passes a failed row only when the manifest has the failed path.       rounds.c
- *     3. A copy in the place replaces a transfer only if the copy has the row's hash.     content.c
- *     4. Content stays in the place while a pending row needs the content.                moved.c
+ *     1. Rows with overlapping paths are applied in order. Others may overtake.    rounds/jobs.c
+ *     2. The cursor passes a failed row only when the manifest has its path.       rounds/rounds.c
+ *     3. A copy in the place replaces a transfer only if it has the row's hash.    content.c
+ *     4. Content stays in the place while a pending row needs it.                  apply/moved.c
  *
  * The catalog keeps only the newest row of each path, so the files up to a cursor are not a state
  * that the primary ever had. That is why the place also keeps its last recovery point
- * (recovery_point.c), together with the old content of the files that have changed since
- * (history/prior.c).
+ * (progress/recovery_point.c), together with the old content of the files that have changed since
+ * (versions/versions.h).
  *
  * The actor knows neither keys nor rules, because rows and content arrive in the form in which the
  * place stores them. So the same actor can run in the server and in knarr-worker.
  *
- * docs/reference/glossary.md explains the terms, and backup_internal.h lists the files.
+ * Each part of the folder has a header, and calls only the parts below it. The last two need no
+ * actor, so a standby and a recovery use them, too.
+ *
+ *     backup.c    the table of messages; a session begins and ends
+ *     requests/   reads, listings, scans, and questions about the history
+ *     rounds/     orders and starts the jobs, and makes their work durable
+ *     apply/      makes one path equal to its row
+ *     versions/   keeps old rows and priors, and removes them when their time is up
+ *     redirect/   stores the content of redirected files
+ *     content.c   verifies, reuses and writes files
+ *     progress/   the recovery point, the failed paths, and the reports to the journal
+ *     claim/      opens the place, and makes sure that it is ours
+ *     core/       the shared state; the means of a running job; the decisions about data
+ *     transfer/   brings content from the server
+ *     manifest/   the items, their segments and their index; the intake log; reads the history
+ *
+ * docs/reference/glossary.md explains the terms.
  */
 #include "actors/runtime/actor.h"
 #include "actors/runtime/mailbox.h"
@@ -60,7 +76,7 @@ extern const struct actor_kind backup_actor;
 /* The mailbox for the messages to a backup: "backup/2", or the hub for a worker. */
 const char *backup_mailbox(const struct conf_backend *, char name[MAILBOX_NAME_BYTES]);
 
-/* The path of content that was replaced or removed; see prior.c. */
+/* The path of content that was replaced or removed; see versions/prior.c. */
 #define PRIOR_DIRECTORY "/" INTERNAL_PREFIX "-prior"
 enum { PRIOR_PATH_BYTES = sizeof PRIOR_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
 const char *prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES]);

@@ -9,7 +9,7 @@
  *
  * A file gets its last bytes only after the check, so wrong bytes never replace a copy (rule 3).
  */
-#include "actors/backup/backup_internal.h"
+#include "actors/backup/content.h"
 
 #include "backends/backend.h"
 #include "backends/place/aside.h"
@@ -103,6 +103,20 @@ content_verify(struct job *job, struct verification *verification, const struct 
 }
 
 /*
+ * Note whether the job replaces a damaged copy. The backup's own hash decides, so a server cannot
+ * have a good copy replaced without a version.
+ */
+static void
+note_repair(struct job *job, const struct verification *wrong)
+{
+    const struct copy *old = &job->old.copy;
+
+    job->is_repair = job->kind == ROW_JOB && !job->item.row.excluded &&
+        old->seq == job->item.row.seq && copy_has(old, job->item.row.hash) &&
+        !(wrong->hash && content_hash_is(wrong->hash, old->stored.hash));
+}
+
+/*
  * We wait until the manifest lists the new name. For a newer file, a full place cannot skip that:
  *
  *     1. We set the file aside next to its path, but the segment does not fit.
@@ -121,7 +135,7 @@ content_set_aside(struct job *job, const struct verification *wrong, enum dispos
     enum outcome outcome =
         aside_link(job_place(job), self->args.backend.name, ++self->number, wrong, name, report);
 
-    prior_note_aside(job, wrong);
+    note_repair(job, wrong);
     if (outcome == DONE && job_await_index(job)) {
         content_hash_of(view_of(name), unknown.stored.hash); /* fits no content */
         if (strlen(listed) <= PATH_BYTES_MAX)
@@ -173,7 +187,7 @@ content_change(struct job *job, uint64_t stored_size)
         .path = destination(job),
         .seq = ++job->backup->number,
         .size = stored_size,
-        .mode = target_mode(row),
+        .mode = row_copy_mode(row),
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .as_of = row->seq,
         .attributes = row->attributes,
@@ -186,6 +200,25 @@ content_change(struct job *job, uint64_t stored_size)
         .is_path_clear = true,
         .etag = &job->written.etag,
         .version_id = &job->written.version_id };
+}
+
+/*
+ * An overwrite has not waited for its prior, because its PUT waits for a round anyway, and one
+ * flush then covers both files. But an overwrite that links another copy, or that keeps the file
+ * and changes its metadata, makes no PUT. It must wait here instead. Otherwise:
+ *
+ *     1. A client renames /b over /a. We give the old /a a second name as its prior.
+ *     2. We link /b to /a, which takes the first name away from the old file.
+ *     3. A power cut keeps the new /a, but not the prior. The recovery point has lost a file.
+ *
+ * We do not track whether the job has really made a prior, so any recorded copy on a disk waits.
+ */
+enum outcome
+content_await_prior(struct job *job, struct report *report)
+{
+    const bool may_have_prior = job->item.copy.exists && !backup_is_volatile(job->backup);
+
+    return may_have_prior && !backup_is_bucket(job->backup) ? job_await_round(job, report) : DONE;
 }
 
 void
@@ -447,6 +480,21 @@ content_fetch_to(struct job *job, const char *target, struct copy *copy, struct 
     return outcome;
 }
 
+/* Return true if the old rows of the copy would still find it after an append, by their chain. */
+static bool
+history_allows_extension(struct job *job)
+{
+    const uint64_t chain = job->item.row.chain;
+    struct item old = { .path = NULL };
+    bool is_allowed = chain > 0 && (job->old.copy.chain == 0 || job->old.copy.chain == chain);
+
+    while (is_allowed &&
+        history_row_with(&job->backup->manifest, job->old.copy.hash, old.row.arrival, &old))
+        is_allowed = old.row.chain == chain;
+    item_fini(&old);
+    return is_allowed;
+}
+
 /*
  * Append the new bytes to the copy. False: the caller must transfer the whole file. We hash the
  * copy together with the new bytes, because only the row's hash proves that it is the file's head.
@@ -459,7 +507,7 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     const struct message_item *row = &job->item.row;
     struct content_source source = { .path = job->item.path, .whole.size = head->size };
     const bool can_extend =
-        content_can_extend(self) && !job->old.row.holds && prior_allows_extension(job);
+        content_can_extend(self) && !job->old.row.holds && history_allows_extension(job);
     const bool has_same_metadata =
         job->old.row.mode == row->mode && job->old.copy.label == row->label;
     struct transfer tail;
@@ -551,7 +599,7 @@ copy_object(struct job *job, const struct item *other, struct report *report)
 static enum outcome
 link_file(struct job *job, const struct item *other, uint32_t mode, struct report *report)
 {
-    enum outcome outcome = prior_await_flush(job, report);
+    enum outcome outcome = content_await_prior(job, report);
 
     if (outcome == DONE)
         outcome = verify_other(job, other, report);
@@ -578,7 +626,7 @@ copy_file(struct job *job, const struct item *other, struct report *report)
     const struct message_item *row = &job->item.row;
     const struct entry wanted = { .size = other->copy.stored.size,
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
-        .mode = target_mode(row) };
+        .mode = row_copy_mode(row) };
     struct lookup found = { .path = other->path };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
 

@@ -17,7 +17,7 @@
  * `has_gap`, and each whose content it cannot find. Unless past_is_covered() is true, paths may
  * also be missing altogether.
  */
-#include "actors/backup/history/query.h"
+#include "actors/backup/manifest/query.h"
 
 struct keys;
 

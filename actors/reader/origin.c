@@ -15,9 +15,10 @@
 #include <string.h>
 
 enum {
-    TIMEOUT_MS = 1000,        /* for a backup, if another backup remains */
-    BUCKET_TIMEOUT_MS = 5000, /* for two of a bucket's signs of life: see backup/access.c */
-    BACKOFF_MS = 20,          /* between attempts while places open */
+    TIMEOUT_MS = 1000, /* for a backup, if another backup remains */
+    BUCKET_TIMEOUT_MS =
+        5000,        /* for two of a bucket's signs of life: see backup/requests/access.c */
+    BACKOFF_MS = 20, /* between attempts while places open */
 };
 
 /* Ask the journal which backups have the content. NULL: the reader ends. */

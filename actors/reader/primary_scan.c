@@ -6,7 +6,7 @@
 #include "actors/scan/scan.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest.h"
+#include "actors/backup/manifest/manifest.h"
 #include "actors/catalog/files.h"
 #include "actors/reader/source.h"
 #include "backends/openviking/state.h"

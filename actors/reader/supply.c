@@ -1,7 +1,7 @@
 #include "actors/reader/supply.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/item.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/encryption/stream.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/content.h"

@@ -26,7 +26,7 @@
 #define ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 
 #include "actors/backup/backup.h"
-#include "actors/backup/history/query.h"
+#include "actors/backup/manifest/query.h"
 #include "actors/catalog/catalog.h"
 #include "actors/recovery/recovery.h"
 #include "actors/verifier/proxy.h"

@@ -1,6 +1,6 @@
 #include "actors/server/promotion.h"
 
-#include "actors/backup/intake/intake.h"
+#include "actors/backup/manifest/intake.h"
 #include "actors/catalog/catalog.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/primary.h"

@@ -33,7 +33,9 @@
 #include <sys/param.h>
 
 enum { STOP_MS = 1000 };
-enum { BUCKET_FENCE_MS = 15000 }; /* the old server's last change has arrived: see backup/claim.c */
+enum {
+    BUCKET_FENCE_MS = 15000
+}; /* the old server's last change has arrived: see backup/claim/claim.c */
 
 struct offline_recovery {
     struct recovery_destination target; /* first: the actor hands back a pointer to it */

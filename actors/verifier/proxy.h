@@ -4,7 +4,7 @@
  * proxy - a backup's answers as a backend, for code that reads places.
  *
  *     an actor ───┐
- *                 ├─▶ proxy ──ACCESS──▶ (the hub ══▶) backup: actors/backup/access.c
+ *                 ├─▶ proxy ──ACCESS──▶ (the hub ══▶) backup: actors/backup/requests/access.c
  *     a command ──┘         ◀─ACCESSED─
  *
  * A command reaches only workers, through the hub's socket. A command may also make a few small

@@ -1,7 +1,7 @@
 #include "actors/verifier/verifier.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/item.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/encryption/file_header.h"
 #include "actors/encryption/form.h"
 #include "actors/reader/content.h"

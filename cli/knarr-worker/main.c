@@ -9,7 +9,7 @@
  * Exit status: 0 done, 1 refused or failed, 2 usage or configuration.
  */
 
-#include "actors/backup/history/prune.h"
+#include "actors/backup/versions/prune.h"
 #include "actors/worker/worker.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"

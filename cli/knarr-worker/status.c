@@ -1,6 +1,6 @@
 #include "cli/knarr-worker/status.h"
 
-#include "actors/backup/manifest.h"
+#include "actors/backup/manifest/manifest.h"
 #include "backends/place/place.h"
 #include "cli/output/json.h"
 #include "cli/output/text.h"

@@ -1,5 +1,5 @@
 /* files - the content files of a target: in its index, and in its place. */
-#include "actors/backup/backup_internal.h"
+#include "actors/backup/redirect/target.h"
 
 enum { PAGE_NAMES = 1000, NAMES_OF_ID = 16 };
 
@@ -26,6 +26,40 @@ target_record(struct backup *self, const char *path, struct view owner, const st
         content_hash_of(view_of(path), file.copy.stored.hash); /* fits no content */
     manifest_put(&self->manifest, &file, 0);
     item_fini(&file);
+}
+
+void
+target_note_id(struct backup *self, uint64_t content_id)
+{
+    if (content_id != 0)
+        bytes_add(&self->jobs.target.changed_ids,
+            (struct view){ (const char *) &content_id, sizeof content_id });
+}
+
+void
+target_note_result(struct job *job, enum outcome outcome)
+{
+    struct backup *self = job->backup;
+    const uint64_t old_id = item_content_id(&job->old);
+    struct bytes found = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+
+    target_note_id(self, old_id);
+    target_note_id(self, item_content_id(&job->item));
+    if (old_id != 0 && decide_explains_old_content(&job->facts, outcome == DONE))
+        target_items(self, old_id, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &file);)
+        if (file.row.kind == NO_ROW && file.row.series != self->manifest.head.series &&
+            copy_has(&file.copy, job->old.row.hash))
+            target_record(self, file.path, file.row.origin, &file.copy);
+    bytes_free(&found);
+}
+
+bool
+target_has_review(const struct backup *self)
+{
+    return self->jobs.has_all &&
+        (self->jobs.target.changed_ids.length > 0 || !self->jobs.target.is_reviewed);
 }
 
 /* ---- a session ------------------------------------------------------------------------------- */

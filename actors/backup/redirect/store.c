@@ -11,8 +11,9 @@
  * We read each new file back and hash it, because our RESULT lets the primary release its copy. A
  * former target gets an excluded row, but keeps the content files that it has.
  */
-#include "actors/backup/backup_internal.h"
+#include "actors/backup/redirect/target.h"
 
+#include "actors/backup/content.h"
 #include "backends/place/aside.h"
 #include "base/names/utf8.h"
 
@@ -64,7 +65,7 @@ new_path(struct job *job, uint64_t content_id)
     char *name =
         shown_name(backup_is_bucket(job->backup) ? path_name(job->item.row.path) : view_of(""));
     char *path = memory_print("%s-%016" PRIx64 "%s%s", redirected_path(prefix, content_id),
-        record_arrival(job->backup), *name ? "-" : "", name);
+        backup_next_arrival(job->backup), *name ? "-" : "", name);
 
     free(name);
     return path;
@@ -377,7 +378,7 @@ has_metadata(const struct job *job, const struct search *search)
     const struct message_item *row = &job->item.row;
     const struct entry wanted = { .size = search->entry.size,
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
-        .mode = target_mode(row) };
+        .mode = row_copy_mode(row) };
 
     return !entry_difference(&search->entry, &wanted) && search->right.copy.label == row->label;
 }
@@ -466,7 +467,7 @@ target_secure_old(struct job *job, struct report *report)
     const struct message_item *old = &job->old.row;
     enum outcome outcome;
 
-    if (!row_holds_in_place(old) || job->item.row.seq == 0 || !moved_is_possible(job) ||
+    if (!row_holds_in_place(old) || job->item.row.seq == 0 || !row_may_follow_rename(&job->facts) ||
         item_content_id(&job->item) == old->content_id || target_has_old_copy(job))
         return DONE;
     outcome = link_as_it_is(job, old->content_id, report);

@@ -5,7 +5,8 @@
  *
  *     store.c    applies a row that names this backup
  *     files.c    finds and records the content files
- *     retire.c   gives up content that no present row needs
+ *
+ * versions/retire.c gives up the content that no present row needs.
  *
  * The content lies once in /.knarr-kept/ID-SUFFIX, and has an item of its own. A disk with hard
  * links also shows the file at its path (apply.c). Four rules keep the content safe:
@@ -30,26 +31,10 @@
  *
  * An object that OpenViking has redirected to a bucket stays at its path until its next change.
  */
-#include "actors/backup/decide.h"
+#include "actors/backup/core/core.h"
 #include "backends/place/place.h"
 
-struct backup;
-struct job;
-
 enum { CONTENT_ITEMS_MAX = 64 }; /* with one id; only a hostile server causes more */
-
-struct target {
-    struct bytes changed_ids; /* the ids whose rows have changed since the last review */
-    bool is_reviewed;         /* false: all content needs a review */
-    char *listed;             /* the last file that a listing has found for a read; or NULL */
-};
-
-/* A client's mode must not make the only copy unreadable. */
-static inline uint32_t
-target_mode(const struct message_item *row)
-{
-    return (uint32_t) row->mode | (row->holds ? 0400 : 0);
-}
 
 /* store.c */
 void target_announce(struct job *, const struct item *old); /* names the content file in the row */
@@ -69,11 +54,8 @@ enum outcome target_open(struct backup *, struct fiber *, struct report *); /* a
 void target_close(struct backup *);
 /* Replace a path of a request by the path of its redirected content, if there is such content. */
 enum outcome target_resolve(struct backup *, struct fiber *, char **path, struct report *);
-
-/* retire.c */
 void target_note_id(struct backup *, uint64_t content_id); /* a row may have given the content up */
 void target_note_result(struct job *, enum outcome);
-bool target_has_review(const struct backup *);
-void target_review(struct job *);
+bool target_has_review(const struct backup *); /* such content may need to be retired now */
 
 #endif

@@ -11,7 +11,7 @@
  * they do not starve, a large file gets a turn whenever the small ones have had the credit of four.
  */
 #include "actors/backup/backup.h"
-#include "actors/backup/item.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/backup/transfer/window.h"
 #include "base/rate.h"
 

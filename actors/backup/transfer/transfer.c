@@ -2,6 +2,7 @@
 
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -34,6 +35,15 @@ note_waiting(const struct transfer *self)
 {
     if (self->busy_since_ms)
         *self->busy_since_ms = 0;
+}
+
+enum outcome
+report_wrong_content(struct report *report, const char *place, const char *path)
+{
+    return report_set(report, REFUSED, CAUSE_DAMAGED,
+        "%s: %s is damaged, or another program has changed the file. " ADVICE "Run " CMD
+        "knarr verify --repair" CMD_END,
+        place, path_excerpt(path).text);
 }
 
 /* ---- checked pieces ------------------------------------------------------------------------ */

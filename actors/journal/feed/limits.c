@@ -16,7 +16,7 @@
 
 #include "actors/journal/feed/feed_internal.h"
 
-#include "actors/backup/presence.h"
+#include "actors/backup/core/presence.h"
 #include "actors/journal/core/numbers.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"

@@ -1,7 +1,7 @@
 /*
  * pins - keep the content of one moment on the primary, until a backup has fetched the content.
  *
- * A recovery point needs every file of one moment (actors/backup/recovery_point.c). If clients
+ * A recovery point needs every file of one moment (actors/backup/progress/recovery_point.c). If clients
  * replace files faster than a backup fetches them, no moment is ever complete. So when the last
  * recovery point gets old, the journal pins the rows that are offered so far. Before a change takes
  * such a file from its path, the file gets a second name among the stages. The reader looks there

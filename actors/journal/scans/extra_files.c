@@ -6,7 +6,7 @@
  *     not recorded           held: the origin of the file is unknown
  *
  * After a recovery, the records are incomplete. A backup retires the files that the recovery explains
- * by itself (actors/backup/decide.h). Every other extra file then counts as lost, until the operator
+ * by itself (actors/backup/core/decide.h). Every other extra file then counts as lost, until the operator
  * accepts the backup.
  *
  * If the place was the primary before a loss, its extra files are *unreplicated*: they may be answered

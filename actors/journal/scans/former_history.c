@@ -8,9 +8,9 @@
 #include "actors/journal/scans/scans_internal.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/history/prune.h"
-#include "actors/backup/intake/intake.h"
-#include "actors/backup/manifest.h"
+#include "actors/backup/manifest/intake.h"
+#include "actors/backup/manifest/manifest.h"
+#include "actors/backup/versions/prune.h"
 #include "actors/encryption/file_header.h"
 #include "actors/encryption/kit.h"
 #include "actors/journal/primary/primary.h"

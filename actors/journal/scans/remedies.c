@@ -7,7 +7,7 @@
  *     on the primary             a repair from any right copy; an edit stays (primary/repair.c)
  *     at a former target         the same: the content returns, and leaves for the new targets
  *     of another copy            the backup compares the path; a failure joins its failed paths
- *     of a kept version          the backup replaces the content (backup/history/repair.c)
+ *     of a kept version          the backup replaces the content (backup/versions/repair.c)
  *     added or changed: adopt    the row takes the primary's state (rows/inspection.c)
  *
  * The pass only orders the work. A finding goes when the work has succeeded.

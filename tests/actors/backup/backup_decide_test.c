@@ -1,6 +1,6 @@
 /* The decisions of a backup, as tables. */
 
-#include "actors/backup/decide.h"
+#include "actors/backup/core/decide.h"
 
 #include "actors/backup/backup.h"
 #include "tests/check.h"

@@ -1,7 +1,7 @@
 /* A worker keeps and thins its versions, whatever its server says. */
 
-#include "actors/backup/history/history.h"
-#include "actors/backup/history/thinning.h"
+#include "actors/backup/manifest/history.h"
+#include "actors/backup/manifest/thinning.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
@@ -816,7 +816,7 @@ an_old_row_stays_while_its_new_name_waits_for_space(void)
     }
 }
 
-/* See expiry_finish_series(). Only the last segment of the second series has its point. */
+/* See finish_last_series(). Only the last segment of the second series has its point. */
 static void
 a_row_ends_with_the_first_series_that_lacks_it(void)
 {

@@ -1,6 +1,6 @@
 /* The manifest in a directory: a new start, damage, and the sweep. */
 
-#include "actors/backup/manifest.h"
+#include "actors/backup/manifest/manifest.h"
 
 #include "base/memory.h"
 #include "tests/check.h"

@@ -1,6 +1,6 @@
 /* A target stores redirected content once, and gives the content up only when that is safe. */
 
-#include "actors/backup/decide.h"
+#include "actors/backup/core/decide.h"
 #include "base/memory.h"
 #include "tests/actors/support/backup_fixture.h"
 #include "tests/check.h"

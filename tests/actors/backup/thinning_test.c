@@ -1,9 +1,9 @@
 /* How long the past stays, as tables. */
 
-#include "actors/backup/history/thinning.h"
+#include "actors/backup/manifest/thinning.h"
 
-#include "actors/backup/decide.h"
-#include "actors/backup/history/prune.h"
+#include "actors/backup/core/decide.h"
+#include "actors/backup/versions/prune.h"
 #include "tests/check.h"
 
 #define NOON (1000 * DAY_NS + 12 * HOUR_NS)

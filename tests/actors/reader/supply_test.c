@@ -1,7 +1,7 @@
 /* The bytes that a backup gets for a PULL. The backup may be hostile. */
 
 #include "actors/backup/backup.h"
-#include "actors/backup/item.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/encryption/form.h"
 #include "base/crypto/cipher.h"
 #include "conf/conf.h"

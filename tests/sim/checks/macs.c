@@ -1,6 +1,6 @@
 #include "tests/sim/checks/macs.h"
 
-#include "actors/backup/manifest.h"
+#include "actors/backup/manifest/manifest.h"
 #include "actors/encryption/mac.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/vfs.h"

@@ -1,6 +1,6 @@
 #include "tests/sim/checks/points.h"
 
-#include "actors/backup/backup_internal.h"
+#include "actors/backup/progress/progress.h"
 #include "tests/history/recovery_point.h"
 #include "tests/sim/world.h"
 

@@ -1,7 +1,8 @@
 #include "tests/sim/past/ledger.h"
 
-#include "actors/backup/backup_internal.h"
-#include "actors/backup/history/query.h"
+#include "actors/backup/manifest/query.h"
+#include "actors/backup/progress/progress.h"
+#include "actors/backup/versions/versions.h"
 #include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/runtime/arena.h"

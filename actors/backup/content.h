@@ -1,0 +1,40 @@
+#ifndef ACTORS_BACKUP_CONTENT_H
+#define ACTORS_BACKUP_CONTENT_H
+/* content - the bytes of a job's file. content.c tells where they come from, and what checks them. */
+#include "actors/backup/core/core.h"
+
+struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as a plain file */
+/* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
+enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
+    struct copy *found, struct report *);
+/* Ask the server whether the encrypted file at the row's path is intact, whichever version it is. */
+enum outcome content_check_decrypts(struct job *, struct report *);
+/* Give a wrong file a second name, durably, so that its path may change. `disposal` says where. */
+enum outcome content_set_aside(struct job *, const struct verification *, enum disposal,
+    struct report *);
+
+struct change content_change(struct job *, uint64_t stored_size); /* the PUT for the row */
+/* Wait until the old copy's prior is durable. Call before you replace it by anything but a PUT. */
+enum outcome content_await_prior(struct job *, struct report *);
+/* Record the file of the job's last change as the row's copy. */
+void content_record(struct job *, struct fingerprint stored);
+/* Give a file a second, internal name, whatever its bytes are. A refused COPY becomes an upload. */
+enum outcome content_link(struct job *, const char *from, char *to, struct report *);
+/* Write the file at the job's path again, with its own bytes and metadata instead of the row's. */
+enum outcome content_rewrite_as_it_is(struct job *, struct report *);
+/* Each of these writes the row's file, and sets job->item.copy. */
+enum outcome content_write_inlined(struct job *, struct report *);
+enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
+enum outcome content_copy(struct job *, const struct item *right, struct report *);
+/* Make the row's file from another copy in the place. False: none could serve. */
+bool content_reuse(struct job *, enum outcome *, struct report *);
+bool content_can_extend(const struct backup *);
+/* True if some copy, under any name, may have the row's content. */
+bool content_may_be_here(const struct job *);
+bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
+enum outcome content_fetch(struct job *, struct report *);
+/* Fetch an old row from another backup. The job's row gives the file its mode. */
+enum outcome content_fetch_old(struct job *, const struct item *old, struct report *);
+enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
+
+#endif

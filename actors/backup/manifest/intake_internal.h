@@ -1,0 +1,21 @@
+#ifndef ACTORS_BACKUP_MANIFEST_INTAKE_INTERNAL_H
+#define ACTORS_BACKUP_MANIFEST_INTAKE_INTERNAL_H
+
+/*
+ * intake_internal - shared by intake.c and intake_redo.c: the record types and the files.
+ */
+
+#include "actors/backup/manifest/intake.h"
+
+enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2, INTAKE_POINT = 3 };
+
+/* Open the directory of the log. On failure, returns -1 and sets errno. */
+int intake_directory(int root);
+
+/*
+ * Remove the log atomically, by first renaming its directory to a temporary name. If we crash after
+ * that, the remains are removed like any other temporary file.
+ */
+enum outcome intake_remove(int root, int directory, const char *name, struct report *);
+
+#endif

@@ -1,0 +1,152 @@
+/*
+ * answers - the backup's answers to the server's questions about the past.
+ *
+ * A backup that is paused or down has no open manifest. We then open it only for the questions, and
+ * close it a second after the last one, so that the disk can be unmounted.
+ */
+#include "actors/backup/requests/requests.h"
+
+#include "actors/backup/manifest/query.h"
+#include "base/clock.h"
+
+#include <sys/param.h>
+
+enum { LINGER_MS = 1000, POLL_MS = 20 };
+
+/* ---- the manifest of a closed place --------------------------------------------------------- */
+
+bool
+answers_must_wait(const struct backup *self)
+{
+    return self->phase == OPENING || self->rounds.is_saving;
+}
+
+/* Use the index of the last session, if its disk is writable. That index is never saved here. */
+static enum outcome
+open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    const struct claim *claim = self->claim;
+    const char *id =
+        claim->marker.id[0] ? claim->marker.id : claim->places.backups[claim->index].id;
+    struct manifest *manifest = &self->accesses.answers.manifest;
+    char *path = memory_print("%s/%s", self->args.indexes, id);
+    enum outcome outcome = DONE;
+
+    self->accesses.answers.is_opening = true;
+    if (self->args.indexes[0] && id[0])
+        outcome = manifest_open(manifest, backup_place(self, fiber), path, report);
+    if (!manifest->index ||
+        catalog_is_broken(manifest->index, &(struct report){ CAUSE_NONE, "" })) {
+        manifest_close(manifest);
+        outcome = manifest_open(manifest, backup_place(self, fiber), NULL, report);
+    }
+    if (outcome != DONE)
+        manifest_close(manifest);
+    self->accesses.answers.is_opening = false;
+    host_wake_at(self->host, 0);
+    free(path);
+    return outcome;
+}
+
+void
+answers_work(struct backup *self)
+{
+    if (!self->accesses.answers.manifest.index || self->accesses.answers.is_opening)
+        return;
+    if (clock_ms() >= self->accesses.answers.close_ms)
+        manifest_close(&self->accesses.answers.manifest);
+    else
+        host_wake_at(self->host, self->accesses.answers.close_ms);
+}
+
+/* ---- the three questions -------------------------------------------------------------------- */
+
+static int
+compare_paths(const void *one, const void *other)
+{
+    return strcmp((*(const struct item *const *) one)->path,
+        (*(const struct item *const *) other)->path);
+}
+
+static void
+add_pending(const struct backup *self, struct view top, struct history *history)
+{
+    history->pending = memory_new((1 + HASH_COUNT(self->jobs.by_path)) * sizeof(struct item *));
+    for (const struct job *job = self->jobs.by_path; job; job = job->hh.next)
+        if (path_overlaps(job->item.row.path, top))
+            history->pending[history->pending_count++] = &job->item;
+    qsort(history->pending, history->pending_count, sizeof(struct item *), compare_paths);
+}
+
+/* Append a SPAN, and the rows of the page. */
+static void
+pack_page(const struct backup *self, const struct message_segment *head,
+    const struct history_page *page, struct bytes *body)
+{
+    const struct history_span *span = &page->span;
+    const bool has_announced_all = !self->jobs.unannounced;
+    const struct moment *last = has_announced_all ? &self->point.offered : &self->point.announced;
+
+    message_append(&(struct message){ .tag = SPAN,
+                       .span = { .point_arrival = span->point.arrival,
+                           .point_seq = span->point.seq,
+                           .point_ns = span->point.since_ns,
+                           .point_end_ns = span->point.end_ns,
+                           .next_arrival = span->next_point.arrival,
+                           .next_seq = span->next_point.seq,
+                           .next_ns = span->next_point.since_ns,
+                           .reached_ns = MAX(span->reached_ns, last->since_ns),
+                           .reached_seq = last->since_ns > 0 ? last->seq : head->recovery_seq,
+                           .keep_days = head->keep_days,
+                           .is_following = self->phase == FOLLOWING,
+                           .end = view_of(page->end ? page->end : "") } },
+        body);
+    bytes_add(body, bytes_view(&page->rows));
+}
+
+static void
+answer_listing(const struct backup *self, const struct history *history,
+    const struct message_list_past *m, struct bytes *body)
+{
+    char *path = view_dup(m->path), *after = view_dup(m->after);
+    const struct history_query query = history_query_of(m, path, after);
+    struct history_page page = { .end = NULL };
+
+    history_page(history, &query, &page);
+    pack_page(self, &history->manifest->head, &page, body);
+    history_page_fini(&page);
+    free(path);
+    free(after);
+}
+
+enum outcome
+answers_give(struct backup *self, struct fiber *fiber, struct view question, struct bytes *body,
+    struct report *report)
+{
+    struct history history = { .manifest = self->phase == CLOSED ? &self->accesses.answers.manifest
+                                                                 : &self->manifest };
+    struct item row = { .path = NULL };
+    struct message message;
+
+    if (!self->claim || !self->assigned.receives || backup_is_volatile(self))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
+            self->args.backend.name);
+    while (self->accesses.answers.is_opening && !fiber_is_cancelled(fiber))
+        pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
+    if (fiber_is_cancelled(fiber) ||
+        (!history.manifest->index && open_closed_manifest(self, fiber, report) != DONE))
+        return RETRY;
+    self->accesses.answers.close_ms = clock_ms() + LINGER_MS;
+    if (item_next(&(struct view){ question.at, question.length }, &row)) {
+        add_pending(self, row.row.path, &history);
+        history_sources(&history, &row.row, body);
+    } else if (message_next(&question, &message) && message.tag == LIST_PAST &&
+        !path_flaw(message.list_past.path)) {
+        add_pending(self, message.list_past.path, &history);
+        history.marker = &self->claim->marker;
+        answer_listing(self, &history, &message.list_past, body);
+    }
+    item_fini(&row);
+    free(history.pending);
+    return catalog_is_broken(history.manifest->index, report) ? RETRY : DONE;
+}

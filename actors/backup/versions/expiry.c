@@ -1,0 +1,563 @@
+/*
+ * expiry - removes the priors and points that are due.
+ *
+ * The index knows when each of these items is due for a review, which either removes it or sets a
+ * later time. So the work does not grow with the number of versions. Content has no time of its own
+ * while an old row needs it, and becomes due when that row is removed.
+ *
+ * A full place thins its busy files at once, and may have to give its recovery point up for that.
+ * It frees no other version within its term. Content that a renamed or failed file may need stays
+ * even with a term of zero.
+ */
+#include "actors/backup/versions/versions.h"
+
+#include "actors/backup/content.h"
+#include "actors/backup/progress/progress.h"
+#include "base/clock.h"
+#include "base/fault/fault.h"
+#include "base/names/object.h"
+
+#include <sys/param.h>
+
+enum { TURN_ITEMS = 64 };
+
+#define NEVER_NS ((uint64_t) INT64_MAX)
+
+void
+expiry_want_adoption(struct backup *self)
+{
+    self->expiry.may_have_unlisted = self->expiry.is_due = true;
+}
+
+void
+expiry_note_vanished(struct backup *self)
+{
+    if (!self->expiry.has_adopted)
+        expiry_want_adoption(self);
+}
+
+void
+expiry_note_prior(struct backup *self, uint64_t until)
+{
+    self->expiry.is_due |= self->point.lacks_room || point_has_passed(self, until);
+}
+
+/*
+ * An encrypting server signs the rows of a plain backup, too, so an old row does not show whether
+ * its hash is plain. The index therefore remembers when the last plain copy went.
+ */
+#define PLAIN_UNTIL "plain_until" /* an arrival */
+
+void
+expiry_note_replaced(struct backup *self, const struct copy *copy)
+{
+    if (!is_encrypting(&self->args.backend.encrypted) || !copy_is_plain(copy))
+        return;
+    self->manifest.has_secrets = true;
+    catalog_note_number(self->manifest.index, PLAIN_UNTIL, self->manifest.head.arrival);
+}
+
+static bool
+predates_encryption(const struct backup *self, const struct message_item *old)
+{
+    return old->hash.length > 0 && old->end_arrival > 0 &&
+        old->end_arrival <= catalog_number(self->manifest.index, PLAIN_UNTIL);
+}
+
+void
+expiry_note_removal(struct backup *self, const struct item *prior)
+{
+    self->manifest.will_have_secrets |= is_encrypting(&self->args.backend.encrypted) &&
+        (item_has_plain_hash(prior) || predates_encryption(self, &prior->row));
+}
+
+struct retention
+expiry_retention(struct backup *self)
+{
+    return (struct retention){ .term_ns = self->manifest.head.keep_days * DAY_NS,
+        .now_ns = backup_use_ns(self),
+        .is_full = self->point.lacks_room,
+        .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
+}
+
+/* The time for an item that must stay for now, but only until the next run of the reviews. */
+static uint64_t
+next_review_ns(const struct retention *r)
+{
+    return r->now_ns + 1;
+}
+
+/*
+ * Return the time up to which reviews are due. Most items are first due an hour after their end, so
+ * a full place and a term of zero look an hour ahead.
+ */
+static uint64_t
+horizon_ns(const struct retention *r)
+{
+    return r->now_ns + (r->is_full || r->term_ns == 0 ? HOUR_NS : 0);
+}
+
+/*
+ * Return true once a saved recovery point includes the change that has replaced this version. Any
+ * point of this session is later than a version from an earlier series. For content, we compare
+ * only the seq, because its item is made after that change has arrived.
+ */
+static bool
+is_passed(const struct backup *self, const struct item *prior)
+{
+    const bool is_of_old_series = prior->row.series != self->manifest.head.series;
+    const bool is_content = prior->copy.exists;
+    const bool has_seq =
+        is_of_old_series ? self->point.is_saved : point_has_passed(self, prior->row.until);
+
+    return has_seq && (is_content || prior->row.end_arrival <= self->point.saved.point_arrival);
+}
+
+static enum disposal
+disposal_of(struct backup *self, const struct item *prior)
+{
+    return decide_prior_disposal(&(struct prior_facts){
+        .is_wanted = manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
+        .is_passed = is_passed(self, prior),
+        .is_moved = prior->row.moved,
+        .is_of_old_series = prior->row.series != self->manifest.head.series,
+        .is_place_full = self->point.lacks_room });
+}
+
+/* ---- points --------------------------------------------------------------------------------- */
+
+/* A review returns the time until which the item stays; 0: the item is removed. */
+static uint64_t
+review_point(struct backup *self, const struct retention *r, const struct item *point)
+{
+    const uint64_t until_ns = thinning_of_point(r, point->row.period_ns, point->row.end_use_ns);
+
+    if (until_ns > r->now_ns)
+        return until_ns;
+    manifest_forget(&self->manifest, point->path);
+    return 0;
+}
+
+/* Review the kept points that have the row, up to the first point that stays. */
+static uint64_t
+review_points_of(struct backup *self, const struct retention *r, const struct message_item *row)
+{
+    const bool is_of_snapshot = path_is_in_snapshot(row->origin);
+    struct item point = { .path = NULL };
+    uint64_t until_ns = 0;
+
+    for (uint64_t arrival = row->arrival;
+         until_ns == 0 && history_point_from(&self->manifest, arrival, &point) &&
+         point.row.arrival >= arrival && history_point_has(point.row.arrival, row);
+         arrival = point.row.arrival + 1)
+        if (!is_of_snapshot || thinning_keeps_snapshot(point.row.period_ns))
+            until_ns = review_point(self, r, &point);
+    item_fini(&point);
+    return until_ns;
+}
+
+/* ---- rows ----------------------------------------------------------------------------------- */
+
+/* Return false for a tombstone, and for a version that the backup has skipped. */
+static bool
+is_version(struct manifest *manifest, const struct message_item *row)
+{
+    if (row->kind != PUT || row->excluded)
+        return row->kind != REMOVE;
+    return history_has_content(manifest, row);
+}
+
+/*
+ * Return true if the version is one of the first or the last of its day, depending on `next`.
+ * Another version counts only once its end is durable. Otherwise:
+ *
+ *     1. Three later versions have ended today, so a full place frees this one.
+ *     2. We crash before a segment has recorded their ends.
+ *     3. This version is one of the day's last three again, but its content is gone.
+ *
+ * If we meet an end that is not durable yet, the answer `may_change`.
+ */
+static bool
+is_outermost(struct backup *self, const char *path, const struct message_item *row,
+    bool (*next)(struct manifest *, const char *, uint64_t, struct item *), bool *may_change)
+{
+    struct item other = { .row.arrival = row->arrival };
+    unsigned count = 0;
+
+    while (count < DAILY_VERSIONS && next(&self->manifest, path, other.row.arrival, &other) &&
+        other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS) {
+        if (other.row.end_arrival > self->point.saved.arrival) {
+            *may_change = true;
+            break;
+        }
+        if (is_version(&self->manifest, &other.row))
+            count++;
+    }
+    item_fini(&other);
+    return count < DAILY_VERSIONS;
+}
+
+static bool
+is_in_force(const struct message_segment *head, const struct message_item *row)
+{
+    return head->point_arrival > 0 && history_point_has(head->point_arrival, row);
+}
+
+/*
+ * Return true if the path's present row is under way, or waits for another attempt. An old row of
+ * that path must stay even if we find no content for it:
+ *
+ *     1. We store a version, and a restart loses its item.
+ *     2. The path's next row fails for lack of space, so nobody has identified the file yet.
+ *     3. We would take the version for a skipped one, and remove its row. Its file would later be
+ *        set aside instead of kept.
+ */
+static bool
+is_unfinished(struct backup *self, const char *path)
+{
+    struct item item = { .path = NULL };
+    const bool has_failed =
+        manifest_get(&self->manifest, path, &item) && item.row.state != ITEM_APPLIED;
+
+    item_fini(&item);
+    return has_failed || job_of_path(self, path);
+}
+
+/*
+ * Return true if the old row's content may lie under a later name, whose path is unfinished. The
+ * row must then stay as well:
+ *
+ *     1. A client renames /a to /b. We link /b, and remove /a without a prior.
+ *     2. The place is full, so a restart loses the item of /b's copy.
+ *     3. The next row of /a succeeds while /b still waits. We would find no content for the old
+ *        row of /a, and remove it.
+ */
+static bool
+has_unfinished_name(struct backup *self, const struct message_item *row)
+{
+    struct bytes rows = { NULL, 0, 0 };
+    struct item later = { .path = NULL };
+    bool is_found;
+
+    if (row->hash.length == 0)
+        return false;
+    is_found = manifest_wants(&self->manifest, row->hash, "");
+    history_later_rows(&self->manifest, row, LATER_ROWS, &rows);
+    for (struct view rest = bytes_view(&rows); !is_found && item_next(&rest, &later);) {
+        char *path = view_dup(later.row.origin);
+
+        is_found = is_unfinished(self, path);
+        free(path);
+    }
+    item_fini(&later);
+    bytes_free(&rows);
+    return is_found;
+}
+
+/*
+ * Return the time until which an old row stays. Before we believe that it has no content, we look
+ * for priors without an item, once in each session. Otherwise:
+ *
+ *     1. A crash comes between a prior and its item.
+ *     2. The next session finishes the interrupted rows, but ends before it has adopted the file.
+ *     3. No later session sees a sign of the crash, and the row is thinned after an hour.
+ */
+static uint64_t
+version_until_ns(struct backup *self, const struct retention *r, const char *path,
+    const struct item *old)
+{
+    struct manifest *manifest = &self->manifest;
+    struct version_facts facts = { .end_ns = old->row.end_use_ns,
+        .is_passed = is_passed(self, old),
+        .is_in_force = is_in_force(&manifest->head, &old->row) ||
+            item_is_in_recovery_point(old, &self->point.saved),
+        .is_of_snapshot = path_is_in_snapshot(old->row.origin),
+        .is_left_out = old->row.until == 0 || old->row.until < old->row.seq };
+    bool may_change = false;
+    uint64_t until_ns;
+
+    if (is_version(manifest, &old->row)) {
+        const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
+
+        facts.is_first =
+            is_within_term && is_outermost(self, path, &old->row, history_row_before, &may_change);
+        facts.is_last = is_within_term && !facts.is_first &&
+            is_outermost(self, path, &old->row, history_row_after, &may_change);
+    } else if (!facts.is_passed &&
+        (is_unfinished(self, path) || has_unfinished_name(self, &old->row))) {
+        return next_review_ns(r); /* the content may still arrive, or lie there without an item */
+    } else if (!self->expiry.has_adopted) {
+        expiry_note_vanished(self);
+        return next_review_ns(r);
+    }
+    until_ns = MIN(thinning_of_version(r, &facts), may_change ? next_review_ns(r) : NEVER_NS);
+    return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);
+}
+
+static uint64_t
+tombstone_until_ns(struct backup *self, const struct retention *r, const char *path,
+    const struct item *old)
+{
+    struct manifest *manifest = &self->manifest;
+    struct tombstone_facts facts = { .end_ns = old->row.end_use_ns,
+        .is_passed = is_passed(self, old),
+        .is_of_snapshot = path_is_in_snapshot(old->row.origin) };
+    struct item other = { .path = NULL };
+
+    facts.is_oldest = !history_row_before(manifest, path, old->row.arrival, &other);
+    facts.ends_kept_row = !facts.is_oldest && other.row.end_arrival == old->row.arrival;
+    facts.is_newest = !history_row_after(manifest, path, old->row.arrival, &other);
+    item_fini(&other);
+    return thinning_of_tombstone(r, &facts);
+}
+
+/* Call when an old row goes. Its content may go next, and after its term the history begins later. */
+static void
+release_row(struct backup *self, const struct item *old, bool is_expired)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (is_expired)
+        head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
+    expiry_note_removal(self, old);
+    catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
+}
+
+/* Remove an old row. No present or future point may have that row. */
+static void
+remove_row(struct backup *self, const struct retention *r, const struct item *old)
+{
+    struct message_segment *head = &self->manifest.head;
+
+    if (!is_passed(self, old))
+        point_drop_moments(self);
+    if (!is_passed(self, old) && item_is_in_recovery_point(old, head))
+        point_give_up(self);
+    if (is_in_force(head, &old->row))
+        head->point_arrival = 0;
+    release_row(self, old, thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns);
+    manifest_forget(&self->manifest, old->path);
+}
+
+static uint64_t
+review_row(struct backup *self, const struct retention *r, const struct item *old)
+{
+    char *path = view_dup(old->row.origin);
+    const uint64_t until_ns = old->row.kind == REMOVE ? tombstone_until_ns(self, r, path, old)
+                                                      : version_until_ns(self, r, path, old);
+
+    free(path);
+    if (until_ns > r->now_ns)
+        return until_ns;
+    remove_row(self, r, old);
+    return 0;
+}
+
+/* ---- content -------------------------------------------------------------------------------- */
+
+/*
+ * Return true if an old row needs the content. The file whose name is just the hash serves all rows
+ * with that hash, even later ones, whose claim a crash may have lost. Any other file serves only
+ * the rows that came before it.
+ */
+bool
+expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
+{
+    char name[PRIOR_PATH_BYTES];
+    const bool is_shared = strcmp(prior->path, prior_path(prior->copy.hash, name)) == 0;
+    struct item old = { .path = NULL };
+    const bool is_needed = (history_row_with(manifest, prior->copy.hash, 0, &old) &&
+                               (is_shared || old.row.arrival <= prior->row.end_arrival)) ||
+        history_row_of_chain(manifest, prior->copy.chain, &old);
+
+    item_fini(&old);
+    return is_needed;
+}
+
+/*
+ * A full place frees content before its manifest can say so. Without this function:
+ *
+ *     1. We thin a busy file at once. The segment about that does not fit yet.
+ *     2. We crash, and afterwards the place has space again.
+ *     3. The version gets its first hour, and a scan reports it as damaged.
+ */
+void
+expiry_finish_thinning(struct backup *self, const struct item *prior)
+{
+    struct manifest *manifest = &self->manifest;
+    struct retention retention = expiry_retention(self);
+    struct item old = { .path = NULL };
+
+    retention.is_full = true;
+    while ((history_row_with(manifest, prior->copy.hash, 0, &old) ||
+               history_row_of_chain(manifest, prior->copy.chain, &old)) &&
+        review_row(self, &retention, &old) == 0) {
+        manifest_want_segment(manifest);
+        self->expiry.is_due = true;
+    }
+    item_fini(&old);
+}
+
+/*
+ * Remove the file of a prior, after setting it aside if necessary. The item may go only after DONE:
+ * without it, a later session would take content that we failed to set aside for garbage.
+ */
+static enum outcome
+remove_content(struct job *job, const struct item *prior, enum disposal disposal)
+{
+    char *owner = view_dup(prior->row.origin.length > 0 ? prior->row.origin : prior->row.path);
+    const struct verification lost = { .path = prior->path,
+        .owner = owner,
+        .entry = { .size = prior->copy.stored.size,
+            .mode = 0600,
+            .version = manifest_key(content_hash_view(prior->copy.stored.hash)) } };
+    const struct change removal = { .kind = REMOVE, .path = prior->path, .is_path_clear = true };
+    struct report report;
+    const enum outcome outcome =
+        disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, disposal, &report) : DONE;
+
+    free(owner);
+    if (outcome != DONE && !is_absent(outcome, &report))
+        return outcome;
+    if (path_is_object_version(prior->path)) /* only the bucket's lifecycle rule frees the bytes */
+        return DONE;
+    fault_point("prior_removal");
+    return job_change(job, removal, &report) == RETRY ? RETRY : DONE;
+}
+
+bool
+expiry_free_content(struct job *job, const struct item *prior)
+{
+    struct backup *self = job->backup;
+    const enum disposal disposal = disposal_of(self, prior);
+    enum outcome outcome;
+    bool is_removed;
+
+    if (disposal == DISPOSAL_NONE)
+        return false;
+    if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
+        point_give_up(self);
+    expiry_note_removal(self, prior);
+    job_hold_source(job, prior->path);
+    outcome = remove_content(job, prior, disposal);
+    is_removed = outcome == DONE && job_await_index(job);
+    if (is_removed)
+        manifest_forget(&self->manifest, prior->path);
+    else if (outcome == RETRY)
+        expiry_note_prior(self, prior->row.until);
+    job_drop_source(job);
+    return is_removed;
+}
+
+static uint64_t
+review_content(struct job *job, const struct retention *r, const struct item *prior)
+{
+    struct backup *self = job->backup;
+    const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
+    const uint64_t term_end_ns = thinning_term_end_ns(r, prior->row.end_use_ns);
+
+    if (expiry_is_needed_by_row(&self->manifest, prior))
+        return NEVER_NS;
+    if (may_have_lost_row && r->now_ns < term_end_ns)
+        return term_end_ns;
+    if (disposal_of(self, prior) == DISPOSAL_NONE)
+        return r->now_ns + HOUR_NS;
+    if (!expiry_free_content(job, prior))
+        return next_review_ns(r);
+    self->expiry.freed_bytes += prior->copy.stored.size;
+    return 0;
+}
+
+/* ---- all items ------------------------------------------------------------------------------ */
+
+bool
+expiry_await_item(struct job *job, const char *path)
+{
+    do
+        job_await_source(job, path);
+    while (job->backup->rounds.is_saving && job_await_index(job));
+    return !fiber_is_cancelled(job->fiber) && manifest_get(&job->backup->manifest, path, &job->old);
+}
+
+/* Review one item. Another job may need the content again, so the item is read after that job. */
+static void
+review(struct job *job, const struct retention *r, const char *path)
+{
+    struct backup *self = job->backup;
+    struct item *item = &job->old;
+    uint64_t until_ns;
+
+    if (!expiry_await_item(job, path))
+        return;
+    if (item->copy.exists)
+        until_ns = review_content(job, r, item);
+    else
+        until_ns =
+            item->row.kind == NO_ROW ? review_point(self, r, item) : review_row(self, r, item);
+    if (until_ns > 0) {
+        catalog_item_postpone(self->manifest.index, path, MAX(until_ns, horizon_ns(r) + 1));
+    } else if (backup_keeps_versions(self) && (item->copy.exists || item->row.kind != NO_ROW)) {
+        /* Without a segment, readers would take a kept point whose content is gone. */
+        manifest_want_segment(&self->manifest);
+    }
+}
+
+static bool
+next_due(struct backup *self, const struct retention *r, struct item *item)
+{
+    struct report ignored;
+
+    return !catalog_is_broken(self->manifest.index, &ignored) &&
+        manifest_first(&self->manifest,
+            (struct item_search){ ITEMS_TO_REVIEW, .number = horizon_ns(r) }, item);
+}
+
+bool
+expiry_has_reviews(struct backup *self, const struct retention *r)
+{
+    struct item due = { .path = NULL };
+    const bool is_found = next_due(self, r, &due);
+
+    item_fini(&due);
+    return is_found;
+}
+
+void
+expiry_review_all(struct job *job)
+{
+    const struct retention retention = expiry_retention(job->backup);
+    struct item due = { .path = NULL };
+
+    for (unsigned count = 1; job_await_index(job) && next_due(job->backup, &retention, &due);
+         count++) {
+        review(job, &retention, due.path);
+        if (count % TURN_ITEMS == 0)
+            fiber_pause(job->fiber);
+    }
+    item_fini(&due);
+}
+
+/*
+ * Remove the old rows that a term of zero has ended, because a longer term cannot keep them:
+ *
+ *     1. We free a version. That is not worth a segment, so the manifest still lists it.
+ *     2. The session ends without another segment, and the next one has a term of 30 days.
+ *     3. The version would now count as kept, and a scan would report it as damaged.
+ */
+void
+expiry_finish_zero_term(struct backup *self)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = OLD_ROWS };
+    struct item *old = &pages.item;
+
+    while (manifest_next_page(&self->manifest, &pages))
+        while (item_pages_next(&pages)) {
+            if (!item_is_past(old, &self->manifest.head))
+                continue;
+            release_row(self, old, /* is_expired: */ true);
+            old->row =
+                (struct message_item){ old->row.path, .kind = NO_ROW, .state = ITEM_APPLIED };
+            manifest_put_now(&self->manifest, old, 0);
+        }
+    item_pages_fini(&pages);
+}

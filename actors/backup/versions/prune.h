@@ -1,0 +1,34 @@
+#ifndef ACTORS_BACKUP_VERSIONS_PRUNE_H
+#define ACTORS_BACKUP_VERSIONS_PRUNE_H
+/*
+ * prune - frees versions before the end of their term, at the operator's command.
+ *
+ * Content goes if the prune covers every old row that needs it. Rows go only in a prune of all
+ * paths, and only up to a kept point, so that a reader never takes a freed version for a file that
+ * did not exist.
+ *
+ * A worker accepts no prune from its server, which may be hostile. Instead, its operator leaves the
+ * file PRUNE_ORDER in the place. The file's modification time is `before_ns`, and its content is
+ * the path. An empty file means all paths, and fits even on a full disk.
+ */
+#include "actors/backup/manifest/history.h"
+
+#define PRUNE_ORDER INTERNAL_PREFIX "-prune"
+
+struct prune_scope {
+    const char *path; /* with all paths below; "": all paths */
+    uint64_t before_ns;
+};
+
+/* True if the old row or the content has ended in the scope. Pure. */
+bool prune_covers(const struct prune_scope *, const struct message_item *);
+/*
+ * Return the term after the prune. A lower setting takes effect only if the prune removes all
+ * versions that are older than that setting allows. Pure.
+ */
+uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uint64_t set_days,
+    uint64_t now_ns);
+
+uint64_t prune_measure(struct manifest *, const struct prune_scope *, struct fiber *); /* bytes */
+
+#endif

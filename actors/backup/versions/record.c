@@ -1,0 +1,428 @@
+/*
+ * record - dates new rows, and keeps old rows and points.
+ *
+ * An old row goes into the same segment as the announcement of its successor. So no crash can
+ * separate the two, and the old row is durable before its file changes.
+ */
+#include "actors/backup/versions/versions.h"
+
+#include "actors/backup/content.h"
+#include "actors/backup/manifest/query.h"
+#include "actors/backup/progress/progress.h"
+#include "actors/backup/redirect/target.h"
+#include "base/clock.h"
+#include "base/names/object.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { RECENT_ROWS = 64 }; /* of one path, which may explain a file without an item */
+
+/* ---- new rows ------------------------------------------------------------------------------- */
+
+void
+record_offer(struct job *job)
+{
+    struct message_item *row = &job->item.row;
+    /* Such a change was not under way at the last point: a recovery has brought its row back. */
+    const bool is_brought_back = row->seq > 0 && row->seq <= job->backup->manifest.head.point_seq;
+
+    /* A hostile server may have set the backup's own fields, or hints that fit no change. */
+    job->item.copy = (struct copy){ .exists = false };
+    row->state = ITEM_ANNOUNCED;
+    row->origin = row->content_path = view_of("");
+    row->holds &= row->kind == PUT && row->content_id != 0 && !path_is_internal(row->path);
+    row->series = row->until = row->chain = row->arrival = row->since_ns = 0;
+    row->end_arrival = row->end_ns = row->end_use_ns = 0;
+    job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
+    /* A former primary may have had no time to release a redirected file. */
+    job->offer.evicts |= row->excluded && job->facts.demoted_seq > 0 &&
+        (job->offer.released || row->seq >= job->facts.demoted_seq);
+    /* Otherwise nobody would compare an excluded file, which may be an unreplicated write. */
+    job->offer.evicts |= row->excluded && job->facts.lost_seq > 0 && !job->offer.lost;
+    row->previous_seq = job->offer.previous_seq;
+    row->arrival = backup_next_arrival(job->backup);
+    row->since_ns = backup_since_ns(job->backup, is_brought_back ? UNKNOWN_NS : row->changed_ns);
+    point_note_change(job->backup, row);
+}
+
+/* Return true if the old row's MAC can serve for the new row. Without encryption, neither has one. */
+static bool
+can_share_mac(const struct message_item *old, const struct message_item *new)
+{
+    return history_is_same_change(old, new) && old->seq == new->seq &&
+        old->changed_ns == new->changed_ns && (old->mac != 0) == (new->mac != 0);
+}
+
+/*
+ * A recovery cannot turn a keyed hash into a plain one without the content, so the row of a missing
+ * file comes back without a hash. If that row simply replaced ours:
+ *
+ *     1. A recovery runs while this disk, which has the only copy of a file, is away.
+ *     2. The disk returns, and its good row gives way to the one without a hash.
+ *     3. A second recovery cannot verify the copy, and reports the file as missing again.
+ *
+ * So we keep everything that the old row's MAC covers, unless that row promises a copy which we do
+ * not have. Even without a copy, the row helps to find the content on another backup, perhaps under
+ * a former name.
+ */
+void
+record_keep_proof(struct job *job, const struct item *old)
+{
+    const bool stays_true =
+        old->row.excluded || old->row.holds || copy_has(&old->copy, old->row.hash);
+    struct item item = job->item;
+    struct bytes packed = { NULL, 0, 0 };
+    struct view rest;
+
+    if (!job->offer.lost || item.row.kind != PUT || item.row.hash.length > 0 || item.row.holds ||
+        !stays_true || !can_share_mac(&old->row, &item.row))
+        return;
+    item.row.hash = old->row.hash;
+    item.row.attributes = old->row.attributes;
+    item.row.label = old->row.label;
+    item.row.excluded = old->row.excluded;
+    item.row.content_id = old->row.content_id;
+    item.row.mac = old->row.mac;
+    item_pack(&item, &packed);
+    rest = bytes_view(&packed);
+    item_next(&rest, &job->item);
+    bytes_free(&packed);
+}
+
+/*
+ * Return true if the row only repeats the old row. The hash may come later, and a lost catalog
+ * knows no seq.
+ */
+static bool
+is_same_version(const struct message_item *old, const struct message_item *new)
+{
+    const bool is_same_change = new->seq == old->seq || new->seq == 0;
+    const bool has_same_entry = old->kind == new->kind && old->size == new->size &&
+        old->mode == new->mode && (old->mtime_ns == new->mtime_ns || old->kind == MKDIR);
+    const bool has_same_content = old->hash.length == 0 || view_equal(old->hash, new->hash);
+
+    return is_same_change && has_same_entry && has_same_content && old->label == new->label &&
+        old->excluded == new->excluded;
+}
+
+static void
+inherit(struct message_item *new, const struct message_item *old)
+{
+    new->arrival = old->arrival;
+    new->since_ns = history_since_ns(old);
+    new->previous_seq = old->previous_seq;
+}
+
+/*
+ * Return the predecessor of a new version. A recovered catalog cannot name that change. But if a
+ * point has since shown the path empty, the predecessor must be some removal between the old row
+ * and that point.
+ */
+static uint64_t
+previous_seq_of(const struct job *job, const struct message_item *old)
+{
+    const struct message_item *new = &job->item.row;
+    const struct message_segment *head = &job->backup->manifest.head;
+    const bool has_other_series = old->series != 0 && old->series != head->series;
+    const bool is_forgotten = row_is_live(old) && has_other_series && new->previous_seq < old->seq;
+
+    if (is_forgotten && new->seq > old->seq && old->end_arrival > 0 &&
+        old->end_arrival <= head->point_arrival)
+        return old->seq + 1;
+    if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new))
+        return UNKNOWN_SEQ;
+    return MAX(new->previous_seq, old->seq);
+}
+
+/*
+ * Return the chain of a new row. The versions of a chain differ only by appends, so each is a head
+ * of the newest one.
+ */
+static uint64_t
+chain_of(const struct job *job, const struct message_item *old)
+{
+    const struct message_item *new = &job->item.row;
+
+    if (old->kind != PUT || new->excluded)
+        return 0;
+    if (view_equal(old->hash, new->hash))
+        return old->chain;
+    if (!job->offer.appended || !content_can_extend(job->backup))
+        return 0;
+    return old->chain > 0 ? old->chain : new->arrival;
+}
+
+/* ---- old rows ------------------------------------------------------------------------------- */
+
+/*
+ * Store a row as an old row. Only the kind, the seq, the arrival and the time of `successor` count.
+ * If the catalog has no row, no change is known to have ended this one. But if the recovery point
+ * has the row, it has ended after that point.
+ */
+static void
+put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
+{
+    const uint64_t number = backup_next_arrival(self);
+    const bool ends_after_point = successor->kind == NO_ROW && point_has_unconfirmed(self, &row);
+    char path[PRIOR_PATH_BYTES];
+
+    snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
+    row.origin = row.path;
+    row.path = view_of(path);
+    row.series = row.series == 0 ? self->manifest.head.series : row.series;
+    row.state = ITEM_APPLIED;
+    row.reason = view_of("");
+    row.until = ends_after_point ? self->point.saved.recovery_seq + 1 : successor->seq;
+    row.end_arrival = successor->arrival;
+    row.end_ns = successor->since_ns;
+    row.end_use_ns = backup_use_ns(self);
+    manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path }, 0);
+    expiry_note_prior(self, row.until);
+}
+
+void
+record_left_behind(struct backup *self, const struct item *item)
+{
+    const struct message_segment *head = &self->manifest.head;
+
+    target_note_id(self, item_content_id(item));
+    if (!backup_is_volatile(self) && row_is_live(&item->row))
+        put_old_row(self, item->row,
+            &(struct message_item){ .kind = NO_ROW,
+                .arrival = head->series_arrival,
+                .since_ns = head->series_ns });
+}
+
+/* Let the job's row follow a file or a directory. */
+static void
+follow_present(struct job *job, struct message_item old)
+{
+    struct message_item *new = &job->item.row;
+    const bool changes_file =
+        old.holds != new->holds || (old.holds && old.content_id != new->content_id);
+
+    new->chain = chain_of(job, &old);
+    /* A worker does not trust the server to send the same content again. */
+    if (is_same_version(&old, new) && !(changes_file && job->backup->args.relay)) {
+        inherit(new, &old);
+        return;
+    }
+    new->previous_seq = previous_seq_of(job, &old);
+    old.chain = new->chain > 0 ? new->chain : old.chain;
+    put_old_row(job->backup, old, new);
+    if (new->kind == REMOVE)
+        put_old_row(job->backup, *new, new);
+    else if (new->kind == NO_ROW)
+        job->backup->point.given_up_arrival = new->arrival;
+}
+
+/*
+ * Let the job's row follow an absence. The catalog may have forgotten the tombstone. So may the
+ * history, while the removal keeps failing: the path's own item then has the tombstone.
+ */
+static void
+follow_absence(struct job *job, const struct message_item *old)
+{
+    struct message_item *new = &job->item.row;
+    struct item kept = { .path = NULL };
+    const struct message_item *last = old->kind == REMOVE ? old : &kept.row;
+
+    if (last == &kept.row)
+        history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
+    if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
+        inherit(new, last);
+    } else {
+        new->previous_seq = previous_seq_of(job, last);
+        if (new->kind == REMOVE)
+            put_old_row(job->backup, *new, new);
+        else if (view_is(new->path, SNAPSHOT_LIST))
+            job->backup->point.snapshot_arrival = new->arrival;
+    }
+    item_fini(&kept);
+}
+
+void
+record_succession(struct job *job, const struct item *old)
+{
+    struct backup *self = job->backup;
+
+    if (backup_is_volatile(self))
+        return;
+    if (job->has_succession) /* from a failed attempt with the intake log */
+        return;
+    job->has_succession = true;
+    if (row_is_live(&old->row) && !history_is_left_behind(&old->row, &self->manifest.head)) {
+        follow_present(job, old->row);
+    } else {
+        record_left_behind(self, old);
+        follow_absence(job, &old->row);
+    }
+}
+
+/* Return true if the job's row has ended this old row only to give its content a new form. */
+static bool
+is_earlier_form(const struct job *job, const struct message_item *old)
+{
+    const struct message_item *row = &job->item.row;
+    const bool is_same_change = old->end_arrival == row->arrival && old->seq == row->seq;
+    const bool stays_redirected = old->holds && row->holds;
+
+    return is_same_change && (copy_has(&job->old.copy, old->hash) || stays_redirected);
+}
+
+/*
+ * A row with a new key first ends the old row like any other change, because its file may never
+ * arrive. Now that it has, we merge the two rows again. If a newer row has followed meanwhile, the
+ * old row stays instead, and gets the new hash.
+ */
+void
+record_new_form(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct message_item *new = &job->item.row;
+    struct item old = { .path = NULL };
+
+    if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
+        is_earlier_form(job, &old.row)) {
+        old.row.hash = new->hash;
+        old.row.label = new->label;
+        old.row.attributes = new->attributes;
+        old.row.mac = new->mac;
+        if (job_of_path(self, job->item.path) != job) {
+            manifest_put(&self->manifest, &old, 0);
+        } else {
+            inherit(new, &old.row);
+            manifest_forget(&self->manifest, old.path);
+        }
+    }
+    item_fini(&old);
+}
+
+static bool
+has_time_of(const struct entry *entry, const struct message_item *row)
+{
+    return occupant_resembles(&(struct occupant){ .entry = *entry }, entry->size, row->mtime_ns);
+}
+
+bool
+record_resembles_old_row(const struct job *job, const struct entry *entry)
+{
+    const struct message_item *row = &job->item.row;
+    /* A new exclude ends the row of the same change. */
+    const uint64_t next_seq = row->excluded ? row->seq + 1 : row->seq;
+    const uint64_t until_seq =
+        row->kind == NO_ROW ? job->backup->manifest.head.explained_until : next_seq;
+    struct item old = { .row.arrival = row->arrival };
+    bool resembles = false;
+
+    for (int i = 0; i < RECENT_ROWS && !resembles &&
+         history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
+         i++)
+        resembles = old.row.kind == PUT && old.row.seq < until_seq && has_time_of(entry, &old.row);
+    item_fini(&old);
+    return resembles;
+}
+
+/*
+ * We cannot tell an encrypted file's row from its bytes, but its time shows the row. And a file
+ * with a torn tail still has the earlier versions of its chain.
+ *
+ * New keys may have given that change several rows, each with its own hash. We take the first one,
+ * because that is the hash by which the file's name before a rename looks for the content.
+ */
+void
+record_recognize(struct job *job, const struct entry *entry, struct copy *found)
+{
+    const bool is_encrypted = is_encrypting(&job->backup->args.backend.encrypted);
+    struct item old = { .row.arrival = job->item.row.arrival };
+    uint64_t found_seq = UNKNOWN_SEQ;
+
+    for (int i = 0; i < RECENT_ROWS &&
+         history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old);
+         i++) {
+        if (found_seq != UNKNOWN_SEQ && (!is_encrypted || old.row.seq != found_seq))
+            break;
+        if (is_encrypted && has_time_of(entry, &old.row) && old.row.hash.length > 0 &&
+            old.row.size < entry->size)
+            content_hash_from(found->hash, old.row.hash);
+        if (found->chain == 0 || copy_has(found, old.row.hash))
+            found->chain = old.row.chain;
+        if (copy_has(found, old.row.hash))
+            found_seq = old.row.seq;
+    }
+    item_fini(&old);
+}
+
+/* ---- points --------------------------------------------------------------------------------- */
+
+/*
+ * Keep the point that was in force so far, unless the term is zero, or no second has ended since it
+ * began. The last point before an outage tells when the outage began, so it gets its first hour in
+ * any case.
+ */
+static void
+end_point(struct backup *self)
+{
+    const struct message_segment *head = &self->manifest.head;
+    const uint64_t now_ns = backup_use_ns(self);
+    char path[PRIOR_PATH_BYTES];
+    const struct item point = { .path = path,
+        .row = { .path = view_of(history_point_path(head->point_arrival, path)),
+            .kind = NO_ROW,
+            .state = ITEM_APPLIED,
+            .seq = head->point_seq,
+            .arrival = head->point_arrival,
+            .since_ns = head->point_ns,
+            .end_ns = head->point_end_ns,
+            .end_use_ns = now_ns,
+            .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
+
+    if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->point.is_saved))
+        manifest_put_now(&self->manifest, &point, 0);
+}
+
+/* Return true if the moment becomes the first point after this arrival. */
+static bool
+is_first_after(const struct message_segment *head, const struct moment *reached, uint64_t arrival)
+{
+    return head->point_arrival < arrival && arrival <= reached->arrival;
+}
+
+/*
+ * Put a point in force. The very first one counts as the end of a day, and so stays for the term,
+ * because the first versions need a base. The same goes for the first point with OpenViking's
+ * snapshot, and for every point while the term is zero, since the operator may set one at any time.
+ * The first point of a series stays, too: only it shows that the rows left behind are gone.
+ * And so does the first point without a missing file that the server has given up, because no
+ * tombstone follows such a row either.
+ */
+static void
+begin_point(struct backup *self, const struct moment *reached)
+{
+    struct message_segment *head = &self->manifest.head;
+    const bool has_first_snapshot = is_first_after(head, reached, self->point.snapshot_arrival);
+    const bool shows_given_up = is_first_after(head, reached, self->point.given_up_arrival);
+    const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
+        head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
+        has_first_snapshot || shows_given_up;
+
+    if (reached->arrival <= head->point_arrival)
+        return;
+    if (head->point_arrival > 0)
+        end_point(self);
+    head->point_arrival = reached->arrival;
+    head->point_seq = reached->seq;
+    head->point_ns = reached->since_ns;
+    head->point_end_ns = reached->end_ns;
+    head->point_use_ns = is_first ? 0 : head->use_ns;
+}
+
+void
+record_point(struct backup *self)
+{
+    begin_point(self, &self->point.first);
+    begin_point(self, &self->point.reached);
+    self->point.first.arrival = 0;
+}
