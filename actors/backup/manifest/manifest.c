@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,9 +38,21 @@ enum {
 
 /* ---- new items ----------------------------------------------------------------------------- */
 
+/*
+ * Assert what our own code guarantees. Most items begin as a copy of a stored one, and a hostile place
+ * may have supplied that, so the other fields must never be asserted here.
+ */
+static void
+assert_storable(const struct item *item, uint64_t due_ms)
+{
+    assert(view_is(item->row.path, item->path)); /* the index and a replay use the same key */
+    assert(due_ms == 0 || item->row.state == ITEM_FAILED);
+}
+
 void
 manifest_announce(struct manifest *self, const struct item *item)
 {
+    assert(item->row.state == ITEM_ANNOUNCED && !item_is_prior(item));
     if (self->has_segments)
         item_pack(&(struct item){ .row = item->row }, &self->ready);
     self->is_news.ready = self->has_segments;
@@ -56,6 +69,7 @@ manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
     const size_t begin = self->fresh.length;
 
+    assert_storable(item, due_ms);
     item_pack(item, &self->fresh);
     index_put(self, item, view_after(bytes_view(&self->fresh), begin), due_ms);
     self->fresh_count++;
@@ -90,6 +104,7 @@ manifest_put_now(struct manifest *self, const struct item *item, uint64_t due_ms
 {
     const size_t begin = self->ready.length;
 
+    assert_storable(item, due_ms);
     item_pack(item, &self->ready);
     index_put(self, item, view_after(bytes_view(&self->ready), begin), due_ms);
     self->is_news.ready = true;

@@ -199,6 +199,7 @@ first_failed_seq(struct backup *self)
 static void
 set_point(struct message_segment *head, struct moment moment)
 {
+    assert(head->series != 0 && moment.seq <= moment.newest_seq);
     head->recovery_seq = moment.seq;
     head->recovery_ns = moment.wall_ns;
     head->recovery_series = head->series;
@@ -241,6 +242,8 @@ point_advance(struct backup *self)
         self->point.reached = moments[count - 1];
     if (count == 0 || is_recovery_point(self, &moments[count - 1]))
         return;
+    assert(!backup_is_volatile(self));
+    assert(self->point.reached.newest_seq < lacking); /* the place has every file of the point */
     set_point(head, moments[count - 1]);
     /* The point's own moment stays, and may serve again after point_give_up(). */
     drop_moments(&self->point, 0, head->recovery_seq);
@@ -300,6 +303,8 @@ point_note_saved(struct backup *backup)
     const struct message_segment *head = &backup->manifest.head;
     struct recovery_point *self = &backup->point;
 
+    assert(!backup->rounds.is_full); /* a segment or the intake log has the head */
+    assert(!self->is_reached || head->recovery_series == head->series);
     backup->expiry.is_due |=
         head->recovery_seq != self->saved.recovery_seq || self->is_reached != self->is_saved;
     self->is_saved = self->is_reached;

@@ -331,6 +331,20 @@ add_result(struct job *job, enum outcome outcome, const struct report *report)
     message_append(&message, &job->backup->rounds.results);
 }
 
+/* Assert what a recovery believes of a finished row. */
+static void
+assert_result(const struct job *job)
+{
+    const struct message_item *row = &job->item.row;
+    const bool needs_copy = row->kind == PUT && !row->excluded && !row->holds && !job->offer.lost;
+
+    assert(row->state != ITEM_ANNOUNCED);
+    /* A row that was done before has only the manifest's word for its copy. */
+    assert(row->state == ITEM_FAILED || !needs_copy || job->item.copy.exists ||
+        row_is_done(&job->facts));
+    assert(!item_is_prior(&job->item) && row->origin.length == 0);
+}
+
 static void
 record_row(struct job *job, enum outcome outcome, const struct report *report)
 {
@@ -350,6 +364,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
         record_new_form(job);
     target_note_result(job, outcome);
     item->row.series = self->manifest.head.series;
+    assert_result(job);
     if (retries_is_unchanged(job))
         manifest_put_again(&self->manifest, item, due_ms);
     else

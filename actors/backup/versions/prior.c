@@ -218,6 +218,8 @@ put_prior(struct job *job, const struct keeping *keeping, char *name)
         kept.row.until >= prior.row.until && kept.row.end_arrival >= job->item.row.arrival &&
         job->kind == ROW_JOB;
 
+    assert(view_begins(view_of(name), PRIOR_DIRECTORY));
+    assert(!self->rounds.is_saving); /* a saved index must not be ahead of the segments */
     prior.copy = is_listed && !keeping->is_new ? kept.copy : prior.copy;
     prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
     if (!is_listed && prior.copy.chain == 0 && self->expiry.may_have_unlisted)

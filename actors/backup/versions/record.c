@@ -168,6 +168,7 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     const bool ends_after_point = successor->kind == NO_ROW && point_has_unconfirmed(self, &row);
     char path[PRIOR_PATH_BYTES];
 
+    assert(row.kind != NO_ROW && !backup_is_volatile(self)); /* NO_ROW would read as a kept point */
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
     row.origin = row.path;
     row.path = view_of(path);
@@ -422,6 +423,7 @@ begin_point(struct backup *self, const struct moment *reached)
 void
 record_point(struct backup *self)
 {
+    assert(!self->jobs.unannounced); /* the segment has every row of the point */
     begin_point(self, &self->point.first);
     begin_point(self, &self->point.reached);
     self->point.first.arrival = 0;
