@@ -19,7 +19,7 @@
 
 /* Return true if a backup has this name. Otherwise refuse and answer the request. */
 static bool
-is_backup(struct request *r, struct view name)
+require_backup(struct request *r, struct view name)
 {
     const struct conf *conf = r->router->conf;
     struct report report;
@@ -81,7 +81,7 @@ on_findings(void *arg, struct envelope *envelope)
     const struct message_findings *m = &envelope_message(envelope)->findings;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->place, r->router->conf->primary.name) || is_backup(r, m->place)))
+    if (r && (view_is(m->place, r->router->conf->primary.name) || require_backup(r, m->place)))
         send_journal(r->router,
             &(struct message){ .tag = FINDINGS, .findings = { r->number, m->place, m->after } },
             NULL);
@@ -92,7 +92,7 @@ on_findings(void *arg, struct envelope *envelope)
  * that a client can do.
  */
 static bool
-may_free_versions(struct request *r, const struct envelope *envelope, const char *backup)
+authorize_prune(struct request *r, const struct envelope *envelope, const char *backup)
 {
     const bool is_allowed = sender_is_owner(envelope);
     struct report report;
@@ -122,7 +122,7 @@ prune_former_history(struct request *r, const struct envelope *envelope,
                 "the primary keeps no versions. To see what it still has from its time as a "
                 "backup: " CMD "knarr backup prune primary" CMD_END),
             &report);
-    else if (m->is_dry || may_free_versions(r, envelope, r->router->conf->primary.name))
+    else if (m->is_dry || authorize_prune(r, envelope, r->router->conf->primary.name))
         send_journal(r->router,
             &(struct message){ .tag = PRUNE_VERSIONS,
                 .prune_versions = { .id = r->number, .is_dry = m->is_dry } },
@@ -145,12 +145,12 @@ on_prune_versions(void *arg, struct envelope *envelope)
         prune_former_history(r, envelope, m);
         return;
     }
-    if (!r || !is_backup(r, m->backup) || !request_optional_path(r, m->uri))
+    if (!r || !require_backup(r, m->backup) || !request_optional_path(r, m->uri))
         return;
     while (!view_is(m->backup, backup->name))
         backup++;
     if (!backup_has_worker(backup)) {
-        if (!m->is_dry && !may_free_versions(r, envelope, backup->name))
+        if (!m->is_dry && !authorize_prune(r, envelope, backup->name))
             return;
         host_post(r->router->host, backup_mailbox(backup, mailbox),
             &(struct message){ .tag = ACCESS,
@@ -176,7 +176,7 @@ on_prune(void *arg, struct envelope *envelope)
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->backup, r->router->conf->primary.name) || is_backup(r, m->backup)))
+    if (r && (view_is(m->backup, r->router->conf->primary.name) || require_backup(r, m->backup)))
         send_journal(r->router,
             &(struct message){
                 .tag = PRUNE_FILES,
@@ -191,7 +191,7 @@ on_rescued(void *arg, struct envelope *envelope)
     const struct message_rescued *m = &envelope_message(envelope)->rescued;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && is_backup(r, m->backup))
+    if (r && require_backup(r, m->backup))
         send_journal(r->router,
             &(struct message){ .tag = RESCUED, .rescued = { r->number, m->backup, m->path } },
             NULL);
@@ -233,7 +233,7 @@ on_limit(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
     struct report report;
 
-    if (!r || !is_backup(r, m->backup))
+    if (!r || !require_backup(r, m->backup))
         return;
     if (m->action >= LIMIT_ACTIONS || !are_minutes_valid || !is_rate_valid) {
         report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -372,7 +372,7 @@ on_admin_response(void *arg, struct envelope *envelope)
 
 /* Return true if the client may restart the server. Otherwise refuse and answer the request. */
 static bool
-may_restart(struct request *r, const struct envelope *envelope)
+authorize_restart(struct request *r, const struct envelope *envelope)
 {
     struct report report;
 
@@ -393,7 +393,7 @@ on_reload(void *arg, struct envelope *envelope)
     struct router *self = arg;
     struct request *r = request_new(self, envelope, m->id);
 
-    if (!r || (m->restarts && !may_restart(r, envelope)))
+    if (!r || (m->restarts && !authorize_restart(r, envelope)))
         return;
     host_post(self->host, "supervisor",
         &(struct message){ .tag = RELOAD, .reload = { r->number, m->keeps_coverage, m->restarts } },
@@ -408,7 +408,7 @@ on_promote_request(void *arg, struct envelope *envelope)
     const struct message_promote *m = &envelope_message(envelope)->promote;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && may_restart(r, envelope) && is_backup(r, m->backup))
+    if (r && authorize_restart(r, envelope) && require_backup(r, m->backup))
         send_journal(r->router,
             &(struct message){ .tag = PROMOTE, .promote = { r->number, m->backup, m->old_name } },
             NULL);

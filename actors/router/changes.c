@@ -41,7 +41,7 @@ set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_m
  * watcher would undo the change. `takes_tree`: all paths below go, too. False: refused and answered.
  */
 static bool
-spares_folders(struct request *r, const char *path, bool takes_tree)
+require_outside_folders(struct request *r, const char *path, bool takes_tree)
 {
     const struct conf *conf = r->router->conf;
     struct report report;
@@ -62,18 +62,18 @@ spares_folders(struct request *r, const char *path, bool takes_tree)
 
 /* Return true if the URI allows this use. False: refused and answered. */
 static bool
-is_permitted(struct request *r, enum uri_use use, struct view uri, const char *path)
+require_permission(struct request *r, enum uri_use use, struct view uri, const char *path)
 {
     struct report report;
 
     if (uri_permits(use, uri, view_of(path), &report) == DONE)
-        return spares_folders(r, path, use != URI_DIRECTORY || path == r->to);
+        return require_outside_folders(r, path, use != URI_DIRECTORY || path == r->to);
     request_answer(r, REFUSED, &report);
     return false;
 }
 
 static bool
-has_only_mode_bits(struct request *r, uint64_t mode)
+require_valid_mode(struct request *r, uint64_t mode)
 {
     struct report report;
 
@@ -101,20 +101,20 @@ write_flaw(const struct message_write *m, uint64_t length)
 
 /* Return true if the request has no flaw, and a valid mode. False: refused and answered. */
 static bool
-is_flawless(struct request *r, const char *flaw, uint64_t mode)
+require_no_flaw(struct request *r, const char *flaw, uint64_t mode)
 {
     struct report report;
 
     if (!flaw)
-        return has_only_mode_bits(r, mode);
+        return require_valid_mode(r, mode);
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "%s", flaw);
     request_answer(r, REFUSED, &report);
     return false;
 }
 
-/* Refuse the request if its session has too many uploads. Each upload needs a descriptor. */
+/* Each upload needs a descriptor, so a session may have only so many. False: refused and answered. */
 static bool
-is_within_upload_limit(struct request *r)
+require_upload_slot(struct request *r)
 {
     struct report report;
     unsigned count = 0;
@@ -187,9 +187,10 @@ on_write(void *arg, struct envelope *envelope)
 
     if (r)
         r->clone = (uint64_t) (handover_take(r->router->handover, m->handover) + 1);
-    if (!r || !is_flawless(r, write_flaw(m, body_view(envelope_body(envelope)).length), m->mode) ||
+    if (!r ||
+        !require_no_flaw(r, write_flaw(m, body_view(envelope_body(envelope)).length), m->mode) ||
         !request_paths(r, m->uri, view_of("")) ||
-        !is_permitted(r, m->mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
+        !require_permission(r, m->mtime_ns > 0 ? URI_PUT_BACK : URI_FILE, m->uri, r->path))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
@@ -203,7 +204,7 @@ on_write(void *arg, struct envelope *envelope)
     if (!take_attributes(r, m->attributes))
         return;
     body_move(&r->body, envelope_body(envelope));
-    if (body_view(&r->body).length != r->size && !is_within_upload_limit(r))
+    if (body_view(&r->body).length != r->size && !require_upload_slot(r))
         return;
     if (r->how == APPEND || r->how == AT_OFFSET)
         begin_patch(r);
@@ -237,15 +238,15 @@ on_assemble(void *arg, struct envelope *envelope)
     const struct message_assemble *m = &envelope_message(envelope)->assemble;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !is_flawless(r, assemble_flaw(m, body_view(envelope_body(envelope))), m->mode) ||
-        !is_within_upload_limit(r) || !request_paths(r, m->uri, m->from))
+    if (!r || !require_no_flaw(r, assemble_flaw(m, body_view(envelope_body(envelope))), m->mode) ||
+        !require_upload_slot(r) || !request_paths(r, m->uri, m->from))
         return;
     r->from = r->to;
     r->to = NULL;
     r->how = m->how;
     r->mode = (uint32_t) m->mode;
     r->version = m->version;
-    if (!is_permitted(r, URI_FILE, m->uri, r->path) ||
+    if (!require_permission(r, URI_FILE, m->uri, r->path) ||
         !set_ack_options(r, m->acks, m->wait, m->timeout_ms) || !take_attributes(r, m->attributes))
         return;
     body_move(&r->body, envelope_body(envelope));
@@ -258,7 +259,8 @@ on_truncate(void *arg, struct envelope *envelope)
     const struct message_truncate *m = &envelope_message(envelope)->truncate;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !request_paths(r, m->uri, view_of("")) || !is_permitted(r, URI_FILE, m->uri, r->path))
+    if (!r || !request_paths(r, m->uri, view_of("")) ||
+        !require_permission(r, URI_FILE, m->uri, r->path))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
@@ -273,7 +275,7 @@ on_delete(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (!r || !request_paths(r, m->uri, view_of("")) ||
-        !is_permitted(r, URI_REMOVAL, m->uri, r->path))
+        !require_permission(r, URI_REMOVAL, m->uri, r->path))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
@@ -293,7 +295,7 @@ on_delete_empty(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r && request_paths(r, m->uri, view_of("")) &&
-        is_permitted(r, URI_REMOVAL, m->uri, r->path) &&
+        require_permission(r, URI_REMOVAL, m->uri, r->path) &&
         set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         request_run(r, lock_if_empty);
 }
@@ -304,8 +306,8 @@ on_make(void *arg, struct envelope *envelope)
     const struct message_make *m = &envelope_message(envelope)->make;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
-        !is_permitted(r, URI_DIRECTORY, m->uri, r->path))
+    if (!r || !require_valid_mode(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
+        !require_permission(r, URI_DIRECTORY, m->uri, r->path))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
@@ -328,8 +330,8 @@ on_move(void *arg, struct envelope *envelope)
         request_answer(r, REFUSED, &report);
         return;
     }
-    if (!is_permitted(r, URI_REMOVAL, m->uri, r->path) ||
-        !is_permitted(r, URI_DIRECTORY, m->to, r->to))
+    if (!require_permission(r, URI_REMOVAL, m->uri, r->path) ||
+        !require_permission(r, URI_DIRECTORY, m->to, r->to))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
@@ -342,8 +344,8 @@ on_mode(void *arg, struct envelope *envelope)
     const struct message_mode *m = &envelope_message(envelope)->mode;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (!r || !has_only_mode_bits(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
-        !spares_folders(r, r->path, false))
+    if (!r || !require_valid_mode(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
+        !require_outside_folders(r, r->path, false))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;

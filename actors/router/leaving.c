@@ -80,7 +80,7 @@ waits_until(struct router *self, uint64_t until_ms)
 }
 
 bool
-leaving_continues(void *router)
+leaving_advance(void *router)
 {
     struct router *self = router;
     uint64_t longest_ms = 0;

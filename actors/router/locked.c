@@ -37,7 +37,7 @@ is_small(const struct request *r, uint64_t size)
  * change itself would read nothing of that file.
  */
 static bool
-was_emptied(struct request *r, const struct entry *old)
+fail_if_emptied(struct request *r, const struct entry *old)
 {
     struct report report;
     enum outcome outcome;
@@ -54,7 +54,7 @@ was_emptied(struct request *r, const struct entry *old)
 
 /* Like verify_first(), for a file that nobody may have read since a promotion. */
 static bool
-verifies_promoted_first(struct request *r)
+verify_promoted_first(struct request *r)
 {
     return r->file.is_unverified && verify_first(r);
 }
@@ -64,7 +64,7 @@ verifies_promoted_first(struct request *r)
  * file cannot give the journal a hash to compare.
  */
 static bool
-verifies_unchecked_first(struct request *r)
+verify_unchecked_first(struct request *r)
 {
     return (r->file.is_unverified || is_unchecked(r)) && verify_first(r);
 }
@@ -216,7 +216,7 @@ has_lost_upload(struct request *r)
 static void
 replace_attributes(struct request *r)
 {
-    if (recall(r) || verifies_promoted_first(r) || was_emptied(r, &r->old))
+    if (recall(r) || verify_promoted_first(r) || fail_if_emptied(r, &r->old))
         return;
     if (is_small(r, r->old.size)) {
         commit_rebuilt(r, PUT, 0, r->old.size);
@@ -230,13 +230,13 @@ replace_attributes(struct request *r)
 }
 
 /*
- * The same before an append, unless the file was written since the start: a growing log would be read
- * again for each line. That is safe, because the journal compares the hash of the old bytes anyway.
+ * Call verify_promoted_first(), unless the file was written since the start: a growing log would be
+ * read again for each line. That is safe, because the journal compares the old bytes' hash anyway.
  */
 static bool
-verifies_head_first(struct request *r)
+verify_before_append(struct request *r)
 {
-    return r->old.mtime_ns / 1000000000 <= r->router->args->run && verifies_promoted_first(r);
+    return r->old.mtime_ns / 1000000000 <= r->router->args->run && verify_promoted_first(r);
 }
 
 static void
@@ -258,9 +258,9 @@ granted_write(struct request *r)
     }
     r->old = old;
     if ((r->how == APPEND || r->how == AT_OFFSET) &&
-        (recall(r) || verifies_head_first(r) || was_emptied(r, &old)))
+        (recall(r) || verify_before_append(r) || fail_if_emptied(r, &old)))
         return;
-    if (r->how == AT_OFFSET && r->offset != old.size && verifies_unchecked_first(r))
+    if (r->how == AT_OFFSET && r->offset != old.size && verify_unchecked_first(r))
         return;
     if (r->mode == 0)
         r->mode = old.version ? old.mode : MODE_FILE;
@@ -297,11 +297,11 @@ granted_truncate(struct request *r)
         answer_too_large(r, r->size);
         return;
     }
-    if (r->size > 0 && (recall(r) || was_emptied(r, &old)))
+    if (r->size > 0 && (recall(r) || fail_if_emptied(r, &old)))
         return;
     r->old = old;
     r->mode = old.mode;
-    if (r->size > 0 && verifies_unchecked_first(r))
+    if (r->size > 0 && verify_unchecked_first(r))
         return;
     if (is_small(r, r->size))
         commit_rebuilt(r, PUT, 0, r->size);
@@ -352,7 +352,7 @@ granted_delete(struct request *r)
 
 /* Return true if the path is an empty directory. Otherwise answer the request. */
 static bool
-is_empty(struct request *r)
+require_empty(struct request *r)
 {
     struct report report;
     bool has_names;
@@ -375,7 +375,7 @@ is_empty(struct request *r)
 void
 lock_if_empty(struct request *r)
 {
-    if (is_empty(r))
+    if (require_empty(r))
         change_lock(r);
 }
 
@@ -383,7 +383,7 @@ lock_if_empty(struct request *r)
 static void
 granted_delete_empty(struct request *r)
 {
-    if (!is_empty(r))
+    if (!require_empty(r))
         return;
     change_commit(r, REMOVE_TREE);
 }
@@ -470,7 +470,7 @@ move_file(struct request *r, const struct entry *from)
     r->mode = from->mode;
     if (r->file.content_id) {
         change_commit(r, RENAME);
-    } else if (verifies_promoted_first(r) || was_emptied(r, from)) {
+    } else if (verify_promoted_first(r) || fail_if_emptied(r, from)) {
         return;
     } else if (is_small(r, from->size)) {
         commit_rebuilt(r, RENAME, 0, from->size);
@@ -519,7 +519,7 @@ granted_mode(struct request *r)
     r->old = old;
     if (outcome != DONE)
         request_failed(r, outcome, &report);
-    else if (!verifies_promoted_first(r)) /* the scan passes over a file that changes */
+    else if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
         change_commit(r, CHMOD);
 }
 

@@ -225,7 +225,7 @@ copy_path(struct request *r, struct view path)
 }
 
 static bool
-has_path(struct request *r, enum message_tag tag, struct view name)
+take_path(struct request *r, enum message_tag tag, struct view name)
 {
     switch (tag) {
     case STATUS: return request_optional_path(r, name);
@@ -244,7 +244,7 @@ lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
     const struct message *message = envelope_message(envelope);
     struct request *r = request_new(arg, envelope, id);
 
-    if (!r || !has_path(r, message->tag, name))
+    if (!r || !take_path(r, message->tag, name))
         return;
     if (may_begin(r->session) && !r->session->waiting)
         begin(r, message);

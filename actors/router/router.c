@@ -408,7 +408,7 @@ const struct actor_kind router_actor = {
     .size = sizeof(struct router),
     .open = router_open,
     .close = router_close,
-    .is_busy = leaving_continues,
+    .is_busy = leaving_advance,
     .after_batch = router_after_batch,
     .woken = router_woken,
     HANDLERS(handlers),

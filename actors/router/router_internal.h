@@ -217,7 +217,7 @@ void answers_woken(struct router *);
 
 /* leaving.c */
 /* Take the next step of a stop. False: the router may close. */
-bool leaving_continues(void *router);
+bool leaving_advance(void *router);
 
 /* counters.c */
 void counters_note(const struct request *, const struct message *answer);
