@@ -157,7 +157,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     /* A client on this machine first learns why we drop it: see refuse(). */
     if (!view_begins(view_of(endpoint), "ipc://"))
         peer_require_handshake(zsock_resolve(socket));
-    if (curve_dir && curve_guard(socket, curve_dir, false, &host->curve, report) != DONE) {
+    if (curve_dir && curve_authenticate(socket, curve_dir, false, &host->curve, report) != DONE) {
         zsock_destroy(&socket);
         return REFUSED;
     }
@@ -170,7 +170,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     zsock_set_linger(socket, 1000);
     host->limit = connection_limit_open(zsock_resolve(socket), connections_max);
     if (!socket_file_may_bind(endpoint) || zsock_bind(socket, "%s", endpoint) < 0 ||
-        !connection_limit_guard(endpoint)) {
+        !connection_limit_restrict(endpoint)) {
         report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
         connection_limit_close(&host->limit);

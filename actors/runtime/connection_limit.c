@@ -246,7 +246,7 @@ is_empty(struct connection_limit *self)
 }
 
 bool
-connection_limit_guard(const char *endpoint)
+connection_limit_restrict(const char *endpoint)
 {
     const char *path = endpoint + strlen("ipc://");
     struct stat found;

@@ -36,7 +36,7 @@ void connection_limit_allow(struct connection_limit *, size_t connections_max);
  * Restrict a bound ipc endpoint to its owner, unless the umask is 007: a service with that umask
  * wants group access. Other endpoints are unchanged. False with errno if the mode cannot be set.
  */
-bool connection_limit_guard(const char *endpoint);
+bool connection_limit_restrict(const char *endpoint);
 
 /* Stop watching. Call before closing the socket. Peers get a moment to read the last answers. */
 void connection_limit_close(struct connection_limit **);

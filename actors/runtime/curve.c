@@ -212,7 +212,7 @@ roster_free(void **keys)
 }
 
 /*
- * Return the current keys of a directory. curve_guard() has already logged the duplicate keys that
+ * Return the current keys of a directory. curve_authenticate() has already logged the duplicate keys that
  * existed at the start.
  */
 static const struct roster *
@@ -331,9 +331,9 @@ authenticator_count(int sockets)
     pthread_mutex_unlock(&authenticator.mutex);
 }
 
-/* Keep the authenticator running while the guard's socket exists. */
+/* Keep the authenticator running while one socket exists. */
 static void
-guard_main(zsock_t *pipe, void *arg)
+hold_authenticator(zsock_t *pipe, void *arg)
 {
     (void) arg;
     authenticator_count(+1);
@@ -343,7 +343,7 @@ guard_main(zsock_t *pipe, void *arg)
 }
 
 enum outcome
-curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
+curve_authenticate(zsock_t *socket, const char *directory, bool is_silent, zactor_t **zap,
     struct report *report)
 {
     zcert_t *own = curve_load(directory, report);
@@ -365,8 +365,8 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
     if (!is_silent && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
         strcpy(gateway_key.server, zcert_public_txt(own));
     zcert_destroy(&own);
-    *guard = zactor_new(guard_main, NULL);
-    assert(*guard);
+    *zap = zactor_new(hold_authenticator, NULL);
+    assert(*zap);
     snprintf(domain, sizeof domain, "%c%s", is_silent ? SILENT : EXPLAINS, directory);
     zsock_set_zap_domain(socket, domain);
     zsock_set_curve_server(socket, 1);
@@ -375,7 +375,7 @@ curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **g
 
 enum outcome
 curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned offset,
-    const char *invitations, zactor_t **guard, struct report *report)
+    const char *invitations, zactor_t **zap, struct report *report)
 {
     const struct conf_node *node = &cluster->nodes[cluster->own];
     char domain[DOMAIN_BYTES_MAX + 1];
@@ -383,8 +383,8 @@ curve_bind_node(zsock_t *socket, const struct conf_cluster *cluster, unsigned of
 
     if (conf_read_cluster_key(cluster, &key, report) != DONE)
         return REFUSED;
-    if (!*guard)
-        *guard = zactor_new(guard_main, NULL);
+    if (!*zap)
+        *zap = zactor_new(hold_authenticator, NULL);
     snprintf(domain, sizeof domain, "%c%s%s", NODES, key.public,
         invitations && strlen(invitations) <= INVITATIONS_BYTES_MAX ? invitations : "");
     zsock_set_zap_domain(socket, domain);

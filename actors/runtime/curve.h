@@ -10,8 +10,8 @@
  *     laptop, ...              a client's public key: the holder of the secret key may connect
  *
  * The directory is checked at each new connection, so adding or removing a client needs no restart.
- * A duplicate key, as in a copy "laptop~", is logged and harmless. Without a guard, libzmq would
- * accept any key.
+ * A duplicate key, as in a copy "laptop~", is logged and harmless. Without an authenticator, libzmq
+ * would accept any key.
  */
 
 #include "base/outcome.h"
@@ -27,11 +27,11 @@ zcert_t *curve_load(const char *directory, struct report *);
 
 /*
  * Encrypt the socket's connections, and admit only the keys in the directory. Call before binding
- * the socket. Destroy the guard (zactor_destroy) after the socket. A refused peer gets an error,
- * unless `is_silent`.
+ * the socket. Destroy `*zap` (zactor_destroy) after the socket. A refused peer gets an error, unless
+ * `is_silent`.
  */
-enum outcome curve_guard(zsock_t *socket, const char *directory, bool is_silent, zactor_t **guard,
-    struct report *);
+enum outcome curve_authenticate(zsock_t *socket, const char *directory, bool is_silent,
+    zactor_t **zap, struct report *);
 
 /*
  * libzmq checks a key only in the handshake. So, for the connections that are already open, mark
@@ -42,17 +42,17 @@ bool curve_is_revoked(const char *user_id);
 
 /*
  * Return a key pair for the gateways, so that they need not hold the server's secret key.  The
- * guard of the clients' socket makes the pair, and admits the pair until the process ends.
+ * authenticator of the clients' socket makes the pair, and admits it until the process ends.
  */
 const struct client_key *curve_gateway_key(void);
 
 /*
  * Bind the socket at this node's port plus `offset`, for peers with the key of the cluster. Earlier
- * endpoints keep their own keys. `*guard` is NULL, or from curve_guard(). The keys in the directory
+ * endpoints keep their own keys. `*zap` is NULL, or from curve_authenticate(). The keys in the directory
  * `invitations` may connect, too, unless that is NULL.
  */
 enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsigned offset,
-    const char *invitations, zactor_t **guard, struct report *);
+    const char *invitations, zactor_t **zap, struct report *);
 /* Return the User-Id of these peers. The text is secret: without keys, a peer can claim any id. */
 const char *curve_node_id(void);
 /*

@@ -76,14 +76,14 @@ static enum outcome
 bind_for_workers(struct hub *self, const char *endpoint, const char *curve_dir,
     struct report *report)
 {
-    zactor_t *guard = NULL;
+    zactor_t *zap = NULL;
 
-    if (curve_dir && curve_guard(self->workers, curve_dir, true, &guard, report) != DONE)
+    if (curve_dir && curve_authenticate(self->workers, curve_dir, true, &zap, report) != DONE)
         return REFUSED;
-    if (self->guard)
-        zactor_destroy(&guard);
+    if (self->zap)
+        zactor_destroy(&zap);
     else
-        self->guard = guard;
+        self->zap = zap;
     if (!socket_file_may_bind(endpoint) || zsock_bind(self->workers, "%s", endpoint) < 0)
         return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
             endpoint, zmq_strerror(errno));
@@ -187,7 +187,7 @@ listen_at(struct hub *self, const struct hub_args *args, struct report *report)
     if (!self->leader)
         return DONE;
     self->invitations = conf_node_invitations(self->leader);
-    return curve_bind_node(socket, &self->leader->cluster, 0, self->invitations, &self->guard,
+    return curve_bind_node(socket, &self->leader->cluster, 0, self->invitations, &self->zap,
         report);
 }
 
@@ -254,7 +254,7 @@ hub_close(struct hub **hub)
     zsock_unbind(self->proxies, HUB_ENDPOINT); /* libzmq closes sockets asynchronously */
     zsock_destroy(&self->proxies);
     mailbox_close(&self->mailbox);
-    zactor_destroy(&self->guard);
+    zactor_destroy(&self->zap);
     keys_end(self);
     conf_free(&self->leader);
     free(self->endpoint);

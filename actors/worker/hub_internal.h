@@ -44,7 +44,7 @@ struct hub {
     zactor_t *thread;
     zsock_t *workers, *proxies, *mailbox;
     struct outlet journal, reader, verifier, recovery; /* unconnected if no server runs */
-    zactor_t *guard;
+    zactor_t *zap;                                     /* keeps the authenticator running */
     struct connection_limit *limit;
     struct conf *leader; /* held; or NULL */
     char *endpoint;      /* for workers, as bound; or NULL */

@@ -26,9 +26,9 @@ struct uncertain_place {
 };
 
 static struct uncertain_place *places;
-static struct mutex places_guard = { PTHREAD_MUTEX_INITIALIZER };
+static struct mutex places_mutex = { PTHREAD_MUTEX_INITIALIZER };
 
-/* Find the entry of a bucket. The caller holds places_guard. */
+/* Find the entry of a bucket. The caller holds places_mutex. */
 static struct uncertain_place *
 find(const struct bucket *bucket)
 {
@@ -64,7 +64,7 @@ add_key(struct backend *self, const char *key, uint64_t until_ms)
     struct uncertain_key *uncertain;
     struct uncertain_place *place;
 
-    mutex_lock(&places_guard);
+    mutex_lock(&places_mutex);
     place = place_of(self);
     HASH_FIND(hh, place->keys, key, length, uncertain);
     if (!uncertain) {
@@ -74,7 +74,7 @@ add_key(struct backend *self, const char *key, uint64_t until_ms)
     }
     if (until_ms > uncertain->until_ms)
         uncertain->until_ms = until_ms;
-    mutex_unlock(&places_guard);
+    mutex_unlock(&places_mutex);
 }
 
 void
@@ -182,14 +182,14 @@ uncertain_until_ms(struct backend *self, const char *key)
     const struct uncertain_key *uncertain;
     struct uncertain_place *place;
 
-    mutex_lock(&places_guard);
+    mutex_lock(&places_mutex);
     place = find(self->bucket);
     if (place && !forget_old(place))
         place = NULL;
     for (uncertain = place ? place->keys : NULL; uncertain; uncertain = uncertain->hh.next)
         if (keys_overlap(uncertain->key, key) && uncertain->until_ms > until_ms)
             until_ms = uncertain->until_ms;
-    mutex_unlock(&places_guard);
+    mutex_unlock(&places_mutex);
     return until_ms;
 }
 

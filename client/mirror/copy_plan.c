@@ -421,7 +421,7 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
     enum copy_action action = overwrite_for_copy(facts);
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
-        (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_guarded));
+        (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_protected));
     const bool is_equal = may_be_equal && is_same_content(self, item, there);
 
     if (self->ignores_existing && there && !item->is_directory) {
@@ -706,7 +706,7 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     free(there.hash);
     item->needs_copy |= self->is_missing && !item->is_directory;
     item->has_grown &= !self->is_missing;
-    if (item->is_blocked || (item->destroys && self->is_guarded))
+    if (item->is_blocked || (item->destroys && self->is_protected))
         return;
     if (self->has_failed || !reserve_space(self, item))
         return;

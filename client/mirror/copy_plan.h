@@ -34,8 +34,8 @@ struct copy_item {
     bool needs_copy;    /* create the directory, or copy the file */
     bool is_new;        /* the listing of the target lacks the name */
     bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
-    bool destroys;      /* the copy would replace other content, or is blocked. See `is_guarded` */
-    bool has_grown;     /* the target has a shorter file */
+    bool destroys;  /* the copy would replace other content, or is blocked. See `is_protected` */
+    bool has_grown; /* the target has a shorter file */
     bool has_other_mode;
     bool has_other_time;   /* a directory: now, or after the work on its entries */
     bool keeps_attributes; /* a directory that keeps mode and time: an existing top */
@@ -67,7 +67,7 @@ struct copy_plan {
     bool keeps_errors;     /* for a watcher: the frontend hears of no error */
     struct report error;   /* the newest one, if `keeps_errors` */
     bool reads_no_files;   /* a file that the cache lacks is not read, and counts as different */
-    bool is_guarded;       /* for a watcher: skip a copy that would destroy other content */
+    bool is_protected;     /* for a watcher: skip a copy that would destroy other content */
     bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
     bool ignores_existing; /* a file is copied only if the target lacks its name */
     uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */

@@ -544,14 +544,14 @@ http_cancel(struct http *http, struct http_call *call)
 static void
 prepare_library(void)
 {
-    static struct mutex guard = { PTHREAD_MUTEX_INITIALIZER };
+    static struct mutex mutex = { PTHREAD_MUTEX_INITIALIZER };
     static bool is_prepared;
 
-    mutex_lock(&guard);
+    mutex_lock(&mutex);
     if (!is_prepared && curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         memory_exhausted();
     is_prepared = true;
-    mutex_unlock(&guard);
+    mutex_unlock(&mutex);
 }
 
 struct http *

@@ -159,7 +159,7 @@ may_move_file(struct watcher *self, char *from, char *to)
     enum rename_action action;
     bool is_free, may_move;
 
-    if (guard_covers(self, from) || guard_covers(self, to))
+    if (protection_covers(self, from) || protection_covers(self, to))
         return false;
     facts.has_moved_locally =
         !copy_stat_local(plan, &source) && copy_stat_local(plan, &here) && !here.is_secret;
@@ -199,7 +199,7 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
     if (source.is_directory)
         move_watches(self, from, stays ? target.path : NULL);
     if (stays && source.is_directory)
-        guard_follow_rename(self, from, target.path);
+        protection_follow_rename(self, from, target.path);
     if (source.is_directory && sources_have_within(self, from))
         sources_read(self, false); /* the kernel does not announce that a mount has moved */
     if (stays && !self->plan.is_aborted &&

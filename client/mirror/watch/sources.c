@@ -2,8 +2,8 @@
  * sources - knows whether the folder still consists of the directories that its copy belongs to.
  *
  * The sources are the top and each mount below it that is not excluded. The server stores their
- * identities as the baseline. If a source of the baseline is gone or has another identity, the guard
- * gets that path. The baseline takes the new state once the guard has nothing left there.
+ * identities as the baseline. If a source of the baseline is gone or has another identity, we
+ * protect that path. The baseline takes the new state once nothing there is protected.
  */
 
 #include "base/memory.h"
@@ -114,18 +114,18 @@ is_in_doubt(const struct source *source)
     return source->baseline != source->present && (source->baseline != 0 || !*source->path);
 }
 
-/* Begin anew at and below a source that has changed. If its disk is back, the guard ends there. */
+/* Begin anew at and below a source that has changed. If its disk is back, the protection ends there. */
 static void
-renew_guard(struct watcher *self, const char *path)
+renew_protection(struct watcher *self, const char *path)
 {
     work_cancel(self, path);
-    jobs_move(&self->guarded, path, NULL);
+    jobs_move(&self->protected, path, NULL);
     for (const struct source *source = self->sources; source; source = source->hh.next)
         if (is_in_doubt(source) && watch_is_within(path, source->path))
-            job_add(&self->guarded, path);
+            job_add(&self->protected, path);
         else if (is_in_doubt(source) && watch_is_within(source->path, path) &&
             watch_may_read(self, source->path))
-            job_add(&self->guarded, source->path);
+            job_add(&self->protected, source->path);
 }
 
 void
@@ -138,7 +138,7 @@ sources_read(struct watcher *self, bool begins)
     }
     for (const struct source *source = self->sources; source; source = source->hh.next)
         if (begins ? !*source->path : source->needs_comparison)
-            renew_guard(self, source->path);
+            renew_protection(self, source->path);
 }
 
 void
@@ -188,7 +188,7 @@ sources_review(struct watcher *self)
             job_add(&self->paths[BACKGROUND], source->path)->is_deep = true;
         source->needs_comparison = false;
         if (source->baseline != source->present &&
-            !(is_in_doubt(source) && guard_overlaps(self, source->path))) {
+            !(is_in_doubt(source) && protection_overlaps(self, source->path))) {
             source->baseline = source->present;
             self->has_new_baseline = true;
             self->report_ms = 0;

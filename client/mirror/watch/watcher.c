@@ -136,7 +136,7 @@ begin_comparison(struct watcher *self)
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
     job_add(&self->listings[BACKGROUND], "");
-    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+    for (const struct watch_job *job = self->protected; job; job = job->hh.next)
         if (*job->path) /* no listing names a path that both sides lack, or have equal */
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
@@ -181,7 +181,7 @@ is_idle(const struct watcher *self)
 static bool
 is_current(const struct watcher *self)
 {
-    return is_idle(self) && !self->failed && !self->guarded && !self->absences.paths;
+    return is_idle(self) && !self->failed && !self->protected && !self->absences.paths;
 }
 
 /* Return true if only an event or an order can change the next report. */
@@ -223,12 +223,12 @@ describe(const struct watcher *self, const struct message_folder_report *m,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has changed, such as '%.*s'",
             self->top,
-            self->guarded ? "is new or is not mounted, or the server was recovered"
-                          : "has lost many files while it was not watched",
+            self->protected ? "is new or is not mounted, or the server was recovered"
+                            : "has lost many files while it was not watched",
             differing, differing == 1 ? "path" : "paths",
             (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
         /* A moved file looks lost until it has arrived under its new name. */
-        if (first && !self->guarded)
+        if (first && !self->protected)
             snprintf(text + strlen(text), FOLDER_TROUBLE_BYTES - strlen(text),
                 ". The files may only have moved, because %zu %s not sent: %s", failed,
                 failed == 1 ? "path is" : "paths are", first->reason);
@@ -332,7 +332,7 @@ take_answer(struct watcher *self, const struct folder *folder)
     if (m->confirmed == patterns_digest(self->plan.excludes))
         excluded_confirm(self);
     if (m->accepts != self->accepts) {
-        guard_accept(self, m->accepted_hash);
+        protection_accept(self, m->accepted_hash);
         self->report_ms = 0;
     }
     for (char **path = folder->missing; *path; path++)
@@ -351,8 +351,8 @@ report(struct watcher *self, bool ends)
     struct message_folder_report m = { .uri = view_of(self->plan.uri),
         .watcher = self->number,
         .ends = ends,
-        .held = guard_list_held(self, held),
-        .held_hash = guard_hash_held(self),
+        .held = protection_list_held(self, held),
+        .held_hash = protection_hash_held(self),
         .has_compared = self->has_ever_compared,
         .is_idle = is_idle(self),
         .is_current = is_current(self),

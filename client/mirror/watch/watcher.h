@@ -17,7 +17,7 @@
  * with the differences that nobody has seen happen:
  *
  *     sources.c    notices that the top or a mount is not the directory that the copy belongs to
- *     guard.c      removes and replaces nothing there until `accept`
+ *     protection.c removes and replaces nothing there until `accept`
  *     absences.c   holds the removals if a comparison misses a large part of the files
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
@@ -40,7 +40,7 @@ struct watch_job {
     UT_hash_handle hh;
     bool is_deep;           /* a directory also needs a listing */
     bool is_missing;        /* in `paths` and `large`: the server has lost the content */
-    bool is_held;           /* in `guarded` and `absences`: the path waits for `accept` */
+    bool is_held;           /* in `protected` and `absences`: the path waits for `accept` */
     bool is_directory;      /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
     unsigned failures;      /* in `failed`, like the next fields */
@@ -146,8 +146,8 @@ struct watcher {
     struct source *sources;
     bool has_new_baseline; /* that the server lacks */
 
-    /* guard.c */
-    struct watch_job *guarded; /* the server may have the only copy at or below these paths */
+    /* protection.c */
+    struct watch_job *protected; /* the server may have the only copy at or below these paths */
 
     /* excluded.c */
     struct watch_job *excluded; /* entries of the copy */
@@ -179,7 +179,7 @@ void pace_close(struct watcher *);
 
 /* work.c */
 extern const struct knarr_write_options watch_write_options;
-bool watch_remove(struct watcher *, const struct copy_item *stored); /* past the guard */
+bool watch_remove(struct watcher *, const struct copy_item *stored); /* past the protection */
 struct watch_job *job_find(struct watch_job *queue, const char *path);
 struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
 struct watch_job *job_covering(struct watch_job *queue,
@@ -201,31 +201,33 @@ bool work_is_ready(const struct watcher *); /* for another step */
 bool work_is_done(const struct watcher *, enum priority);
 void work_close(struct watcher *);
 
-/* guard.c */
-struct guard_look { /* at both sides of a path */
+/* protection.c */
+struct protection_look { /* at both sides of a path */
     bool has_failed;
     const struct copy_item *local; /* after its comparison; NULL: no entry, or an excluded entry */
     bool is_listed;                /* `local` is a directory, and both sides are listed */
     bool is_stored;                /* without `local`: the server has an entry that would go */
 };
-bool guard_covers(const struct watcher *, const char *path);
-bool guard_overlaps(const struct watcher *, const char *path); /* also below the path */
-/* The server may have other content at the path. That matters only if the guard covers the path. */
-void guard_suspect(struct watcher *, const char *path);
-void guard_note(struct watcher *, const char *path, struct guard_look);
-void guard_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
-void guard_follow_rename(struct watcher *, const char *from, const char *to); /* of a directory */
-bool guard_allows_removal(struct watcher *, const struct copy_item *stored);
+bool protection_covers(const struct watcher *, const char *path);
+bool protection_overlaps(const struct watcher *, const char *path); /* also below the path */
+/* The server may have other content at the path. That matters only if the protection covers the path. */
+void protection_suspect(struct watcher *, const char *path);
+void protection_note(struct watcher *, const char *path, struct protection_look);
+void protection_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
+void protection_follow_rename(struct watcher *, const char *from,
+    const char *to); /* of a directory */
+bool protection_allows_removal(struct watcher *, const struct copy_item *stored);
 /* These three also cover the held absences and the held excluded entries. */
-uint64_t guard_hash_held(const struct watcher *); /* 0 during a first comparison */
-void guard_accept(struct watcher *, uint64_t seen_hash);
-uint64_t guard_list_held(const struct watcher *, char list[FOLDER_LIST_BYTES]); /* returns all */
+uint64_t protection_hash_held(const struct watcher *); /* 0 during a first comparison */
+void protection_accept(struct watcher *, uint64_t seen_hash);
+uint64_t protection_list_held(const struct watcher *,
+    char list[FOLDER_LIST_BYTES]); /* returns all */
 
 /* sources.c */
 uint64_t sources_identify(int directory_fd);               /* 0: an error */
 void sources_take_baseline(struct watcher *, char *lines); /* as in FOLDER */
 char *sources_print_baseline(struct watcher *);            /* the caller frees the text */
-void sources_read(struct watcher *, bool begins);          /* guards those in doubt */
+void sources_read(struct watcher *, bool begins);          /* protects those in doubt */
 void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
 char *sources_find_renamed_top(
     struct watcher *); /* beside its old path; or NULL. The caller frees it */

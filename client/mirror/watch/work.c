@@ -159,7 +159,7 @@ work_send_missing(struct watcher *self)
         const char *path = self->missing->path;
 
         if (watch_may_read(self, path) && !job_find(self->failed, path) &&
-            !guard_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
+            !protection_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
             !S_ISDIR(found.st_mode))
             job_add(&self->paths[BACKGROUND], path)->is_missing = true;
     }
@@ -308,7 +308,7 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
             .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
             .uri = self->plan.uri,
             .is_upload = true,
-            .is_guarded = guard_covers(self, path),
+            .is_protected = protection_covers(self, path),
             .free_bytes = self->plan.free_bytes,
             .keeps_holes = self->plan.keeps_holes,
             .is_missing = job->is_missing,
@@ -338,8 +338,8 @@ lane_end(struct watcher *self, struct lane *lane)
     is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
     if (!lane->is_cancelled)
         record_result(self, lane->path, lane->plan.has_failed ? lane->plan.error.text : NULL);
-    guard_note(self, lane->path,
-        (struct guard_look){ !is_sent,
+    protection_note(self, lane->path,
+        (struct protection_look){ !is_sent,
             .local = &(struct copy_item){ .destroys = lane->destroys } });
     if (is_sent)
         note_sent(self, &lane->plan, false);
@@ -372,7 +372,7 @@ run_lanes(struct watcher *self)
             for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
                  job_drop(queue, *queue))
                 if (!watch_reaches(self, (*queue)->path))
-                    guard_pass_to_parent(self, (*queue)->path);
+                    protection_pass_to_parent(self, (*queue)->path);
                 else if (!waits_for_lane(self, (*queue)->path))
                     lane_begin(self, lane, *queue, priority);
     }
@@ -399,11 +399,11 @@ watch_remove(struct watcher *self, const struct copy_item *stored)
     return copy_check_result(&self->plan, &result);
 }
 
-/* Remove the server's entry, unless the guard holds that entry. False: the entry stays. */
+/* Remove the server's entry, unless the protection holds that entry. False: the entry stays. */
 static bool
 remove_stored(struct watcher *self, const struct copy_item *stored)
 {
-    if (!guard_allows_removal(self, stored))
+    if (!protection_allows_removal(self, stored))
         return false;
     self->absences.is_outdated = true;
     if (stored->is_directory)
@@ -445,18 +445,19 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
             ->is_missing |= job->is_missing;
         return false;
     }
-    plan->is_guarded = guard_covers(self, job->path);
+    plan->is_protected = protection_covers(self, job->path);
     plan->is_missing = job->is_missing;
     if (*job->path)
         copy_plan_item(plan, item);
     if (item->is_blocked && clear_path(self, job->path, item))
         copy_plan_item(plan, item);
-    plan->is_guarded = plan->is_missing = false;
+    plan->is_protected = plan->is_missing = false;
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
         job_add(&self->listings[priority], job->path);
         return false;
     }
-    guard_note(self, job->path, (struct guard_look){ error_of(self) != NULL, .local = item });
+    protection_note(self, job->path,
+        (struct protection_look){ error_of(self) != NULL, .local = item });
     return true;
 }
 
@@ -470,13 +471,13 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     if (!excluded_clear_path(self, job->path))
         return true;
     if (*job->path && patterns_match(self->plan.excludes, job->path, false)) {
-        guard_note(self, job->path, (struct guard_look){ .local = NULL });
+        protection_note(self, job->path, (struct protection_look){ .local = NULL });
         return true;
     }
     if (waits_for_lane(self, job->path))
         return false;
     if (!watch_reaches(self, job->path)) {
-        guard_pass_to_parent(self, job->path);
+        protection_pass_to_parent(self, job->path);
         return true;
     }
     exists = copy_stat_local(&self->plan, &item);
@@ -487,8 +488,8 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
     is_clear = (exists && !item.is_special && !item.is_secret) ||
         (!error_of(self) && clear_path(self, job->path, NULL));
-    guard_note(self, job->path,
-        (struct guard_look){ error_of(self) != NULL, .is_stored = !is_clear });
+    protection_note(self, job->path,
+        (struct protection_look){ error_of(self) != NULL, .is_stored = !is_clear });
     return true;
 }
 
@@ -530,7 +531,7 @@ struct listing {
 
 /*
  * Queue an entry that differs. Only a listing after an event stands for a change that the watcher has
- * seen. Any other entry that the folder lacks is an absence, unless the guard holds it anyway.
+ * seen. Any other entry that the folder lacks is an absence, unless the protection holds it anyway.
  */
 static void
 take_difference(void *context, const struct copy_item *item, bool is_extra)
@@ -540,14 +541,14 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
 
     if (is_extra && excluded_take(self, item))
         return;
-    if (is_extra && !guard_covers(self, item->path) &&
+    if (is_extra && !protection_covers(self, item->path) &&
         (listing->priority == BACKGROUND || job_covering(self->absences.paths, item->path))) {
         absences_add(self, item);
         return;
     }
     if (is_extra || !item->is_new)
-        guard_suspect(self, item->path);
-    if (item->is_directory || guard_covers(self, item->path) || !can_wait(self, item->path))
+        protection_suspect(self, item->path);
+    if (item->is_directory || protection_covers(self, item->path) || !can_wait(self, item->path))
         job_add(&self->paths[listing->priority], item->path)->is_deep = true;
 }
 
@@ -563,13 +564,13 @@ list_directory(struct watcher *self, enum priority priority)
         events_watch(self, &item);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority });
-        guard_note(self, item.path,
-            (struct guard_look){ error_of(self) != NULL, &item, .is_listed = true });
+        protection_note(self, item.path,
+            (struct protection_look){ error_of(self) != NULL, &item, .is_listed = true });
         if (!error_of(self)) /* the entries that are still absent now stand for the directory */
             job_drop(&self->absences.paths, job_find(self->absences.paths, item.path));
     }
     if (error_of(self))
-        guard_suspect(self, item.path);
+        protection_suspect(self, item.path);
     if (self->plan.is_aborted)
         return;
     record_result(self, item.path, error_of(self));
@@ -628,7 +629,7 @@ work_close(struct watcher *self)
     }
     jobs_clear(&self->missing);
     jobs_clear(&self->failed);
-    jobs_clear(&self->guarded);
+    jobs_clear(&self->protected);
     jobs_clear(&self->excluded);
     absences_clear(self);
     pace_close(self);

@@ -1,14 +1,14 @@
 /*
- * guard - keeps the server's files where the directory may be the wrong one.
+ * protection - keeps the server's files where the directory may be the wrong one.
  *
- * sources.c gives the guard the top, if that is new or another one, or if the primary was recovered;
- * and each mount that is gone. The server may have the only copy of a file there. The comparison then
- * narrows the guard down, because each listing replaces a directory by its entries that differ:
+ * sources.c protects the top, if that is new or another one, or if the primary was recovered; and
+ * each mount that is gone. The server may have the only copy of a file there. The comparison then
+ * narrows this down, because each listing replaces a directory by its entries that differ:
  *
  *     suspect ──other content, or no local file──▶ held ──accept──▶ removed or replaced
  *        └──────────equal──────▶ dropped ◀──equal───┘
  *
- * A guarded path is neither removed nor replaced. Nothing else makes a path suspect, so once a file
+ * A protected path is neither removed nor replaced. Nothing else makes a path suspect, so once a file
  * was equal on both sides, all its changes go on.
  */
 
@@ -19,32 +19,32 @@
 #include <xxhash.h>
 
 bool
-guard_covers(const struct watcher *self, const char *path)
+protection_covers(const struct watcher *self, const char *path)
 {
-    return job_covering(self->guarded, path);
+    return job_covering(self->protected, path);
 }
 
 bool
-guard_overlaps(const struct watcher *self, const char *path)
+protection_overlaps(const struct watcher *self, const char *path)
 {
-    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+    for (const struct watch_job *job = self->protected; job; job = job->hh.next)
         if (watch_is_within(job->path, path) || watch_is_within(path, job->path))
             return true;
     return false;
 }
 
 void
-guard_suspect(struct watcher *self, const char *path)
+protection_suspect(struct watcher *self, const char *path)
 {
-    if (guard_covers(self, path))
-        job_add(&self->guarded, path);
+    if (protection_covers(self, path))
+        job_add(&self->protected, path);
 }
 
 enum difference { SIDES_UNKNOWN, SIDES_AGREE, SIDES_DIFFER };
 
 /* Decide whether the server has content at the path that the folder lacks. */
 static enum difference
-compare_sides(const struct guard_look *look)
+compare_sides(const struct protection_look *look)
 {
     if (look->has_failed)
         return SIDES_UNKNOWN;
@@ -58,62 +58,62 @@ compare_sides(const struct guard_look *look)
 }
 
 void
-guard_note(struct watcher *self, const char *path, struct guard_look look)
+protection_note(struct watcher *self, const char *path, struct protection_look look)
 {
     const enum difference difference = compare_sides(&look);
 
     if (difference == SIDES_AGREE)
-        job_drop(&self->guarded, job_find(self->guarded, path));
-    else if (difference == SIDES_DIFFER && guard_covers(self, path))
-        job_add(&self->guarded, path)->is_held = true;
+        job_drop(&self->protected, job_find(self->protected, path));
+    else if (difference == SIDES_DIFFER && protection_covers(self, path))
+        job_add(&self->protected, path)->is_held = true;
 }
 
 void
-guard_pass_to_parent(struct watcher *self, const char *path)
+protection_pass_to_parent(struct watcher *self, const char *path)
 {
-    struct watch_job *job = job_find(self->guarded, path);
+    struct watch_job *job = job_find(self->protected, path);
     char *parent;
 
     if (!job)
         return;
     parent = view_dup(path_parent(view_of(path)));
-    job_add(&self->guarded, parent);
+    job_add(&self->protected, parent);
     job_add(&self->paths[URGENT], parent)->is_deep = true;
-    job_drop(&self->guarded, job);
+    job_drop(&self->protected, job);
     free(parent);
 }
 
 /* The server may refuse the move, so the old name stays suspect until it has been compared. */
 void
-guard_follow_rename(struct watcher *self, const char *from, const char *to)
+protection_follow_rename(struct watcher *self, const char *from, const char *to)
 {
-    const bool was_covered = guard_covers(self, from);
+    const bool was_covered = protection_covers(self, from);
 
     self->absences.has_unreviewed |= jobs_move(&self->absences.paths, from, to);
-    if (!jobs_move(&self->guarded, from, to) && !was_covered)
+    if (!jobs_move(&self->protected, from, to) && !was_covered)
         return;
-    job_add(&self->guarded, from);
+    job_add(&self->protected, from);
     if (was_covered)
-        job_add(&self->guarded, to);
-    for (const struct watch_job *job = self->guarded; job; job = job->hh.next)
+        job_add(&self->protected, to);
+    for (const struct watch_job *job = self->protected; job; job = job->hh.next)
         if (watch_is_within(job->path, to))
             job_add(&self->paths[URGENT], job->path)->is_deep = true;
 }
 
 /*
- * A directory with a guarded path is held as a whole. And if a held absence is a directory, an empty
+ * A directory with a protected path is held as a whole. And if a held absence is a directory, an empty
  * one that comes and goes under its name is not the removal of its files.
  */
 bool
-guard_allows_removal(struct watcher *self, const struct copy_item *stored)
+protection_allows_removal(struct watcher *self, const struct copy_item *stored)
 {
     const struct watch_job *absent = job_find(self->absences.paths, stored->path);
 
-    if (stored->is_directory && !job_find(self->guarded, stored->path) &&
-        jobs_move(&self->guarded, stored->path, NULL))
-        job_add(&self->guarded, stored->path);
-    guard_note(self, stored->path, (struct guard_look){ .is_stored = true });
-    return !guard_covers(self, stored->path) &&
+    if (stored->is_directory && !job_find(self->protected, stored->path) &&
+        jobs_move(&self->protected, stored->path, NULL))
+        job_add(&self->protected, stored->path);
+    protection_note(self, stored->path, (struct protection_look){ .is_stored = true });
+    return !protection_covers(self, stored->path) &&
         !(absent && absent->is_held && absent->is_directory);
 }
 
@@ -127,13 +127,13 @@ static void
 visit_held(const struct watcher *self, void (*each)(void *context, const struct watch_job *),
     void *context)
 {
-    const struct watch_job *job = self->guarded;
+    const struct watch_job *job = self->protected;
 
     if (!self->has_compared)
         return;
     while (job && !job->is_held)
         job = job->hh.next;
-    for (job = job ? self->guarded : NULL; job; job = job->hh.next)
+    for (job = job ? self->protected : NULL; job; job = job->hh.next)
         each(context, job);
     for (job = self->absences.paths; job; job = job->hh.next)
         if (job->is_held)
@@ -149,7 +149,7 @@ add_hash(void *sum, const struct watch_job *job)
 }
 
 uint64_t
-guard_hash_held(const struct watcher *self)
+protection_hash_held(const struct watcher *self)
 {
     uint64_t sum = 0;
 
@@ -165,17 +165,17 @@ add_job(void *queue, const struct watch_job *job)
 
 /* More paths may be held than the operator has seen. Then the operator must look again. */
 void
-guard_accept(struct watcher *self, uint64_t seen_hash)
+protection_accept(struct watcher *self, uint64_t seen_hash)
 {
     struct watch_job *accepted = NULL;
 
-    if (seen_hash == 0 || seen_hash != guard_hash_held(self))
+    if (seen_hash == 0 || seen_hash != protection_hash_held(self))
         return;
     visit_held(self, add_job, &accepted);
     if (self->excluded)
         excluded_confirm(self);
     for (; accepted; job_drop(&accepted, accepted)) {
-        job_drop(&self->guarded, job_find(self->guarded, accepted->path));
+        job_drop(&self->protected, job_find(self->protected, accepted->path));
         job_drop(&self->absences.paths, job_find(self->absences.paths, accepted->path));
         job_add(&self->paths[BACKGROUND], accepted->path)->is_deep = true;
     }
@@ -199,7 +199,7 @@ add_line(void *context, const struct watch_job *job)
 }
 
 uint64_t
-guard_list_held(const struct watcher *self, char lines[FOLDER_LIST_BYTES])
+protection_list_held(const struct watcher *self, char lines[FOLDER_LIST_BYTES])
 {
     struct held_list list = { lines, 0 };
 
