@@ -29,7 +29,7 @@ recovery_role(const struct item *item, const struct message_segment *head)
     at_point.series = head->recovery_series;
     if (item_is_in_recovery_point(item, head))
         return ROLE_IN_POINT;
-    if (!item_is_valid_row(item, head) || item_is_past(item, head) ||
+    if (!item_is_valid_row(item, head) || item_ended_before_point(item, head) ||
         (head->series == 0 && history_is_left_behind(&item->row, &at_point)))
         return ROLE_NONE;
     return item->row.end_arrival > 0 && head->recovery_ns == 0 ? ROLE_STAND_IN : ROLE_LISTED;

@@ -323,7 +323,7 @@ source_add_earlier(struct recovery_run *self, struct recovery_source *source,
 static bool
 is_only_history(const struct item *item, const struct message_segment *head)
 {
-    return item_is_prior(item) && !item->row.moved && recovery_role(item, head) == ROLE_NONE;
+    return item_is_history(item) && !item->row.moved && recovery_role(item, head) == ROLE_NONE;
 }
 
 static enum presence
@@ -394,7 +394,7 @@ key_if_plain(const struct recovery_run *self, const struct item *item, struct vi
 static void
 add_content_file(struct recovery_run *self, struct recovery_source *source, const struct item *item)
 {
-    const bool is_recorded = item->row.state == ITEM_APPLIED && !item_is_prior(item);
+    const bool is_recorded = item->row.state == ITEM_APPLIED && !item_is_history(item);
     struct message_item row = item->row;
     char *path = view_dup(row.content_path);
     struct fingerprint keyed;
@@ -550,7 +550,7 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
     bool is_outdated;
 
     manifest_close(manifest);
-    manifest->omits_past = !run_time(self);
+    manifest->omits_history = !run_time(self);
     outcome = segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
     /*
      * A manifest from before the place was the primary can only tell us about the past:

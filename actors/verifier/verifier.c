@@ -6,7 +6,7 @@
 #include "actors/encryption/form.h"
 #include "actors/reader/content.h"
 #include "actors/verifier/browse.h"
-#include "actors/verifier/past/archive.h"
+#include "actors/verifier/past/histories.h"
 #include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/place.h"
@@ -51,7 +51,7 @@ struct verifier {
     struct host *host;
     struct conf *conf;                          /* held */
     struct backup_handle *handles[BACKUPS_MAX]; /* by slot */
-    struct archive *archive;                    /* from the first question about the past on */
+    struct histories *histories;                /* from the first question about the past on */
 };
 
 static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced the backup" };
@@ -419,9 +419,9 @@ on_past(void *arg, struct envelope *envelope)
 {
     struct verifier *self = arg;
 
-    if (!self->archive)
-        self->archive = archive_new(self->host, self->conf);
-    archive_receive(self->archive, envelope);
+    if (!self->histories)
+        self->histories = histories_new(self->host, self->conf);
+    histories_receive(self->histories, envelope);
 }
 
 /* Tell those who wait for the backup that it is only slow. One answer may need a whole file. */
@@ -449,8 +449,8 @@ on_accessed(void *arg, struct envelope *envelope)
         proxy_receive(handle->route.handle, envelope);
     if (handle && envelope_message(envelope)->accessed.outcome == DONE)
         send_advance(handle);
-    if (self->archive)
-        archive_receive(self->archive, envelope);
+    if (self->histories)
+        histories_receive(self->histories, envelope);
 }
 
 static void
@@ -459,8 +459,8 @@ on_reconfigure(void *arg, struct envelope *envelope)
     struct verifier *self = arg;
 
     conf_follow(&self->conf);
-    if (self->archive && !archive_fits(self->archive, self->conf))
-        archive_free(&self->archive);
+    if (self->histories && !histories_fits(self->histories, self->conf))
+        histories_free(&self->histories);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         if (self->handles[i] && !handle_of(self, self->handles[i]->route.backup))
             handle_free(&self->handles[i]);
@@ -472,8 +472,8 @@ verifier_after_batch(void *arg)
 {
     struct verifier *self = arg;
 
-    if (self->archive)
-        archive_work(self->archive);
+    if (self->histories)
+        histories_work(self->histories);
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         struct backup_handle *handle = self->handles[i];
 
@@ -505,7 +505,7 @@ verifier_close(void *arg)
 
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         handle_free(&self->handles[i]);
-    archive_free(&self->archive);
+    histories_free(&self->histories);
     conf_free(&self->conf);
 }
 

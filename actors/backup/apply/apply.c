@@ -725,12 +725,12 @@ apply_is_simple(struct job *job)
     const struct message_item *row = &job->item.row;
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
-    const bool may_change_past = row->seq <= job->backup->point.saved.recovery_seq;
+    const bool may_change_point = row->seq <= job->backup->point.saved.recovery_seq;
     struct inspection here = { .occupant.kind = NOT_LOOKED_UP };
     struct report ignored;
 
     begin(job);
-    if (row->holds || job->old.row.holds || may_change_past ||
+    if (row->holds || job->old.row.holds || may_change_point ||
         row_meets_former_primary(&job->facts))
         return false;
     if (!is_ordinary || needs_transfer || row_may_follow_rename(&job->facts) ||

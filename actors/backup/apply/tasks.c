@@ -85,7 +85,7 @@ is_in_use(const struct job *job)
     const bool was_missing = job->task.kind == TASK_SET_ASIDE &&
         job->old.row.state == ITEM_APPLIED && !job->old.copy.exists;
 
-    return item_is_prior(&job->old) ||
+    return item_is_history(&job->old) ||
         (has_row(&job->old, &job->backup->manifest.head) && !job->old.row.excluded && !was_missing);
 }
 

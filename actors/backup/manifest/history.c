@@ -129,7 +129,7 @@ find_nearest(struct manifest *manifest, struct item_search search, const struct 
     search.limit = SIZE_MAX;
     catalog_items(manifest->index, &search, &all);
     for (struct view rest = bytes_view(&all); item_next(&rest, &item);) {
-        const uint64_t ended = item_is_prior(&item) ? item.row.end_arrival : ARRIVAL_MAX;
+        const uint64_t ended = item_is_history(&item) ? item.row.end_arrival : ARRIVAL_MAX;
 
         if (ended < row->end_arrival || ended >= nearest || item.copy.stored.size < row->size)
             continue;

@@ -40,7 +40,7 @@ manifest_finds_after(const struct copy *copy, const struct message_item *row)
 
 /* Add the keys by which the history finds a prior. */
 static void
-describe_prior(const struct item *item, struct catalog_item *entry)
+describe_history(const struct item *item, struct catalog_item *entry)
 {
     const struct message_item *row = &item->row;
 
@@ -65,9 +65,9 @@ index_omits(const struct manifest *self, const struct item *item)
     const bool is_whole_version = item->copy.exists && item->copy.chain == 0 && !item->row.moved;
     char path[PRIOR_PATH_BYTES];
 
-    if (!self->omits_past)
+    if (!self->omits_history)
         return false;
-    return item_is_past(item, &self->newest) ||
+    return item_ended_before_point(item, &self->newest) ||
         (is_whole_version && strcmp(item->path, prior_path(item->copy.hash, path)) == 0);
 }
 
@@ -79,7 +79,7 @@ count_version(struct manifest *self, const struct item *item)
 
     if (item->row.kind == NO_ROW && path_is_internal(item->row.path))
         catalog_version_put(self->index, item->path,
-            item->copy.exists && item_is_prior(item) ? origin : view_of(""),
+            item->copy.exists && item_is_history(item) ? origin : view_of(""),
             item->copy.stored.size);
 }
 
@@ -104,11 +104,11 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
         cause_find(cause, &entry.cause);
         free(cause);
     }
-    if (item_is_prior(item))
-        describe_prior(item, &entry);
+    if (item_is_history(item))
+        describe_history(item, &entry);
     count_version(self, item);
     if (item->row.state == ITEM_APPLIED && !row_is_live(&item->row) && !copy->exists &&
-        !item_is_prior(item))
+        !item_is_history(item))
         catalog_item_delete(self->index, item->path);
     else
         catalog_item_put(self->index, &entry);
@@ -167,7 +167,7 @@ index_replay(struct manifest *self, struct view items)
         if (is_announced_later(self, &old.row, &merged.row))
             merged.row = old.row;
         /* A saved index may still say that this removed row needs its content. */
-        if (item_is_prior(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
+        if (item_is_history(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
             catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
         self->had_plain |= item_has_plain_hash(&old) && !item_has_plain_hash(&merged);
         packed.length = 0;

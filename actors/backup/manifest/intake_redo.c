@@ -70,9 +70,9 @@ is_unknown(struct report *report)
 }
 
 static bool
-is_prior(const struct message_item *row)
+is_history(const struct message_item *row)
 {
-    return item_is_prior(&(struct item){ .row = *row });
+    return item_is_history(&(struct item){ .row = *row });
 }
 
 static bool
@@ -81,7 +81,7 @@ is_change(const struct message *message)
     const uint64_t kind = message->item.kind;
 
     return message->tag == ITEM && message->item.path.length <= PATH_BYTES_MAX &&
-        (kind == PUT || kind == MKDIR || kind == REMOVE || is_prior(&message->item));
+        (kind == PUT || kind == MKDIR || kind == REMOVE || is_history(&message->item));
 }
 
 static bool
@@ -230,7 +230,7 @@ intake_read(const char *place, struct bytes *redone)
 
     peek(place, on_record, &self, &ignored);
     for (const struct record *record = self.records; record; record = record->hh.next)
-        if (!is_prior(&record->item))
+        if (!is_history(&record->item))
             add_item(&self, record, true);
     bytes_add(redone, bytes_view(&self.redone));
     end_group(&self, view_of(""));
@@ -240,7 +240,7 @@ intake_read(const char *place, struct bytes *redone)
 
 /* Append the item of a prior, and write its file. An old row has no file. */
 static enum outcome
-redo_prior(struct redoing *self, const struct record *record, struct report *report)
+redo_history(struct redoing *self, const struct record *record, struct report *report)
 {
     const struct change change = { .kind = PUT,
         .path = self->path,
@@ -272,8 +272,8 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
 
     memcpy(self->path, m->path.at, m->path.length);
     self->path[m->path.length] = '\0';
-    if (is_prior(m))
-        return redo_prior(self, record, report);
+    if (is_history(m))
+        return redo_history(self, record, report);
     outcome = backend_change(self->kind, self->backend, &change, record->content.at, report);
     add_item(self, record, outcome == DONE);
     return outcome == DONE || is_harmless(m->kind, outcome, report->cause) ? DONE : RETRY;

@@ -169,7 +169,7 @@ item_replaced_version(const struct item *self)
 uint64_t
 item_content_id(const struct item *self)
 {
-    if (!self->path || item_is_prior(self))
+    if (!self->path || item_is_history(self))
         return 0;
     if (self->row.kind == NO_ROW)
         return redirected_id(self->row.path);
@@ -185,7 +185,7 @@ row_holds_in_place(const struct message_item *row)
 /* ---- recovery points ----------------------------------------------------------------------- */
 
 bool
-item_is_prior(const struct item *self)
+item_is_history(const struct item *self)
 {
     return self->row.end_use_ns > 0;
 }
@@ -197,7 +197,8 @@ item_has_plain_hash(const struct item *self)
 
     if (self->copy.exists)
         return copy_is_plain(&self->copy);
-    return self->row.hash.length > 0 && (self->row.mac == 0 || got_new_form) && item_is_prior(self);
+    return self->row.hash.length > 0 && (self->row.mac == 0 || got_new_form) &&
+        item_is_history(self);
 }
 
 struct view
@@ -226,7 +227,7 @@ bool
 item_is_valid_row(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
-    const bool is_only_history = item_is_prior(self) && row->until <= row->seq;
+    const bool is_only_history = item_is_history(self) && row->until <= row->seq;
     const bool is_under_way = row->state == ITEM_ANNOUNCED && row->series == 0;
 
     return row->kind != NO_ROW && !is_only_history &&
@@ -245,7 +246,7 @@ item_is_in_recovery_point(const struct item *self, const struct message_segment 
 }
 
 bool
-item_is_past(const struct item *self, const struct message_segment *head)
+item_ended_before_point(const struct item *self, const struct message_segment *head)
 {
     const struct message_item *row = &self->row;
     const bool has_ended = row->end_arrival > 0 && row->end_arrival <= head->point_arrival;

@@ -76,7 +76,7 @@ uint64_t item_content_id(const struct item *);
 bool row_holds_in_place(const struct message_item *);
 
 /* True for an old row, a kept point, and content that stays only for such items. */
-bool item_is_prior(const struct item *);
+bool item_is_history(const struct item *);
 /*
  * True for a plain copy, and for an old row with a hash from a server without encryption. Also for
  * an excluded file's row that only a new hash has ended, since we cannot tell what the old one was.
@@ -89,7 +89,7 @@ bool item_is_valid_row(const struct item *, const struct message_segment *head);
 /* True for the files and directories of the last recovery point, also for excluded files. */
 bool item_is_in_recovery_point(const struct item *, const struct message_segment *head);
 /* True for a kept row or tombstone that has ended before the last point. */
-bool item_is_past(const struct item *, const struct message_segment *head);
+bool item_ended_before_point(const struct item *, const struct message_segment *head);
 /*
  * True if the catalog's history covers the item's row and copy, although the present series has not
  * confirmed them. If the catalog has no file for the path, or an older one, nothing is lost then.

@@ -52,7 +52,7 @@ assert_storable(const struct item *item, uint64_t due_ms)
 void
 manifest_announce(struct manifest *self, const struct item *item)
 {
-    assert(item->row.state == ITEM_ANNOUNCED && !item_is_prior(item));
+    assert(item->row.state == ITEM_ANNOUNCED && !item_is_history(item));
     if (self->has_segments)
         item_pack(&(struct item){ .row = item->row }, &self->ready);
     self->is_news.ready = self->has_segments;
@@ -612,7 +612,7 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
 
     *self = (struct manifest){ .index = self->index,
         .has_segments = true,
-        .omits_past = self->omits_past,
+        .omits_history = self->omits_history,
         .head.first = 1,
         .oldest = 1 };
     catalog_items_clear(self->index);

@@ -45,7 +45,7 @@ struct manifest {
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
     bool will_have_secrets; /* set by the owner: the same, for items that are not written yet */
     bool may_be_replaced;   /* set by the owner: a late request may have replaced a segment */
-    bool omits_past;        /* set by a reader before the opening: see index_omits() */
+    bool omits_history;     /* set by a reader before the opening: see index_omits() */
     bool had_plain;         /* at the opening: old items may tell about former plain copies */
     struct report refusal;  /* the place has denied the last check; or an empty text */
 
@@ -55,7 +55,7 @@ struct manifest {
     struct {
         bool fresh, sealed, ready;
     } is_news;                     /* these items need a segment */
-    struct message_segment newest; /* with omits_past: the head at which the replay will end */
+    struct message_segment newest; /* with omits_history: the head at which the replay will end */
     uint64_t fresh_count;
     uint64_t oldest, obsolete;     /* the segments from `oldest` up to `obsolete` may go */
     uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */

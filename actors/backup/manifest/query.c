@@ -482,7 +482,7 @@ add_unlisted_priors(struct manifest *manifest, struct view items, const struct m
     char *path = view_dup(row->path);
 
     while (item_next(&items, &item))
-        if (item.copy.exists && !item_is_prior(&item))
+        if (item.copy.exists && !item_is_history(&item))
             add_prior(item.copy.hash, row, found);
     for (int i = 0; i < RECENT_ROWS && history_previous(&history, path, &later); i++)
         if (later.row.chain == row->chain && later.row.size > row->size &&

@@ -35,7 +35,7 @@ has_arrived(struct blocking place, const struct item *item)
 static bool
 place_has_change(const struct search *self, const struct item *item)
 {
-    if (!item_is_valid_row(item, &self->head) || item->row.excluded || item_is_prior(item))
+    if (!item_is_valid_row(item, &self->head) || item->row.excluded || item_is_history(item))
         return false;
     return item->row.state == ITEM_APPLIED ||
         (item->row.state == ITEM_ANNOUNCED && has_arrived(self->place, item));

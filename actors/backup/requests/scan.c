@@ -176,7 +176,7 @@ stands_for_file(struct backup *self, struct view content_path)
 
     target_items(self, redirected_id(content_path), &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
-        has_file |= item.row.kind == PUT && !item_is_prior(&item) &&
+        has_file |= item.row.kind == PUT && !item_is_history(&item) &&
             view_equal(item.row.content_path, content_path) && is_copy_optional(&item);
     bytes_free(&found);
     return has_file;
@@ -192,13 +192,13 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     struct expected *expected)
 {
     if (backup_keeps_versions(self) &&
-        (item_is_prior(item) || path_overlaps(path, view_of(PRIOR_DIRECTORY)))) {
+        (item_is_history(item) || path_overlaps(path, view_of(PRIOR_DIRECTORY)))) {
         expect_prior(self, path, item, expected);
     } else if (view_is(path, PRIOR_DIRECTORY)) {
         expiry_want_adoption(self);
     } else if (path_overlaps(path, view_of(REDIRECTED_DIRECTORY))) {
         expected->kind =
-            copy_is_known(&item->copy) && !item_is_prior(item) ? EXPECT_FILE : EXPECT_ANYTHING;
+            copy_is_known(&item->copy) && !item_is_history(item) ? EXPECT_FILE : EXPECT_ANYTHING;
         expected->content = item->copy.stored;
         expected->is_uncounted = expected->kind == EXPECT_FILE && !stands_for_file(self, path);
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scan.reads_manifest) {

@@ -342,7 +342,7 @@ assert_result(const struct job *job)
     /* A row that was done before has only the manifest's word for its copy. */
     assert(row->state == ITEM_FAILED || !needs_copy || job->item.copy.exists ||
         row_is_done(&job->facts));
-    assert(!item_is_prior(&job->item) && row->origin.length == 0);
+    assert(!item_is_history(&job->item) && row->origin.length == 0);
 }
 
 static void

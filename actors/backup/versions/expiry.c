@@ -37,7 +37,7 @@ expiry_note_vanished(struct backup *self)
 }
 
 void
-expiry_note_prior(struct backup *self, uint64_t until)
+expiry_note_end(struct backup *self, uint64_t until)
 {
     self->expiry.is_due |= self->point.lacks_room || point_has_passed(self, until);
 }
@@ -444,7 +444,7 @@ expiry_free_content(struct job *job, const struct item *prior)
     if (is_removed)
         manifest_forget(&self->manifest, prior->path);
     else if (outcome == RETRY)
-        expiry_note_prior(self, prior->row.until);
+        expiry_note_end(self, prior->row.until);
     job_drop_source(job);
     return is_removed;
 }
@@ -552,7 +552,7 @@ expiry_finish_zero_term(struct backup *self)
 
     while (manifest_next_page(&self->manifest, &pages))
         while (item_pages_next(&pages)) {
-            if (!item_is_past(old, &self->manifest.head))
+            if (!item_ended_before_point(old, &self->manifest.head))
                 continue;
             release_row(self, old, /* is_expired: */ true);
             old->row =

@@ -68,7 +68,7 @@ prior_retire(struct backup *self, const struct item *file, uint64_t until)
     if (!has_hash_of_row(&file->copy)) /* no old row may find the file, so it stays for the term */
         prior.row.end_ns = UNKNOWN_NS;
     manifest_put(&self->manifest, &prior, 0);
-    expiry_note_prior(self, until);
+    expiry_note_end(self, until);
 }
 
 /* ---- keeping ------------------------------------------------------------------------------- */
@@ -230,7 +230,7 @@ put_prior(struct job *job, const struct keeping *keeping, char *name)
     prior.row.until = MAX(prior.row.until, is_of_series ? kept.row.until : 0);
     if (!is_repeated || prior.row.moved != kept.row.moved)
         manifest_put(&self->manifest, &prior, 0);
-    expiry_note_prior(self, prior.row.until);
+    expiry_note_end(self, prior.row.until);
     item_fini(&kept);
 }
 

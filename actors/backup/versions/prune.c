@@ -115,7 +115,7 @@ free_content(struct job *job, struct prune *prune)
 
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
-            if (!expiry_await_item(job, pages.item.path) || !item_is_prior(prior) ||
+            if (!expiry_await_item(job, pages.item.path) || !item_is_history(prior) ||
                 !covers_content(manifest, &prune->scope, prior))
                 continue;
             if (expiry_free_content(job, prior))

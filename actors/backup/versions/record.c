@@ -180,7 +180,7 @@ put_old_row(struct backup *self, struct message_item row, const struct message_i
     row.end_ns = successor->since_ns;
     row.end_use_ns = backup_use_ns(self);
     manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path }, 0);
-    expiry_note_prior(self, row.until);
+    expiry_note_end(self, row.until);
 }
 
 void

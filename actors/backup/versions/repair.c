@@ -119,7 +119,7 @@ repair_version(struct job *job, bool may_give_up, struct report *report)
     struct item *prior = &job->old;
     enum outcome outcome;
 
-    if (!expiry_await_item(job, job->item.path) || !item_is_prior(prior) || !prior->copy.exists)
+    if (!expiry_await_item(job, job->item.path) || !item_is_history(prior) || !prior->copy.exists)
         return DONE;
     job_hold_source(job, prior->path);
     outcome = repair(job, prior, report);
@@ -143,7 +143,7 @@ repair_old_copy(struct job *job)
     if (backup_keeps_versions(job->backup) && job_await_index(job))
         manifest_find(manifest, &job->old.copy, 0, CANDIDATES_MAX, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
-        if (!item_is_prior(&other))
+        if (!item_is_history(&other))
             continue;
         job_await_source(job, other.path);
         job_hold_source(job, other.path);

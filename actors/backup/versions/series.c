@@ -45,7 +45,7 @@ series_end_old_rows(struct job *job)
 
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
-            const bool is_present = item->row.kind != NO_ROW && !item_is_prior(item) &&
+            const bool is_present = item->row.kind != NO_ROW && !item_is_history(item) &&
                 item->row.state == ITEM_APPLIED && !job_of_path(job->backup, item->path);
 
             if (is_present && item->row.series != manifest->head.series)

@@ -9,7 +9,7 @@
  * are also hashed on the way, so a wrong source loses its last piece. The next download of that
  * version then verifies each source first. So do a repair, and a read that skips bytes.
  */
-#include "actors/verifier/past/archive.h"
+#include "actors/verifier/past/histories.h"
 
 #include "actors/reader/content.h"
 #include "backends/place/verified_read.h"
@@ -25,7 +25,7 @@ static const uint64_t verified_first_bytes[] = {
 };
 
 struct source_file {
-    struct archive_backup *backup; /* NULL: no source */
+    struct histories_backup *backup; /* NULL: no source */
     struct item item;
     bool decrypts, is_verified;
     bool is_other_form; /* the item's hash counts, not the row's hash */
@@ -58,11 +58,11 @@ struct piece_read {
 /* ---- the downloads -------------------------------------------------------------------------- */
 
 static void
-drop_oldest(struct archive *archive)
+drop_oldest(struct histories *histories)
 {
-    struct download *oldest = archive->downloads;
+    struct download *oldest = histories->downloads;
 
-    DL_DELETE(archive->downloads, oldest);
+    DL_DELETE(histories->downloads, oldest);
     bytes_free(&oldest->key);
     item_fini(&oldest->wanted);
     item_fini(&oldest->source.item);
@@ -71,35 +71,36 @@ drop_oldest(struct archive *archive)
 }
 
 void
-downloads_drop(struct archive *archive)
+downloads_drop(struct histories *histories)
 {
-    while (archive->downloads)
-        drop_oldest(archive);
+    while (histories->downloads)
+        drop_oldest(histories);
 }
 
 static struct download *
-download_of(struct archive *archive, const struct message_read_past *m)
+download_of(struct histories *histories, const struct message_read_past *m)
 {
     struct bytes key = { NULL, 0, 0 };
     struct download *self;
     size_t count;
 
-    DL_COUNT(archive->downloads, self, count);
-    for (; count > DOWNLOADS_MAX && !archive->downloads->lock; count--)
-        drop_oldest(archive);
+    DL_COUNT(histories->downloads, self, count);
+    for (; count > DOWNLOADS_MAX && !histories->downloads->lock; count--)
+        drop_oldest(histories);
     bytes_add(&key, m->row);
     bytes_add(&key, m->backup);
-    for (self = archive->downloads; self && !view_equal(bytes_view(&self->key), bytes_view(&key));)
+    for (self = histories->downloads;
+         self && !view_equal(bytes_view(&self->key), bytes_view(&key));)
         self = self->next;
     if (self) {
-        DL_DELETE(archive->downloads, self);
+        DL_DELETE(histories->downloads, self);
         bytes_free(&key);
     } else {
         self = memory_new(sizeof *self);
         self->key = key;
         item_next(&(struct view){ m->row.at, m->row.length }, &self->wanted);
     }
-    DL_APPEND(archive->downloads, self);
+    DL_APPEND(histories->downloads, self);
     return self;
 }
 
@@ -138,7 +139,7 @@ static bool
 fetch(struct piece_read *read, uint64_t offset, size_t length)
 {
     struct source_file *source = &read->download->source;
-    const struct archive_backup *backup = source->backup;
+    const struct histories_backup *backup = source->backup;
     const struct blocking place = { source->decrypts ? backup->kind : &proxy_kind,
         source->decrypts ? backup->backend : backup->route.handle, read->fiber };
     struct reading reading = { .path = source->item.path,
@@ -194,7 +195,7 @@ try_source(struct piece_read *read, bool decrypts)
     const uint64_t size = self->wanted.row.size;
     const bool is_likely = copy_has(copy, source->item.row.hash) &&
         decrypts != copy_is_plain(copy) && !self->verifies_first;
-    const bool is_costly = size > verified_first_bytes[archive_distance(source->backup->conf)];
+    const bool is_costly = size > verified_first_bytes[histories_distance(source->backup->conf)];
 
     source->decrypts = decrypts;
     source->is_verified = false;
@@ -230,7 +231,7 @@ try_sources(struct piece_read *read, struct view items)
 }
 
 static bool
-search(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+search(struct histories *histories, struct piece_read *read, const struct message_read_past *m,
     bool is_other_form)
 {
     struct source_file *source = &read->download->source;
@@ -238,18 +239,18 @@ search(struct archive *archive, struct piece_read *read, const struct message_re
     bool is_found = false;
 
     source->is_other_form = is_other_form;
-    for (size_t i = 0; i < archive->count && !is_found; i++) {
+    for (size_t i = 0; i < histories->count && !is_found; i++) {
         struct bytes question = { NULL, 0, 0 }, items = { NULL, 0, 0 };
         struct item asked = { .row = *row };
         struct report report;
 
-        source->backup = &archive->backups[i];
-        if (!archive_selects(source->backup, m->backup))
+        source->backup = &histories->backups[i];
+        if (!histories_selects(source->backup, m->backup))
             continue;
         if (source->backup->is_encrypted) /* must not learn a plain hash */
             asked.row.hash = view_of("");
         item_pack(&asked, &question);
-        if (archive_ask(source->backup, read->fiber, bytes_view(&question), &items, &report) ==
+        if (histories_ask(source->backup, read->fiber, bytes_view(&question), &items, &report) ==
             DONE)
             is_found = try_sources(read, bytes_view(&items));
         else if (!read->failure.text[0])
@@ -295,7 +296,7 @@ takes_other_forms(const struct piece_read *read)
 }
 
 static enum outcome
-read_piece(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+read_piece(struct histories *histories, struct piece_read *read, const struct message_read_past *m,
     struct report *report)
 {
     struct download *self = read->download;
@@ -303,8 +304,8 @@ read_piece(struct archive *archive, struct piece_read *read, const struct messag
         (self->source.is_verified || read->offset == self->hashed);
 
     if (!(continues && fetch(read, read->offset, read->length)) &&
-        !search(archive, read, m, false) &&
-        !(takes_other_forms(read) && search(archive, read, m, true)))
+        !search(histories, read, m, false) &&
+        !(takes_other_forms(read) && search(histories, read, m, true)))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "no backup has this version of %s%s%s",
             path_excerpt(self->wanted.path).text, read->failure.text[0] ? ": " : "",
             read->failure.text);
@@ -317,7 +318,7 @@ read_piece(struct archive *archive, struct piece_read *read, const struct messag
 }
 
 static void
-send_piece(struct archive *archive, struct piece_read *read, const struct message_read_past *m,
+send_piece(struct histories *histories, struct piece_read *read, const struct message_read_past *m,
     enum outcome outcome, const struct report *report)
 {
     const struct download *self = read->download;
@@ -325,7 +326,7 @@ send_piece(struct archive *archive, struct piece_read *read, const struct messag
     struct body body;
 
     body_copy(&body, (struct view){ read->buffer, outcome == DONE ? read->length : 0 });
-    host_post(archive->host, read->is_for_repair ? "reader" : "router",
+    host_post(histories->host, read->is_for_repair ? "reader" : "router",
         &(struct message){ .tag = BACKUP_RESPONSE,
             .backup_response = { .request = m->id,
                 .backup = self->source.backup ? self->source.backup->route.backup : 0,
@@ -353,12 +354,12 @@ request_of(const struct message *message)
 enum outcome
 download_job(struct fiber *fiber, void *owner, void *take_envelope, struct report *report)
 {
-    struct archive *archive = owner;
+    struct histories *histories = owner;
     struct envelope *envelope = take_envelope;
     const struct message_read_past request = request_of(envelope_message(envelope)), *m = &request;
-    struct download *self = download_of(archive, m);
+    struct download *self = download_of(histories, m);
     const struct message_item *row = &self->wanted.row;
-    struct waiter waiter = { .pool = host_pool(archive->host), .fiber = fiber };
+    struct waiter waiter = { .pool = host_pool(histories->host), .fiber = fiber };
     struct piece_read read = { self, fiber, MIN(m->offset, row->size),
         .buffer = memory_resize(NULL, 1 + (size_t) MIN(row->size, CHUNK_BYTES)),
         .is_for_repair = envelope_message(envelope)->tag == READ_VERSION };
@@ -373,8 +374,8 @@ download_job(struct fiber *fiber, void *owner, void *take_envelope, struct repor
         outcome = report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "this version is not a file at that path");
     else
-        outcome = read_piece(archive, &read, m, report);
-    send_piece(archive, &read, m, outcome, report);
+        outcome = read_piece(histories, &read, m, report);
+    send_piece(histories, &read, m, outcome, report);
     pool_unlock(&self->lock, &waiter);
     free(read.buffer);
     envelope_close(&envelope);

@@ -4,7 +4,7 @@
  *     ask all backups ──▶ does a history reach the time? ──▶ merge ──▶ PAGE_RESPONSE
  *            ▲──────────── not yet, but a backup is working
  */
-#include "actors/verifier/past/archive.h"
+#include "actors/verifier/past/histories.h"
 
 #include "actors/encryption/mac.h"
 #include "actors/reader/reader.h"
@@ -18,14 +18,14 @@
 enum { CATCH_UP_MS = 3000, POLL_MS = 50, NEXT_WAIT_MS = 30000 };
 
 struct past_listing {
-    struct archive *archive;
+    struct histories *histories;
     const struct message_list_past *asked;
     struct view reaches;
     uint64_t plain_ns; /* as in REACH; UINT64_MAX: no row needs a MAC */
     struct bytes question;
     struct history_query query;
 
-    /* For each backup of the archive. */
+    /* For each backup in `histories`. */
     struct history_page pages[BACKUPS_MAX];
     struct message_span spans[BACKUPS_MAX]; /* only numbers and flags */
     struct report failures[BACKUPS_MAX];
@@ -60,7 +60,7 @@ plain_ns_of(const struct past_listing *self)
     struct view rest = self->reaches;
     struct message message;
 
-    if (!mac_is_required(self->archive->conf) || self->asked->backup.length > 0)
+    if (!mac_is_required(self->histories->conf) || self->asked->backup.length > 0)
         return UINT64_MAX;
     return rest.length > 0 && message_next(&rest, &message) ? message.reach.plain_ns : 0;
 }
@@ -70,7 +70,7 @@ static void
 check_macs(struct past_listing *self, size_t index)
 {
     if (self->plain_ns == UINT64_MAX ||
-        past_is_authentic(&self->pages[index], &self->query, self->archive->conf->keys,
+        past_is_authentic(&self->pages[index], &self->query, self->histories->conf->keys,
             self->plain_ns))
         return;
     history_page_fini(&self->pages[index]);
@@ -78,7 +78,7 @@ check_macs(struct past_listing *self, size_t index)
     report_set(&self->failures[index], REFUSED, CAUSE_DAMAGED,
         "a version cannot be authenticated: it was forged, predates the encryption, or was written "
         "with a key that has been removed. If you trust this backup, add --from %s",
-        self->archive->backups[index].conf->name);
+        self->histories->backups[index].conf->name);
 }
 
 /* Return true if a page with this end advances the listing. Changes may go on within a path. */
@@ -107,7 +107,7 @@ take_page(struct past_listing *self, size_t index, struct view answer)
     page->span =
         (struct history_span){ { m->point_arrival, m->point_seq, m->point_ns, m->point_end_ns },
             { .arrival = m->next_arrival, .seq = m->next_seq },
-            reached_ns(self, self->archive->backups[index].route.backup, m) };
+            reached_ns(self, self->histories->backups[index].route.backup, m) };
     page->end = m->end.length > 0 ? view_dup(m->end) : NULL;
     bytes_add(&page->rows, answer);
     return true;
@@ -117,17 +117,17 @@ static void
 ask_backup(struct fiber *fiber, size_t index, void *context)
 {
     struct past_listing *self = context;
-    struct archive_backup *backup = &self->archive->backups[index];
+    struct histories_backup *backup = &self->histories->backups[index];
     struct report *failure = &self->failures[index];
     struct bytes answer = { NULL, 0, 0 };
 
     history_page_fini(&self->pages[index]);
     self->spans[index] = (struct message_span){ .keep_days = 0 };
-    if (!archive_selects(backup, self->asked->backup))
+    if (!histories_selects(backup, self->asked->backup))
         return;
     if (self->asked->backup.length > 0)
         backup->retry_ms = 0;
-    if (archive_ask(backup, fiber, bytes_view(&self->question), &answer, failure) != DONE)
+    if (histories_ask(backup, fiber, bytes_view(&self->question), &answer, failure) != DONE)
         return;
     failure->text[0] = '\0';
     if (!take_page(self, index, bytes_view(&answer)))
@@ -142,7 +142,7 @@ may_improve(const struct past_listing *self)
 {
     bool is_working = false;
 
-    for (size_t i = 0; i < self->archive->count; i++) {
+    for (size_t i = 0; i < self->histories->count; i++) {
         const struct message_span *span = &self->spans[i];
         const bool has_rows = self->pages[i].span.reached_ns >= self->query.at_ns;
         const bool has_last_point = span->next_arrival > 0 || span->point_seq == span->reached_seq;
@@ -158,15 +158,15 @@ may_improve(const struct past_listing *self)
 static bool
 ask_backups(struct past_listing *self, struct fiber *fiber)
 {
-    struct archive *archive = self->archive;
-    struct waiter waiter = { .pool = host_pool(archive->host), .fiber = fiber };
+    struct histories *histories = self->histories;
+    struct waiter waiter = { .pool = host_pool(histories->host), .fiber = fiber };
     const uint64_t until_ms = clock_ms() + CATCH_UP_MS;
 
-    while (pool_for_each(waiter.pool, fiber, archive->count, BACKUPS_MAX, ask_backup, self)) {
-        if (!may_improve(self) || clock_ms() < archive->next_wait_ms)
+    while (pool_for_each(waiter.pool, fiber, histories->count, BACKUPS_MAX, ask_backup, self)) {
+        if (!may_improve(self) || clock_ms() < histories->next_wait_ms)
             return true;
         if (clock_ms() >= until_ms)
-            archive->next_wait_ms = clock_ms() + NEXT_WAIT_MS;
+            histories->next_wait_ms = clock_ms() + NEXT_WAIT_MS;
         if (!pool_wait(&waiter, clock_ms() + POLL_MS))
             break;
     }
@@ -178,10 +178,10 @@ ask_backups(struct past_listing *self, struct fiber *fiber)
 static void
 add_backups(struct past_listing *self)
 {
-    for (size_t i = 0; i < self->archive->count; i++) {
-        const struct archive_backup *backup = &self->archive->backups[i];
+    for (size_t i = 0; i < self->histories->count; i++) {
+        const struct histories_backup *backup = &self->histories->backups[i];
 
-        if (!archive_selects(backup, self->asked->backup))
+        if (!histories_selects(backup, self->asked->backup))
             continue;
         message_append(&(struct message){ .tag = PAST_BACKUP,
                            .past_backup = { .name = view_of(backup->conf->name),
@@ -199,7 +199,7 @@ add_backups(struct past_listing *self)
 static bool
 add_entry(struct past_listing *self, struct message_past_entry m, struct message_item row)
 {
-    struct keys *keys = self->archive->backups->keys;
+    struct keys *keys = self->histories->backups->keys;
     const struct form form = form_plain(keys);
     const struct view hash = self->asked->hash;
     struct bytes packed = { NULL, 0, 0 };
@@ -250,10 +250,10 @@ add_change(void *context, const struct past_change *change)
     struct bytes names = { NULL, 0, 0 };
     bool has_room;
 
-    for (size_t i = 0; i < self->archive->count; i++)
+    for (size_t i = 0; i < self->histories->count; i++)
         if (change->holders >> i & 1) {
             bytes_add_text(&names, names.length > 0 ? ", " : "");
-            bytes_add_text(&names, self->archive->backups[i].conf->name);
+            bytes_add_text(&names, self->histories->backups[i].conf->name);
         }
     has_room = add_entry(self,
         (struct message_past_entry){ .has_gap = change->has_gap, .backups = bytes_view(&names) },
@@ -266,7 +266,7 @@ add_change(void *context, const struct past_change *change)
 static bool
 add_entries(struct past_listing *self)
 {
-    const size_t count = self->archive->count;
+    const size_t count = self->histories->count;
 
     if (self->query.rows == ROWS_ALL) {
         struct past_position next = { .path = "" };
@@ -292,11 +292,11 @@ send_page(struct past_listing *self)
     message.page_response.next = view_of(self->after);
     message.page_response.count = self->count;
     body_take(&body, &self->body);
-    host_post(self->archive->host, "router", &message, &body);
+    host_post(self->histories->host, "router", &message, &body);
 }
 
 enum outcome
-listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct report *report)
+listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct report *report)
 {
     struct envelope *envelope = take_envelope;
     const struct message_list_past *m = &envelope_message(envelope)->list_past;
@@ -306,7 +306,7 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
          *after = memory_print("%.*s", (int) MIN(m->after.length, after_max), m->after.at);
     enum outcome outcome = DONE;
 
-    self->archive = archive;
+    self->histories = histories;
     self->asked = m;
     self->reaches = body_view(envelope_body(envelope));
     self->plain_ns = plain_ns_of(self);
@@ -325,7 +325,7 @@ listing_job(struct fiber *fiber, void *archive, void *take_envelope, struct repo
     else
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
     if (outcome != DONE)
-        browse_refuse(self->archive->host, m->id, outcome, report);
+        browse_refuse(self->histories->host, m->id, outcome, report);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         history_page_fini(&self->pages[i]);
     bytes_free(&self->question);

@@ -145,7 +145,7 @@ logged_add(unsigned place, struct snapshot *snapshot, struct bytes *redone)
             entry.path = memory_print(PRIOR_DIRECTORY "/logged/%zu", rest.length);
             snapshot_add(snapshot, &entry);
         }
-        if (!item_is_prior(&(struct item){ .row = m.item })) {
+        if (!item_is_history(&(struct item){ .row = m.item })) {
             m.item.state = ITEM_APPLIED;
             m.item.series = head.segment.series;
         }

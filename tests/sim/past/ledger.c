@@ -91,7 +91,7 @@ note_item(struct ledger *self, const struct item *item)
     if (row->kind >= REMOVE)
         return;
     version = version_of(self, item_origin(item), row->seq, row->arrival);
-    if (!item_is_prior(item)) {
+    if (!item_is_history(item)) {
         version->is_stored |= row->state == ITEM_APPLIED && row->kind == PUT && !row->excluded;
         return;
     }

@@ -225,7 +225,7 @@ check_emptied(unsigned backup)
 
     while (manifests[backup].head.keep_days > 0 && manifest_next_page(&manifests[backup], &pages))
         while (item_pages_next(&pages))
-            if (item_is_prior(&pages.item) && !view_begins(pages.item.row.path, KEPT_POINTS))
+            if (item_is_history(&pages.item) && !view_begins(pages.item.row.path, KEPT_POINTS))
                 world_fail("history garbage", "b%u still has the item %s", backup, pages.item.path);
     item_pages_fini(&pages);
     inspect_snapshot(backup, &seen);

@@ -1,9 +1,9 @@
-#ifndef ACTORS_VERIFIER_PAST_ARCHIVE_H
-#define ACTORS_VERIFIER_PAST_ARCHIVE_H
+#ifndef ACTORS_VERIFIER_PAST_HISTORIES_H
+#define ACTORS_VERIFIER_PAST_HISTORIES_H
 /*
- * archive - the histories of all backups, as the verifier serves them to clients.
+ * histories - the manifests of all backups, as the verifier serves them to clients.
  *
- *     archive.c    the backups, and a job for each request
+ *     histories.c  the backups, and a job for each request
  *     listing.c    LIST_PAST: asks all backups, and merges their rows (actors/past/past.h)
  *     download.c   READ_PAST, READ_VERSION: finds a file with the row's hash on any backup
  */
@@ -15,7 +15,7 @@
 enum distance { ON_DISK, AT_WORKER, IN_BUCKET };
 
 /* A backup with a manifest. */
-struct archive_backup {
+struct histories_backup {
     const struct conf_backend *conf;
     struct proxy_route route;
     struct keys *keys; /* of the workspace; or NULL */
@@ -26,10 +26,10 @@ struct archive_backup {
     uint64_t retry_ms;
 };
 
-struct archive {
+struct histories {
     struct host *host;
-    struct conf *conf;                          /* held */
-    struct archive_backup backups[BACKUPS_MAX]; /* the cheapest first */
+    struct conf *conf;                            /* held */
+    struct histories_backup backups[BACKUPS_MAX]; /* the cheapest first */
     size_t count;
     struct fibers listings, reads;
     uint64_t next_wait_ms;      /* until then, no listing waits for a backup that is behind */
@@ -37,18 +37,18 @@ struct archive {
 };
 
 /* For the verifier. */
-struct archive *archive_new(struct host *, const struct conf *);
-void archive_free(struct archive **);
-bool archive_fits(const struct archive *, const struct conf *); /* has the same backups */
-void archive_receive(struct archive *, struct envelope *);      /* a request, or an ACCESSED */
-void archive_work(struct archive *);
+struct histories *histories_new(struct host *, const struct conf *);
+void histories_free(struct histories **);
+bool histories_fits(const struct histories *, const struct conf *); /* has the same backups */
+void histories_receive(struct histories *, struct envelope *);      /* a request, or an ACCESSED */
+void histories_work(struct histories *);
 
 /* For the other two files. An empty name selects every backup. */
-bool archive_selects(const struct archive_backup *, struct view name);
-enum distance archive_distance(const struct conf_backend *);
-enum outcome archive_ask(struct archive_backup *, struct fiber *, struct view question,
+bool histories_selects(const struct histories_backup *, struct view name);
+enum distance histories_distance(const struct conf_backend *);
+enum outcome histories_ask(struct histories_backup *, struct fiber *, struct view question,
     struct bytes *answer, struct report *);
 fiber_job listing_job, download_job; /* each takes an envelope */
-void downloads_drop(struct archive *);
+void downloads_drop(struct histories *);
 
 #endif

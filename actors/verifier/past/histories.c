@@ -1,4 +1,4 @@
-#include "actors/verifier/past/archive.h"
+#include "actors/verifier/past/histories.h"
 
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
@@ -9,10 +9,10 @@ enum { JOBS_MAX = 32, SILENCE_MS = 30000, SLOW_MS = 500, REST_FACTOR = 4 };
 #define FIRST_TICKET (UINT64_C(1) << 63) /* above the tickets of the verifier's other handles */
 
 static void
-add_backup(struct archive *self, unsigned b)
+add_backup(struct histories *self, unsigned b)
 {
     const struct conf_backend *conf = &self->conf->backups[b];
-    struct archive_backup *backup = &self->backups[self->count++];
+    struct histories_backup *backup = &self->backups[self->count++];
     const struct form form = form_of(self->conf, b);
     const struct backend_args args = {
         .name = conf->name,
@@ -29,7 +29,7 @@ add_backup(struct archive *self, unsigned b)
     backup->keys = form.keys;
     backup->route = (struct proxy_route){ .host = self->host,
         .backup = conf->serial,
-        .is_far = archive_distance(conf) != ON_DISK,
+        .is_far = histories_distance(conf) != ON_DISK,
         .silence_ms = SILENCE_MS,
         .first_ticket = FIRST_TICKET + clock_ns() };
     strcpy(backup->route.mailbox, backup_mailbox(conf, name));
@@ -38,17 +38,17 @@ add_backup(struct archive *self, unsigned b)
 }
 
 enum distance
-archive_distance(const struct conf_backend *backup)
+histories_distance(const struct conf_backend *backup)
 {
     if (backup_has_worker(backup))
         return AT_WORKER;
     return place_kind(backup->kind)->traits & HAS_NO_NETWORK ? ON_DISK : IN_BUCKET;
 }
 
-struct archive *
-archive_new(struct host *host, const struct conf *conf)
+struct histories *
+histories_new(struct host *host, const struct conf *conf)
 {
-    struct archive *self = memory_new(sizeof *self);
+    struct histories *self = memory_new(sizeof *self);
 
     self->host = host;
     self->conf = conf_hold(conf);
@@ -59,16 +59,16 @@ archive_new(struct host *host, const struct conf *conf)
 
             if (backup->receives && !backup->is_standby &&
                 (place_kind(backup->kind)->traits & IS_PERSISTENT) &&
-                archive_distance(backup) == distance)
+                histories_distance(backup) == distance)
                 add_backup(self, b);
         }
     return self;
 }
 
 void
-archive_free(struct archive **archive)
+histories_free(struct histories **histories)
 {
-    struct archive *self = *archive;
+    struct histories *self = *histories;
 
     if (!self)
         return;
@@ -79,11 +79,11 @@ archive_free(struct archive **archive)
         self->backups[i].kind->close(&self->backups[i].backend);
     conf_free(&self->conf);
     free(self);
-    *archive = NULL;
+    *histories = NULL;
 }
 
 bool
-archive_fits(const struct archive *self, const struct conf *conf)
+histories_fits(const struct histories *self, const struct conf *conf)
 {
     bool fits = conf->backup_count == self->conf->backup_count;
 
@@ -94,7 +94,7 @@ archive_fits(const struct archive *self, const struct conf *conf)
 }
 
 void
-archive_receive(struct archive *self, struct envelope *envelope)
+histories_receive(struct histories *self, struct envelope *envelope)
 {
     const struct message *message = envelope_message(envelope);
 
@@ -110,21 +110,21 @@ archive_receive(struct archive *self, struct envelope *envelope)
 }
 
 void
-archive_work(struct archive *self)
+histories_work(struct histories *self)
 {
     if (fibers_resume(&self->reads))
         host_wake_at(self->host, 0);
 }
 
 bool
-archive_selects(const struct archive_backup *backup, struct view name)
+histories_selects(const struct histories_backup *backup, struct view name)
 {
     return name.length == 0 || view_is(name, backup->conf->name);
 }
 
 /* A place that hangs must not delay each file of a recovery. So a slow failure starts a backoff. */
 enum outcome
-archive_ask(struct archive_backup *self, struct fiber *fiber, struct view question,
+histories_ask(struct histories_backup *self, struct fiber *fiber, struct view question,
     struct bytes *answer, struct report *report)
 {
     const uint64_t began_ms = clock_ms();
