@@ -497,15 +497,15 @@ history_allows_extension(struct job *job)
 
 /*
  * Append the new bytes to the copy. False: the caller must transfer the whole file. We hash the
- * copy together with the new bytes, because only the row's hash proves that it is the file's head.
+ * copy together with the new bytes, because only the row's hash proves that it is the file's prefix.
  */
 bool
-content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
+content_extend(struct job *job, const struct entry *prefix, enum outcome *outcome,
     struct report *report)
 {
     struct backup *self = job->backup;
     const struct message_item *row = &job->item.row;
-    struct content_source source = { .path = job->item.path, .whole.size = head->size };
+    struct content_source source = { .path = job->item.path, .whole.size = prefix->size };
     const bool can_extend =
         content_can_extend(self) && !job->old.row.holds && history_allows_extension(job);
     const bool has_same_metadata =
@@ -513,15 +513,15 @@ content_extend(struct job *job, const struct entry *head, enum outcome *outcome,
     struct transfer tail;
     struct body body;
 
-    if (!can_extend || !has_same_metadata || head->size >= row->size || job->offer.moved)
+    if (!can_extend || !has_same_metadata || prefix->size >= row->size || job->offer.moved)
         return false;
     source.hash = content_hash_new();
-    if (prefixes_get(&self->prefixes, job->item.path, head, source.hash))
-        source.offset = head->size;
+    if (prefixes_get(&self->prefixes, job->item.path, prefix, source.hash))
+        source.offset = prefix->size;
     prefixes_forget(&self->prefixes, job->item.path);
-    for (*outcome = DONE; *outcome == DONE && source.offset < head->size; body_clear(&body))
+    for (*outcome = DONE; *outcome == DONE && source.offset < prefix->size; body_clear(&body))
         *outcome = next_piece(job, &source, &body, report);
-    tail = transfer_of(job, head->size, source.hash);
+    tail = transfer_of(job, prefix->size, source.hash);
     tail.has_source_failed = *outcome != DONE;
     if (*outcome == DONE)
         *outcome = fetch_rest(job, &tail, job->item.path, report);

@@ -31,7 +31,7 @@ bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
 /* True if some copy, under any name, may have the row's content. */
 bool content_may_be_here(const struct job *);
-bool content_extend(struct job *, const struct entry *head, enum outcome *, struct report *);
+bool content_extend(struct job *, const struct entry *prefix, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
 /* Fetch an old row from another backup. The job's row gives the file its mode. */
 enum outcome content_fetch_old(struct job *, const struct item *old, struct report *);

@@ -304,7 +304,7 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
 
 /* Return true if we may append to the file, because it should still be the recorded copy. */
 static bool
-has_recorded_head(const struct job *job, const struct occupant *here)
+has_recorded_prefix(const struct job *job, const struct occupant *here)
 {
     const struct copy *copy = &job->old.copy;
     const bool has_mode = here->entry.has_no_mode || here->entry.mode == job->item.row.mode;
@@ -318,14 +318,14 @@ has_recorded_head(const struct job *job, const struct occupant *here)
 
 /*
  * Write the content from the cheapest source. An append in place needs no prior, because the old
- * version remains as the head of the file. So for an append, we make the prior only when that way
+ * version remains as the prefix of the file. So for an append, we make the prior only when that way
  * has failed.
  */
 static enum outcome
 bring_content(struct job *job, const struct inspection *here, struct report *report)
 {
     const bool may_extend = job->offer.appended && here->occupant.kind == A_FILE &&
-        has_recorded_head(job, &here->occupant) && !row_is_comparison(&job->facts);
+        has_recorded_prefix(job, &here->occupant) && !row_is_comparison(&job->facts);
     enum outcome outcome;
 
     assert(job->is_replacing || here->occupant.kind == A_DIRECTORY); /* rule 4 */

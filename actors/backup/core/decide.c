@@ -476,7 +476,7 @@ decide_keeps_version(const struct old_copy_facts *f)
 {
     const bool content_stays = f->is_rewritten && (f->can_verify || f->is_repair);
 
-    return !content_stays && (f->has_old_row || f->has_heads || f->is_unrecorded);
+    return !content_stays && (f->has_old_row || f->has_prefixes || f->is_unrecorded);
 }
 
 bool

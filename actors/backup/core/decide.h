@@ -108,7 +108,7 @@ struct moved_facts {
     bool may_be_wanted;     /* by an unfinished row, or by a row that is not offered yet */
     bool can_wait;          /* the row is a tombstone, and the file blocks no other file */
     bool is_recent_rename;  /* no recovery point has passed the rename */
-    bool may_have_extended; /* the copy's head may be an earlier version */
+    bool may_have_extended; /* a prefix of the copy may be a version */
 };
 
 enum moved_action {
@@ -153,7 +153,7 @@ bool decide_explains_old_content(const struct row_facts *, bool is_applied);
 struct old_copy_facts {
     /* An old row has the copy's hash. For a repair, rows that only a new key ends do not count. */
     bool has_old_row;
-    bool has_heads;     /* earlier versions may be heads of the copy */
+    bool has_prefixes;  /* versions may be prefixes of the copy */
     bool is_unrecorded; /* a crash has lost the item, so the copy's row is uncertain */
     bool is_rewritten;  /* the new file has the same hash, so old rows will find it */
     bool is_repair;     /* the copy is damaged, or right in an outdated form */

@@ -19,7 +19,7 @@
  *     points                first                         second    in force
  *
  * Two rules hold. An old row stays for as long as a kept point includes it. Content stays for as
- * long as an old row needs it, even if only as the head of a longer file.
+ * long as an old row needs it, even if only as the prefix of a longer file.
  */
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"

@@ -30,7 +30,7 @@ struct copy {
     uint8_t hash[CONTENT_HASH_BYTES]; /* of that row */
     struct fingerprint stored;        /* size and SHA-256 of the bytes in the place */
     uint64_t etag;  /* in a bucket: an object with this entry.version has these bytes; 0: unknown */
-    uint64_t chain; /* old rows with this chain may be heads of the file; or 0 */
+    uint64_t chain; /* old rows with this chain may be prefixes of the file; or 0 */
     struct version_id version_id; /* of the object at the item's path */
 };
 

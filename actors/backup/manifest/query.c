@@ -469,7 +469,7 @@ add_prior(const uint8_t hash[CONTENT_HASH_BYTES], const struct message_item *row
 }
 
 /*
- * Guess the prior of a file that has the row as its head. A crash may have come after the file was
+ * Guess the prior of a file that has the row as its prefix. A crash may have come after the file was
  * replaced or removed, and before the item of its prior. That file was a recorded copy; or, if the
  * items of the last appends are lost as well, a later version of the chain.
  */

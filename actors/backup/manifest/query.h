@@ -74,7 +74,7 @@ void history_page_fini(struct history_page *);
 bool history_previous(const struct history *, const char *path, struct item *row);
 
 /*
- * Append the packed items of the files that may have a row's content, perhaps as their head. The
+ * Append the packed items of the files that may have a row's content, perhaps as their prefix. The
  * row may come from any backup. Each item's `hash` is the one that its bytes must have: first the
  * hash of `row`, then those of this backup's other forms of that change. An item without a copy is
  * a guess.

@@ -85,7 +85,7 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
         m.encrypted = pull->request.is_encrypted;
         m.stage = view_of(pull->request.stage ? pull->request.stage : "");
         m.resumable = pull->request.is_resumable;
-        m.head = content_hash_view(pull->request.head);
+        m.head = content_hash_view(pull->request.prefix_hash);
     }
     pull->is_sent = true;
     pull->all->post(pull->all->owner, (struct message){ .tag = PULL, .pull = m });

@@ -43,7 +43,7 @@ size_t pulls_count(const struct pulls *);
 struct pull_request {
     const struct item *item;
     uint64_t offset;                         /* in the stored bytes; at most the row's size */
-    uint8_t head[CONTENT_HASH_BYTES];        /* as in PULL; or zeros */
+    uint8_t prefix_hash[CONTENT_HASH_BYTES]; /* `head` in PULL; or zeros */
     const char *stage;                       /* as in PULL; or NULL */
     bool is_resumable, is_old, is_encrypted; /* as in PULL */
     bool is_awaited;                         /* by a client: gets the next turn */

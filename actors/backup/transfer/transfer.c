@@ -66,7 +66,7 @@ attempt_begin(struct transfer *self, enum attempt_kind kind, uint64_t kept)
 
     request.may_start_late = MAX(compared, previewed) > LATE_START_BYTES;
     if (kept > 0)
-        content_hash_result(self->hash, request.head);
+        content_hash_result(self->hash, request.prefix_hash);
     self->whole.size = row->size;
     content_hash_from(self->whole.hash, row->hash);
     return (struct attempt){ self, pull_begin(self->pulls, self->place.fiber, &request),
@@ -216,7 +216,7 @@ static enum outcome
 write_resumable(struct transfer *self, struct change change, const char *partial,
     struct report *report)
 {
-    struct content_hash *head = content_hash_new();
+    struct content_hash *prefix = content_hash_new();
     struct upload upload;
     enum outcome outcome;
 
@@ -224,13 +224,13 @@ write_resumable(struct transfer *self, struct change change, const char *partial
     change.size = SIZE_UNKNOWN;
     change.expected = self->item->row.size - self->offset;
     upload = (struct upload){ .change = change };
-    content_hash_copy(head, self->hash);
+    content_hash_copy(prefix, self->hash);
     outcome = write_partial(self, &upload, report);
     if (outcome != DONE && !is_interruption(self, outcome) && upload.kept > 0) {
-        content_hash_copy(self->hash, head);
+        content_hash_copy(self->hash, prefix);
         outcome = write_partial(self, &(struct upload){ .change = change }, report);
     }
-    content_hash_free(&head);
+    content_hash_free(&prefix);
     return outcome;
 }
 

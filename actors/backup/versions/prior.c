@@ -7,7 +7,7 @@
  * suffix from our own hash of them, so a hostile server cannot displace any content.
  *
  * Some versions need no file of their own. After a new mode or a rename, the content is still in
- * the place. After an append, the version is the head of the longer file, and both carry the same
+ * the place. After an append, the version is the prefix of the longer file, and both carry the same
  * *chain* number.
  *
  * A versioned bucket keeps old content by itself. The prior is then only an item, whose path names
@@ -445,7 +445,7 @@ keep_version(struct job *job, const struct item *old, struct report *report)
 /*
  * Note that the old file is no version of its own, but the same content with another key or layout.
  * There are three exceptions. A worker does not trust the server's claim that the content is equal.
- * The versions before an append are heads of the old file. And a versioned bucket keeps the old
+ * The versions before an append are prefixes of the old file. And a versioned bucket keeps the old
  * form anyway.
  */
 void
@@ -469,7 +469,7 @@ is_version(struct job *job)
         return false;
     return decide_keeps_version(
         &(struct old_copy_facts){ .has_old_row = has_old_row(&self->manifest, copy, job->is_repair),
-            .has_heads = copy->chain > 0,
+            .has_prefixes = copy->chain > 0,
             .is_unrecorded = copy->label == LABEL_UNKNOWN,
             .is_rewritten = row->kind == PUT && !row->excluded && copy_has(copy, row->hash) &&
                 manifest_finds_after(copy, row) && copy->chain == row->chain,
@@ -534,7 +534,7 @@ parse_name(const char *name, uint8_t hash[CONTENT_HASH_BYTES])
  * Return the chain of a recorded copy or an unfinished row with this content; or 0. We need this
  * for a prior that has no old row yet:
  *
- *     1. A client appends to a file, so the version before is only the head of our copy.
+ *     1. A client appends to a file, so the version before is only the prefix of our copy.
  *     2. The client removes the file. A full disk moves it to its prior without a segment.
  *     3. After a power cut, we adopt that prior. Without its chain, the earlier version would never
  *        find it.

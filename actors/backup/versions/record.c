@@ -137,7 +137,7 @@ previous_seq_of(const struct job *job, const struct message_item *old)
 }
 
 /*
- * Return the chain of a new row. The versions of a chain differ only by appends, so each is a head
+ * Return the chain of a new row. The versions of a chain differ only by appends, so each is a prefix
  * of the newest one.
  */
 static uint64_t

@@ -100,14 +100,14 @@ repair(struct job *job, struct item *prior, struct report *report)
     struct verification verification = { .path = prior->path };
     const enum outcome outcome =
         verify_copy(job_place(job), &verification, &prior->copy.stored, report);
-    const bool may_have_right_head =
+    const bool may_have_right_prefix =
         prior->copy.chain > 0 && verification.entry.size > prior->copy.stored.size;
 
     verification_fini(&verification);
     if (!is_wrong_copy(outcome, report) && !is_absent(outcome, report))
         return outcome;
     if (!write_again(job, prior) || !job_await_index(job))
-        return report_set(report, REFUSED, may_have_right_head ? CAUSE_CONFLICT : CAUSE_DAMAGED,
+        return report_set(report, REFUSED, may_have_right_prefix ? CAUSE_CONFLICT : CAUSE_DAMAGED,
             "%s: no good copy was found for a version of %.*s", name, VIEW(prior->row.origin));
     manifest_put(&job->backup->manifest, prior, 0);
     return DONE;

@@ -157,7 +157,7 @@ a_copy_stays_if_an_old_row_may_need_it(void)
         { { .has_old_row = true }, true, "an overwrite" },
         { { .is_repair = true }, false, "only a new key" },
         { { .has_old_row = true, .is_repair = true }, true, "a new key after a rename" },
-        { { .has_heads = true }, true, "a log" },
+        { { .has_prefixes = true }, true, "a log" },
         { { .is_unrecorded = true }, true, "after a crash" },
         { { true, .is_rewritten = true, .can_verify = true }, false, "the same content again" },
         { { true, .is_rewritten = true }, true, "only the server says so" },
