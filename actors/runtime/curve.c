@@ -212,8 +212,8 @@ roster_free(void **keys)
 }
 
 /*
- * Return the current keys of a directory. curve_authenticate() has already logged the duplicate keys that
- * existed at the start.
+ * Return the current keys of a directory. curve_authenticate() has already logged the duplicate keys
+ * that existed at the start.
  */
 static const struct roster *
 keys_in(zhashx_t *rosters, const char *directory)

@@ -48,8 +48,8 @@ const struct client_key *curve_gateway_key(void);
 
 /*
  * Bind the socket at this node's port plus `offset`, for peers with the key of the cluster. Earlier
- * endpoints keep their own keys. `*zap` is NULL, or from curve_authenticate(). The keys in the directory
- * `invitations` may connect, too, unless that is NULL.
+ * endpoints keep their own keys. `*zap` is NULL, or from curve_authenticate(). The keys in the
+ * directory `invitations` may connect, too, unless that is NULL.
  */
 enum outcome curve_bind_node(zsock_t *socket, const struct conf_cluster *, unsigned offset,
     const char *invitations, zactor_t **zap, struct report *);

@@ -19,7 +19,7 @@
  *                        file is verified
  *
  * A recovery brings back few tombstones or none, and may return to an earlier state. To make up for
- * that, the server tells each new series up to which change it can account for the past. A copy
+ * that, the server tells each new series up to which seq it can account for all changes. A copy
  * from before that change is *explained*: if the catalog has no file for it, or only an older one,
  * we retire the copy without an alarm. It stays as a version, or is set aside if the term is zero.
  * Any other file without a row is *held*: it stays at its path, and we report it.

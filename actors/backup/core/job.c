@@ -1,4 +1,4 @@
-/* job - what a running job does to its place, and how it keeps other jobs from the files that it uses. */
+/* job - a running job changes its place, and keeps other jobs from the files that it uses. */
 #include "actors/backup/core/core.h"
 
 #include "backends/request.h"

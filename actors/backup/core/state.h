@@ -165,7 +165,7 @@ struct expiry {
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };
 
-/* For questions about the past while the place is closed. */
+/* For questions about the history while the place is closed. */
 struct answers {
     struct manifest manifest;
     uint64_t close_ms;

@@ -1,17 +1,18 @@
 #ifndef ACTORS_BACKUP_MANIFEST_HISTORY_H
 #define ACTORS_BACKUP_MANIFEST_HISTORY_H
 /*
- * history - the past of a backup, as items of its manifest (docs/reference/manifest.md).
+ * history - what a backup keeps of earlier times, as items of its manifest
+ * (docs/reference/manifest.md).
  *
- * Every durable backup keeps a replaced row and its content as a prior, at least until a recovery
- * point has passed the successor. Priors, tombstones and some recovery points then stay for the
- * term, keep_days, which may be zero.
+ * When a version ends, every durable backup keeps its row as an *old row*, and its content as a
+ * *prior*, at least until a recovery point has passed the successor. These, tombstones and some
+ * recovery points then stay for the term, keep_days, which may be zero.
  *
- * The functions here find these items, and need only a manifest. query.h answers readers with them, and
- * versions/versions.h writes and removes the items.
+ * The functions here find these items, and need only a manifest. query.h answers readers with them,
+ * and versions/versions.h writes and removes the items.
  *
  * A recovery, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders
- * its past by a counter of its own, the *arrival*, which gives each new row and each point a
+ * its history by a counter of its own, the *arrival*, which gives each new row and each point a
  * number:
  *
  *     arrival      1        2         3        4          5         6

@@ -38,7 +38,7 @@ manifest_finds_after(const struct copy *copy, const struct message_item *row)
     return copy->stored.size > SMALL_BYTES || copy->mtime_ns == row->mtime_ns;
 }
 
-/* Add the keys by which the history finds a prior. */
+/* Add the keys by which we find an item of the history. */
 static void
 describe_history(const struct item *item, struct catalog_item *entry)
 {
@@ -56,8 +56,8 @@ describe_history(const struct item *item, struct catalog_item *entry)
 }
 
 /*
- * Return true if a reader of the present state can do without the item: a row of the past, or kept
- * content that its hash alone finds. Most items of a long history are of these kinds.
+ * Return true if a reader of the present state can do without the item: a row that has ended before
+ * the point, or a prior that its hash alone finds. Most items of a long history are of these kinds.
  */
 static bool
 index_omits(const struct manifest *self, const struct item *item)

@@ -80,8 +80,8 @@ bool intake_is_flushed(const char *place, struct report *);
  */
 void intake_read(const char *place, struct bytes *redone);
 /*
- * Read the SEGMENT that opens such changes into `logged`, and advance `items`. False: the
- * changes are outdated or invalid. Otherwise `head` takes over their recovery point, if that is newer.
+ * Read the SEGMENT that opens such changes into `logged`, and advance `items`. False: the changes
+ * are outdated or invalid. Otherwise `head` takes over their recovery point, if that is newer.
  */
 bool intake_read_head(struct message_segment *head, struct view *items,
     struct message_segment *logged);

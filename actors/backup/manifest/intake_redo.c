@@ -238,7 +238,7 @@ intake_read(const char *place, struct bytes *redone)
     bytes_free(&self.redone);
 }
 
-/* Append the item of a prior, and write its file. An old row has no file. */
+/* Append an item of the history, and write its file if it is a prior. */
 static enum outcome
 redo_history(struct redoing *self, const struct record *record, struct report *report)
 {

@@ -75,14 +75,14 @@ uint64_t item_content_id(const struct item *);
 /* True if the row's redirected content lies at the row's own path, as OpenViking has left it. */
 bool row_holds_in_place(const struct message_item *);
 
-/* True for an old row, a kept point, and content that stays only for such items. */
+/* True for an old row, a prior and a kept point. */
 bool item_is_history(const struct item *);
 /*
  * True for a plain copy, and for an old row with a hash from a server without encryption. Also for
  * an excluded file's row that only a new hash has ended, since we cannot tell what the old one was.
  */
 bool item_has_plain_hash(const struct item *);
-/* The path of the row for clients. A prior row has another path in the manifest. */
+/* The path of the row for clients. An old row has another path in the manifest. */
 struct view item_origin(const struct item *);
 /* False for an item that only describes a file, such as a row of an earlier series. */
 bool item_is_valid_row(const struct item *, const struct message_segment *head);

@@ -1,7 +1,7 @@
 #ifndef ACTORS_BACKUP_MANIFEST_THINNING_H
 #define ACTORS_BACKUP_MANIFEST_THINNING_H
 /*
- * thinning - how long each part of the past stays. All functions are pure.
+ * thinning - how long each item of the history stays. All functions are pure.
  *
  *     stays for            what
  *     -----------------    -----------------------------------------------------------

@@ -21,7 +21,7 @@
  * then pins a moment (actors/journal/feed/pins.c), and we skip none of its versions.
  *
  * A place may have to give its recovery point up: if it is full, if a bucket refuses a COPY, if it
- * has been the primary, or if the rows show another past, as after a recovery. The next point does
+ * has been the primary, or if the rows contradict the point, as after a recovery. The next point does
  * not depend on the earlier ones.
  */
 #include "actors/backup/progress/progress.h"

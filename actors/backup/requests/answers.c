@@ -1,5 +1,5 @@
 /*
- * answers - the backup's answers to the server's questions about the past.
+ * answers - the backup's answers to the server's questions about its history.
  *
  * A backup that is paused or down has no open manifest. We then open it only for the questions, and
  * close it a second after the last one, so that the disk can be unmounted.

@@ -1,5 +1,5 @@
 /*
- * expiry - removes the priors and points that are due.
+ * expiry - removes the old rows, priors and points that are due.
  *
  * The index knows when each of these items is due for a review, which either removes it or sets a
  * later time. So the work does not grow with the number of versions. Content has no time of its own

@@ -57,8 +57,8 @@ series_end_old_rows(struct job *job)
 }
 
 /*
- * Finish the work of series_end_old_rows() in one go, because the head remembers the start of only one
- * series. Otherwise:
+ * Finish the work of series_end_old_rows() in one go, because the head remembers the start of only
+ * one series. Otherwise:
  *
  *     1. A second series reaches a point without the file /a, which a client has removed.
  *     2. We crash before we have ended the row of /a, and a third series begins.

@@ -123,12 +123,12 @@ bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place would have thinned them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);
-void expiry_finish_zero_term(struct backup *); /* before the head gets a longer term */
-void expiry_want_adoption(struct backup *);    /* look for priors without an item first */
-void expiry_note_vanished(struct backup *);    /* the same, but only once in a session */
-void expiry_note_end(struct backup *, uint64_t until);
-/* Call this before you forget a prior, so that an encrypted backup erases its plain hash. */
-void expiry_note_removal(struct backup *, const struct item *prior);
+void expiry_finish_zero_term(struct backup *);         /* before the head gets a longer term */
+void expiry_want_adoption(struct backup *);            /* look for priors without an item first */
+void expiry_note_vanished(struct backup *);            /* the same, but only once in a session */
+void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has ended a version */
+/* Call this before an old row or a prior goes. An encrypted backup then erases its plain hash. */
+void expiry_note_removal(struct backup *, const struct item *old);
 void expiry_note_replaced(struct backup *, const struct copy *); /* the same for a present copy */
 
 #endif

@@ -1,11 +1,11 @@
 /*
  * pins - keep the content of one moment on the primary, until a backup has fetched the content.
  *
- * A recovery point needs every file of one moment (actors/backup/progress/recovery_point.c). If clients
- * replace files faster than a backup fetches them, no moment is ever complete. So when the last
- * recovery point gets old, the journal pins the rows that are offered so far. Before a change takes
- * such a file from its path, the file gets a second name among the stages. The reader looks there
- * (supply.h).
+ * A recovery point needs every file of one moment (actors/backup/progress/recovery_point.c). If
+ * clients replace files faster than a backup fetches them, no moment is ever complete. So when the
+ * last recovery point gets old, the journal pins the rows that are offered so far. Before a change
+ * takes such a file from its path, the file gets a second name among the stages. The reader looks
+ * there (supply.h).
  *
  * A backup has one pinned moment at a time. So pins hold at most one old version of each pending
  * file. A pin is no promise: pins end with the session, and when the disk is full. A primary in a

@@ -6,8 +6,8 @@
  *     not recorded           held: the origin of the file is unknown
  *
  * After a recovery, the records are incomplete. A backup retires the files that the recovery explains
- * by itself (actors/backup/core/decide.h). Every other extra file then counts as lost, until the operator
- * accepts the backup.
+ * by itself (actors/backup/core/decide.h). Every other extra file then counts as lost, until the
+ * operator accepts the backup.
  *
  * If the place was the primary before a loss, its extra files are *unreplicated*: they may be answered
  * writes that no backup got. PRUNE leaves them alone. Once a client has copied such a file, it says

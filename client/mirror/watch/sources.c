@@ -114,7 +114,7 @@ is_in_doubt(const struct source *source)
     return source->baseline != source->present && (source->baseline != 0 || !*source->path);
 }
 
-/* Begin anew at and below a source that has changed. If its disk is back, the protection ends there. */
+/* Begin anew at and below a source that has changed. If its disk is back, end its protection. */
 static void
 renew_protection(struct watcher *self, const char *path)
 {

@@ -210,7 +210,7 @@ struct protection_look { /* at both sides of a path */
 };
 bool protection_covers(const struct watcher *, const char *path);
 bool protection_overlaps(const struct watcher *, const char *path); /* also below the path */
-/* The server may have other content at the path. That matters only if the protection covers the path. */
+/* The server may have other content at the path. That matters only if the path is protected. */
 void protection_suspect(struct watcher *, const char *path);
 void protection_note(struct watcher *, const char *path, struct protection_look);
 void protection_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
