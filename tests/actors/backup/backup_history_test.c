@@ -5,183 +5,8 @@
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"
-#include "tests/actors/support/backup_fixture.h"
+#include "tests/actors/support/history_fixture.h"
 #include "tests/check.h"
-
-#define NOON (20000 * DAY_NS + 12 * HOUR_NS)
-
-static _Atomic uint64_t now_ns, skipped_ns, frozen_ns;
-static const struct clock_source *real_clock;
-static uint64_t position;
-
-static uint64_t
-monotonic_ns(void)
-{
-    return frozen_ns > 0 ? frozen_ns : real_clock->monotonic_ns() + skipped_ns;
-}
-
-static uint64_t
-wall_ns(void)
-{
-    return now_ns;
-}
-
-/* /a has the content "old". */
-static void
-begin_with_term(uint64_t days)
-{
-    static const struct clock_source source = { monotonic_ns, wall_ns };
-
-    real_clock = real_clock ? real_clock : clock_source;
-    clock_source = &source;
-    now_ns = NOON;
-    backup_keep_days = days;
-    position = 1;
-    begin_backup();
-}
-
-static void
-begin(void)
-{
-    begin_with_term(4);
-}
-
-static void
-change(const char *path, const char *content)
-{
-    offer_file(++position, path, content, content ? inlined : plain);
-    check(result_of(position) == DONE);
-}
-
-static void
-append(const char *path, const char *whole)
-{
-    reported.pull = 0;
-    offer_file(++position, path, whole, (struct message_offer){ .appended = true });
-    while (!reported.pull)
-        receive_report();
-    supply_content(whole + reported.offset);
-    check(result_of(position) == DONE);
-}
-
-static void
-rename_file(const char *from, const char *to, const char *content)
-{
-    struct message_item tombstone = row_at(position + 2, from, REMOVE);
-
-    tombstone.seq = ++position;
-    check(!offer_pulls(position, to, content));
-    offer_row(tombstone, NULL, (struct message_offer){ .moved = true });
-    check(result_of(++position) == DONE);
-}
-
-/* Reach a new point with a new directory, and so begin the reviews. A comparison needs a round. */
-static enum outcome
-try_tick(void)
-{
-    char path[32];
-
-    snprintf(path, sizeof path, "/tick%d", (int) ++position);
-    skipped_ns += SECOND_NS;
-    offer_row(row_at(position, path, MKDIR), NULL, (struct message_offer){ .checks = true });
-    return result_of(position);
-}
-
-static void
-tick(void)
-{
-    check(try_tick() == DONE);
-}
-
-/* From now on, no segment fits. */
-static void
-fill_place(void)
-{
-    fault_plan("call=write path=/.knarr-manifest do=ENOSPC");
-}
-
-/* Give the reviews of a full place time to run. */
-static void
-pass_while_full(void)
-{
-    for (int i = 0; i < 4; i++)
-        check(try_tick() == RETRY);
-}
-
-/* Lose all that no segment has yet. The next session has space. */
-static void
-crash(void)
-{
-    fill_place();
-    stop_backup();
-    fault_plan(NULL);
-}
-
-static void
-pass(uint64_t ns)
-{
-    tick();
-    now_ns += ns;
-    tick();
-    tick();
-}
-
-static void
-pass_days(unsigned days)
-{
-    while (days-- > 0)
-        pass(DAY_NS);
-}
-
-/* Compare the contents of all priors, sorted and joined by spaces. */
-static bool
-keeps(const char *contents)
-{
-    char *command =
-        memory_print("test \"$(grep -rsh '' .knarr-prior | sort | xargs)\" = '%s'", contents);
-    const bool is_equal = in_place(command);
-
-    free(command);
-    return is_equal;
-}
-
-/* Read the first item of a search from the segments. The caller frees the item. */
-static struct item
-first_saved(struct item_search search)
-{
-    struct blocking reader = { .kind = backend_kind_find("local") };
-    struct manifest manifest = { .index = NULL };
-    struct item item = { .path = NULL };
-    struct report report;
-
-    stop_backup();
-    check(reader.kind->open(&reader.backend,
-              &(struct backend_args){ .name = "b1", .place = backup_directory, .is_reader = true },
-              &report) == DONE);
-    check(manifest_open(&manifest, reader, NULL, &report) == DONE);
-    manifest_first(&manifest, search, &item);
-    manifest_close(&manifest);
-    reader.kind->close(&reader.backend);
-    start_backup();
-    return item;
-}
-
-static struct item
-oldest_row(const char *path)
-{
-    return first_saved((struct item_search){ ITEMS_LATER, .path = path });
-}
-
-/* Return true if the oldest row of the path is a file with the size of this content. */
-static bool
-has_oldest_version(const char *path, const char *content)
-{
-    struct item old = oldest_row(path);
-    const bool has = old.path && old.row.kind == PUT && old.row.size == strlen(content);
-
-    item_fini(&old);
-    return has;
-}
 
 static uint64_t
 first_point_ns(void)
@@ -331,7 +156,7 @@ a_renamed_file_is_stored_once_and_stays_after_its_removal(void)
 }
 
 static void
-a_file_stays_while_a_kept_version_is_its_head(void)
+a_file_stays_while_a_kept_version_is_its_prefix(void)
 {
     begin();
     append("/a", "old1");
@@ -935,8 +760,8 @@ static const struct test tests[] = {
         a_repeated_seq_and_forged_fields_do_not_rewrite_the_past },
     { "a renamed file is stored once and stays after its removal",
         a_renamed_file_is_stored_once_and_stays_after_its_removal },
-    { "a file stays while a kept version is its head",
-        a_file_stays_while_a_kept_version_is_its_head },
+    { "a file stays while a kept version is its prefix",
+        a_file_stays_while_a_kept_version_is_its_prefix },
     { "the first append after a rename keeps the renamed version",
         the_first_append_after_a_rename_keeps_the_renamed_version },
     { "an append that overtakes a rename keeps the renamed version",
