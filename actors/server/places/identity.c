@@ -415,7 +415,14 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
     return REFUSED;
 }
 
-/* Refuse the place of another backup, and of the primary. */
+/*
+ * Refuse the place of another backup, and of the primary. A primary's marker is no backup's, even if it
+ * has a backup's id:
+ *
+ *     1. The primary's disk drops out, and a recovery hands its id on to a new disk.
+ *     2. After a promotion, the new disk is a backup, and still has that id.
+ *     3. The old disk returns with the last writes. We would refuse it for ever.
+ */
 static enum outcome
 check_free(const struct known_places *places, const struct conf_backend *backend,
     const struct marker *found, struct report *report)
@@ -431,7 +438,7 @@ check_free(const struct known_places *places, const struct conf_backend *backend
             backend->place);
     if (ownership_is_primary(&places->primary, found))
         owner = "primary";
-    for (unsigned b = 0; b < places->count && found->id[0]; b++)
+    for (unsigned b = 0; b < places->count && found->name[0]; b++)
         if (strcmp(places->backups[b].name, backend->name) != 0 &&
             (strcmp(places->backups[b].id, found->id) == 0 ||
                 (is_ours && strcmp(places->backups[b].name, found->name) == 0)))

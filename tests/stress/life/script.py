@@ -67,6 +67,8 @@ REGRESSIONS = {
         "begin a plain images; write 1.txt 10; promote a settled; write 2.txt 10; mark; recover catalog settled",
     "a power cut undoes a rename over a younger file, and the journal is lost":
         "begin z plain images; write 1.txt 10; write 2.txt 20; promote z settled; move 1.txt 2.txt; recover catalog settled",
+    "a lost primary returns after its successor has become a backup":
+        "begin a plain; write 1.txt 10; drop_primary a files recover 1.txt; promote a settled; return_primary",
     "missing files belong to the past until the operator gives them up":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; mark",
     "a torn copy does not come back as an older version":
