@@ -121,6 +121,10 @@ open_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     enum outcome outcome = claim_open(self, fiber, report);
 
     (void) arg;
+    if (outcome == DONE && catalog_number(self->manifest.index, WAS_PLAIN)) {
+        expiry_note_plain(self);
+        catalog_note_number(self->manifest.index, WAS_PLAIN, false);
+    }
     if (outcome == DONE)
         outcome = target_open(self, fiber, report);
     if (outcome == DONE)

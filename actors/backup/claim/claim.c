@@ -336,6 +336,8 @@ check_and_claim(struct backup *self, struct report *report)
     claim->is_promoted = verdict == PLACE_PROMOTED;
     claim->is_absent = verdict == PLACE_UNUSABLE && !place.marker.id[0];
     claim->is_foreign = verdict == PLACE_UNUSABLE || claim->is_promoted;
+    if (!claim->is_foreign && verdict != PLACE_AHEAD && place.shape == SHAPE_PLAIN)
+        claim_note_plain(self, place.marker.id);
     outcome =
         claim->is_foreign || verdict == PLACE_AHEAD ? RETRY : take_place(self, &place, report);
     if (outcome != DONE)

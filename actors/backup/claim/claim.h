@@ -14,6 +14,9 @@
 enum outcome claim_open(struct backup *, struct fiber *, struct report *);
 /* Redo the intake log of a closed place, so that a reader sees all acknowledged changes. */
 void claim_redo_intake(struct backup *);
+#define WAS_PLAIN "was_plain" /* a number in the index, until a session has taken note */
+/* Call this before you mark a plain place, so that an encrypted backup erases its hashes. */
+void claim_note_plain(struct backup *, const char *id);
 
 /* claim.c */
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);

@@ -61,6 +61,30 @@ remove_index(const char *path)
 }
 
 /*
+ * If the place has only rows without a copy, nothing but its guard shows that their hashes are
+ * plain. So the index must know that before the guard changes, since a restart may follow at once.
+ */
+void
+claim_note_plain(struct backup *self, const char *id)
+{
+    struct catalog *index = NULL;
+    struct report ignored;
+    char *path;
+
+    if (!is_encrypting(&self->args.backend.encrypted) || !self->args.indexes[0] || !id[0])
+        return;
+    path = memory_print("%s/%s", self->args.indexes, id);
+    disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
+    disk->mkdirat(AT_FDCWD, path, 0700);
+    if (catalog_open_index(&index, path, &ignored) == DONE) {
+        catalog_note_number(index, WAS_PLAIN, true);
+        catalog_checkpoint(index, catalog_checkpoint_seq(index), &ignored);
+    }
+    catalog_close(&index);
+    free(path);
+}
+
+/*
  * Open the manifest with its index. We remove an index that has failed, and build it again. If the
  * new one fails, too, its disk may be full, so we keep the index in memory.
  */

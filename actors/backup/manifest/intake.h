@@ -120,7 +120,7 @@ enum outcome intake_save_segment(struct intake *, const char *path, struct view 
  * is removed. Until then, no unlogged change may be acknowledged.
  */
 enum outcome intake_flushed(struct intake *, struct report *);
-/* Remove an empty log for a while, because files need its space. True: the space is free now. */
+/* Remove an empty log for a while, to free its space or erase it. True: the space is free now. */
 bool intake_give_back(struct intake *);
 
 #endif

@@ -354,8 +354,8 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     const uint64_t due_ms = retries_note(job, outcome, report);
 
     fault_point("row_ended");
-    if (outcome == DONE)
-        expiry_note_replaced(self, &job->old.copy);
+    if (outcome == DONE && copy_is_plain(&job->old.copy))
+        expiry_note_plain(self);
     if (item_is_lacking(&job->old))
         point_note_skipped(self, &job->old, item);
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE)

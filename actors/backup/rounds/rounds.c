@@ -297,6 +297,8 @@ save_index(struct backup *self, struct fiber *fiber, struct report *report)
     self->rounds.is_saving = false;
     if (outcome != DONE || self->rounds.is_full)
         return outcome;
+    if (self->manifest.is_erasing && self->intake) /* its old records have plain hashes, too */
+        intake_give_back(self->intake);
     outcome = manifest_save(&self->manifest, report);
     self->index_faults = outcome == DONE ? 0 : self->index_faults + 1;
     return outcome;

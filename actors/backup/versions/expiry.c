@@ -44,24 +44,31 @@ expiry_note_end(struct backup *self, uint64_t until)
 
 /*
  * An encrypting server signs the rows of a plain backup, too, so an old row does not show whether
- * its hash is plain. The index therefore remembers when the last plain copy went.
+ * its hash is plain. The index therefore remembers when the place was last seen plain: by its guard,
+ * or by a copy that we have replaced.
  */
 #define PLAIN_UNTIL "plain_until" /* an arrival */
 
 void
-expiry_note_replaced(struct backup *self, const struct copy *copy)
+expiry_note_plain(struct backup *self)
 {
-    if (!is_encrypting(&self->args.backend.encrypted) || !copy_is_plain(copy))
+    if (!is_encrypting(&self->args.backend.encrypted))
         return;
     self->manifest.has_secrets = true;
     catalog_note_number(self->manifest.index, PLAIN_UNTIL, self->manifest.head.arrival);
 }
 
+/*
+ * A row with a copy keeps its arrival when it gets a keyed hash, so its end counts. A row without a
+ * copy keeps its plain hash, however late it ends.
+ */
 static bool
 predates_encryption(const struct backup *self, const struct message_item *old)
 {
+    const uint64_t arrival = old->excluded && !old->holds ? old->arrival : old->end_arrival;
+
     return old->hash.length > 0 && old->end_arrival > 0 &&
-        old->end_arrival <= catalog_number(self->manifest.index, PLAIN_UNTIL);
+        arrival <= catalog_number(self->manifest.index, PLAIN_UNTIL);
 }
 
 void

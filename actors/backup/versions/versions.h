@@ -129,6 +129,6 @@ void expiry_note_vanished(struct backup *);            /* the same, but only onc
 void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has ended a version */
 /* Call this before an old row or a prior goes. An encrypted backup then erases its plain hash. */
 void expiry_note_removal(struct backup *, const struct item *old);
-void expiry_note_replaced(struct backup *, const struct copy *); /* the same for a present copy */
+void expiry_note_plain(struct backup *); /* the same for a plain copy, or a place that was plain */
 
 #endif

@@ -120,7 +120,7 @@ audit_encrypted(const struct conversion *self, const char *name, const struct me
 
     audit->has_plain |= m->plain > 0 || strstr(remedy_plain(unseen), "run " PLAIN_FILES_COMMAND);
     audit->has_open_plain |= backup && backup->receives && !*unseen && m->plain > 0;
-    audit->has_only_rows |= backup && backup->receives && !*unseen && m->files == 0 &&
+    audit->may_have_plain_rows |= backup && backup->receives && !*unseen &&
         (self->conf->has_excludes || self->conf->has_redirects);
     audit->has_old_history |= m->old_history > 0;
     audit->is_complete &= !obstacle;

@@ -208,7 +208,7 @@ encrypt_all(struct conversion *self)
     if (!audit.has_plain || change_settings(self, true)) {
         puts("Encryption is on.");
         print_key(self->conf, "root key");
-        if (audit.has_plain || audit.has_retired || audit.has_only_rows) {
+        if (audit.has_plain || audit.has_retired || audit.may_have_plain_rows) {
             code = convert_and_finish(self);
         } else {
             print_places(self, &audit);

@@ -44,13 +44,13 @@ enum convert_result { CONVERT_DONE, CONVERT_WAITS /* for a backup */, CONVERT_FA
 enum convert_result conversion_convert(struct conversion *);
 
 struct audit {
-    bool has_plain;       /* a place that must be encrypted has plain files */
-    bool has_retired;     /* files or kept versions need a retired key */
-    bool has_open_plain;  /* a backup that is in use still has plain files */
-    bool has_only_rows;   /* no copy shows whether a backup's rows have plain hashes */
-    bool has_old_history; /* on the primary, as in VERIFIED */
-    bool is_complete;     /* no place has plain files, or may hide such files */
-    char *text;           /* lines about each place; the caller frees the text */
+    bool has_plain;           /* a place that must be encrypted has plain files */
+    bool has_retired;         /* files or kept versions need a retired key */
+    bool has_open_plain;      /* a backup that is in use still has plain files */
+    bool may_have_plain_rows; /* a backup has rows without a copy, whose hashes no scan can judge */
+    bool has_old_history;     /* on the primary, as in VERIFIED */
+    bool is_complete;         /* no place has plain files, or may hide such files */
+    char *text;               /* lines about each place; the caller frees the text */
 };
 /* False: the failure is printed. */
 bool conversion_audit(struct conversion *, struct audit *);

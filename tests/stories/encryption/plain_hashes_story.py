@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import os
 import pathlib
 
 import pytest
@@ -13,7 +14,8 @@ from support.workers import FAR, Worker
 
 def leaks(site, contents):
     found = []
-    for path in pathlib.Path(site.directory).rglob("*"):
+    # Unlike rglob(), walk() goes on if a directory vanishes, as the intake log does.
+    for path in (pathlib.Path(directory, name) for directory, _, names in os.walk(site.directory) for name in names):
         with contextlib.suppress(OSError):  # not a file, or no longer
             stored = path.read_bytes()
             found += [(str(path), text) for text in contents if hashlib.sha256(text.encode()).digest() in stored]
@@ -48,3 +50,37 @@ def test_the_plain_hashes_go_with_the_last_plain_version(site, where, keep_days,
     until(lambda: not leaks(site, names), "the hashes go")
     assert site.knarr("cat", name) == name
     site.knarr("verify", "--content")
+
+
+@pytest.mark.parametrize(("where", "keep_days", "order"), [
+    ("disk", 0, "removed before"), ("disk", 30, "removed before"), ("disk", 30, "removed after"), ("worker", 0, "removed after"),
+    ("disk", 0, "stays")])
+def test_the_plain_hash_of_an_excluded_file_goes_although_no_copy_was_plain(site, where, keep_days, order):
+    disk = backup("far", site.path("far"), keep_days=keep_days)
+    encryption.begin(site, {**(disk if where == "disk" else FAR), "encryption": {"enabled": False}, "excludes": [extensions("tmp")]})
+    if where == "worker":
+        Worker(site, backup=disk)
+
+    def write(name):
+        site.write(ROOT + name, name)
+        site.in_sync()
+
+    write("secret.tmp")
+    assert leaks(site, ["secret.tmp"])
+    if order == "removed before":
+        site.knarr("rm", "secret.tmp")
+        write("other.tmp")
+        site.knarr("rm", "other.tmp")
+        site.in_sync()
+    site.knarr("config", "unset", "backup.far.encryption")
+    assert site.stop() == 0
+    site.start()
+    write("encrypted from the start")
+    if order == "removed after":
+        site.knarr("rm", "secret.tmp")
+    if order == "stays":  # no other order needs the conversion, whose sweep would hide a fault
+        site.knarr("key", "encrypt")
+    write("an idle backup lets nothing expire")
+    if keep_days > 0:
+        site.knarr("backup", "prune", "far", "--versions-before", "0s", "--yes")
+    until(lambda: not leaks(site, ["secret.tmp"]), "the hash goes")
