@@ -83,6 +83,7 @@ enum outcome step_check_parents(struct step *, const char *absent);
  * DAMAGED: the bytes are wrong, and are set aside. CONFLICT: another program has edited the file.
  */
 enum outcome step_verify(struct journal *, struct step *);
+enum outcome step_set_aside(struct journal *, struct step *); /* `text` gets the second name */
 /* Before a released path is used. */
 enum outcome step_set_unknown_aside(struct journal *, struct step *);
 enum outcome step_recall(struct journal *, struct step *); /* of released content */

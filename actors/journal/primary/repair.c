@@ -59,7 +59,7 @@ set_aside(struct journal *self, struct step *step, const struct verification *wr
     return outcome == DONE ? step_flush(self, step) : outcome;
 }
 
-static enum outcome
+enum outcome
 step_set_aside(struct journal *self, struct step *step)
 {
     enum outcome outcome = step_lookup(step, step->path);

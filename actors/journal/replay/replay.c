@@ -18,6 +18,8 @@
  *                                              remove the old name
  *     any other PROMISE                      repeat
  *
+ * Before that, edits.c sets aside what another program has written to those paths.
+ *
  * Each change after the checkpoint gets its rows again, at new positions. So every backup looks at
  * these paths again, and the log needs no record about a backup.
  *
@@ -52,14 +54,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-struct logged_change { /* a change found in the journal */
-    UT_hash_handle hh; /* by seq */
-    uint64_t seq;
-    struct op *op;
-    bool is_aborted;
-    bool is_void; /* must not be repeated on the primary */
-};
 
 /* ---- reading -------------------------------------------------------------------- */
 
@@ -201,17 +195,25 @@ renew_uncertain_rows(struct journal *self, uint64_t position)
 
 /*
  * Bring the rows up to the end of the log, and mark the maps of released files as outdated. A
- * repeated removal of a directory also removes a map that the checkpoint has written.
+ * repeated removal of a directory also removes a map that the checkpoint has written. On the way,
+ * look for edits while the rows still describe the files that the last flush has left.
  */
-static void
-note_all_again(struct journal *self)
+static enum outcome
+note_all_again(struct journal *self, struct report *report)
 {
     const uint64_t position = catalog_head(self->catalog);
-    bool has_refusals = false;
+    bool has_refusals = false, has_looked = false;
 
     for (struct logged_change *logged = self->replay->found; logged; logged = logged->hh.next) {
         const struct op *op = logged->op;
 
+        if (!has_looked && logged->seq >= self->replay->begin_seq) {
+            const enum outcome outcome = edits_set_aside(self, logged, report);
+
+            if (outcome != DONE)
+                return outcome;
+            has_looked = true;
+        }
         if (logged->is_aborted) {
             rows_note_refused(self, op);
             has_refusals |= !op->stamp.is_from_leader; /* a standby's rows have the leader's seqs */
@@ -226,6 +228,7 @@ note_all_again(struct journal *self)
         renew_uncertain_rows(self, position);
     else if (has_refusals)
         renumber_uncertain_rows(self, position);
+    return DONE;
 }
 
 /* ---- the primary -------------------------------------------------------------------- */
@@ -238,25 +241,44 @@ lookup_on_primary(struct journal *self, const char *path, struct entry *entry,
         report);
 }
 
-/*
- * Break the journal if a repeated change has failed. A missing file is no error if a later record
- * may have removed the file.
- */
-static void
-on_repeated(struct journal *self, struct step *step)
+/* A missing file is no error if a later record may have removed the file. */
+static enum outcome
+judge_repeated(struct journal *self, const struct step *step, struct report *report)
 {
     const struct op *op = step->op;
     const bool may_find_nothing = op && (op->kind == CHMOD || op->kind == RENAME || op->is_tail);
-    struct report report;
 
     self->replay->redone++;
     if (step->outcome == DONE || (may_find_nothing && step->report.cause == CAUSE_NOT_FOUND))
-        return;
-    report_set(&report, step->outcome, step->report.cause,
+        return DONE;
+    return report_set(report, step->outcome, step->report.cause,
         "cannot apply change %" PRIu64 " to the primary again, so nothing is served (nothing is "
         "lost: fix this and start again): %s",
         op ? op->seq : self->replay->begin_seq - 1, step->report.text);
-    journal_break(self, &report);
+}
+
+static void
+on_repeated(struct journal *self, struct step *step)
+{
+    struct report report;
+
+    if (judge_repeated(self, step, &report) != DONE)
+        journal_break(self, &report);
+}
+
+/* Repeat the RENAME of a directory on a disk at once, so that edits.c finds each file at its path. */
+static enum outcome
+rename_now(struct journal *self, struct op *op, struct report *report)
+{
+    struct step step = { .path = op->path,
+        .to = op->to,
+        .op = op,
+        .place = primary_place(self, NULL),
+        .journal = self };
+
+    step.outcome = op_apply(self, &step);
+    self->replay->begin_seq = op->seq + 1;
+    return judge_repeated(self, &step, report);
 }
 
 /*
@@ -281,6 +303,8 @@ find_begin(struct journal *self, struct report *report)
     is_unmoved =
         outcome == DONE && old.is_directory && old.version == rename->op->directory_version;
     replay->begin_seq = is_unmoved ? rename->seq : rename->seq + 1;
+    if (is_unmoved && primary_is_atomic(self))
+        return rename_now(self, rename->op, report);
     /* In a bucket, the last object with the old name may remain and would appear in listings. */
     if (outcome == REFUSED && report->cause == CAUSE_NOT_FOUND)
         primary_start(self,
@@ -436,11 +460,11 @@ replay_begin(struct journal *self, struct report *report)
 {
     enum outcome outcome = find_begin(self, report);
 
-    if (outcome != DONE)
-        return outcome;
-    note_all_again(self);
-    apply_all_again(self);
-    return DONE;
+    if (outcome == DONE)
+        outcome = note_all_again(self, report);
+    if (outcome == DONE)
+        apply_all_again(self);
+    return outcome;
 }
 
 void

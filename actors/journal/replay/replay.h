@@ -8,6 +8,7 @@
  *     import.c          imports files that the catalog does not know
  *     import_maps.c     imports OpenViking's redirected files
  *     replay.c          repeats the changes after the last checkpoint
+ *     edits.c           first sets aside the edits of other programs that would be overwritten
  *     rebuild.c         gives rows to files that no change explains
  */
 

@@ -5,10 +5,17 @@
  * replay_internal - the state of a replay.
  */
 
+#include "actors/journal/core/op.h"
 #include "actors/journal/replay/replay.h"
 #include "backends/openviking/metafile.h"
 
-struct logged_change;
+struct logged_change { /* a change found in the journal */
+    UT_hash_handle hh; /* by seq */
+    uint64_t seq;
+    struct op *op;
+    bool is_aborted;
+    bool is_void; /* must not be repeated on the primary */
+};
 
 struct replay {
     struct logged_change *found; /* PROMISE records, in seq order */
@@ -20,6 +27,12 @@ struct replay {
 enum outcome replay_read(void *context, const struct wal_record *, struct report *);
 /* After all records are read: repeat the changes in the rows and on the primary. */
 enum outcome replay_begin(struct journal *, struct report *);
+
+/*
+ * Set aside what another program has written where these records will write or remove. Neither the
+ * rows nor the primary may have been given the records yet.
+ */
+enum outcome edits_set_aside(struct journal *, const struct logged_change *first, struct report *);
 
 /* After the repeated changes: scan the primary, if a scan is expected. */
 enum outcome rebuild_rows(struct journal *, struct report *);

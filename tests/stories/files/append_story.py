@@ -5,6 +5,7 @@ import os
 import signal
 
 from support import ROOT, TIMEOUT_SECONDS, backup, content_of, has, until
+from support.catalog import set_aside
 from support.damage import PRIMARY, at, edit, put, repair, rot
 from support.workers import Worker
 
@@ -131,8 +132,7 @@ def test_a_repair_finds_a_file_that_another_program_has_changed_before_the_start
     site.start()
     until(lambda: site.run("verify", "--repair").returncode == 0 and content_of(at(site, PRIMARY, "log")) == LOG + b"one",
           "the file is repaired")
-    aside, = json.loads(site.knarr("backup", "prune", "primary", "--json"))
-    assert content_of(site.path(PRIMARY) + aside["path"]) == LOG[::-1] + b"one"
+    assert set_aside(site, "primary") == [LOG[::-1] + b"one", LOG[::-1] + b"other"]
 
 
 def test_a_start_repeats_an_append_to_a_file_that_has_become_unreadable(site):
