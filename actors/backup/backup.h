@@ -1,7 +1,8 @@
 #ifndef ACTORS_BACKUP_BACKUP_H
 #define ACTORS_BACKUP_BACKUP_H
 /*
- * backup - the actor that makes one place equal to the catalog.
+ * backup - the actor that makes one place equal to the catalog. docs/reference/glossary.md explains
+ * the terms, such as row, item, copy and series.
  *
  *     receives  ASSIGN KIT TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
  *               PIECE                                               from the reader and the verifier
@@ -44,8 +45,6 @@
  *     core/       the shared state; the means of a running job; the decisions about data
  *     transfer/   brings content from the server
  *     manifest/   the items, their segments and their index; the intake log; reads the history
- *
- * docs/reference/glossary.md explains the terms.
  */
 #include "actors/runtime/actor.h"
 #include "actors/runtime/mailbox.h"

@@ -1,10 +1,10 @@
 /*
  * prior - keeps the content of a replaced or removed version, durably before its path changes.
  *
- * The content stays until a recovery point has passed its successor (I14), and for as long as an
- * old row needs it. Its name is /.knarr-prior/HASH, with the hash of the row, so a reader finds it
- * even if a crash has lost its item. The first file with a name keeps that name. Other bytes get a
- * suffix from our own hash of them, so a hostile server cannot displace any content.
+ * The content stays until a recovery point has passed its successor (I14 in docs/GUARANTEES.md), and
+ * for as long as an old row needs it. Its name is /.knarr-prior/HASH, with the hash of the row, so a
+ * reader finds it even if a crash has lost its item. The first file with a name keeps that name. Other
+ * bytes get a suffix from our own hash of them, so a hostile server cannot displace any content.
  *
  * Some versions need no file of their own. After a new mode or a rename, the content is still in
  * the place. After an append, the version is the prefix of the longer file, and both carry the same

@@ -58,6 +58,7 @@ upkeep_run(struct job *job, struct report *report)
     return DONE;
 }
 
+/* A row that a crash has left announced counts among the failed paths. */
 void
 upkeep_begin(struct backup *self)
 {

@@ -10,14 +10,18 @@
  *     --------------------------------------   ---------------------------------------------------
  *     1. One segment has the old row, and      The copy is still at its path. The next session gets
  *        announces the new row (record.c).     the new row again.
+ *        A flush follows.
  *     2. The copy gets a second name, from     The name may be lost, but the copy is at its path.
- *        its hash (prior.c). A flush follows.
- *     3. The new file replaces the copy        The prior may have no item, but the old row's hash
- *        (apply/apply.c).                      leads to its name. The upkeep adopts it.
- *     4. The next segment has the items of     Nothing remains to do.
- *        the prior and of the new file.
+ *        its hash (prior.c).
+ *     3. The PUT writes a temporary file,      The path has either version. The prior may have no
+ *        waits for a flush, and renames it     item, but the old row's hash leads to its name. The
+ *        over the copy (content_change()).     repeated row or the upkeep then records it.
+ *     4. After a flush each, the prior and     Nothing remains to do.
+ *        the new file get their items.
  *
- * A removal joins steps 2 and 3 in one rename. prior.c tells what differs in a bucket.
+ * Every row reaches step 2 through moved_protect(), which first asks whether a renamed file needs the
+ * copy. A removal joins steps 2 and 3 in one rename. A small change may use the intake log instead of
+ * the flushes (manifest/intake.h), and prior.c tells what differs for an append and in a bucket.
  *
  * If a crash comes between 3 and 4, and a client writes again, the file at the path is a version that
  * the manifest does not know. apply/inspect.c identifies it before it is replaced. The scenes in
