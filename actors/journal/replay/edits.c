@@ -280,13 +280,13 @@ hash_start(struct edits *self, const char *path, uint64_t size, struct content_h
 
 /* Return true if the file's first bytes are the ones that the append has built on. */
 static bool
-has_head(struct edits *self, const char *path, const struct op *append, uint64_t head_bytes)
+has_prefix(struct edits *self, const char *path, const struct op *append, uint64_t prefix_bytes)
 {
     struct content_hash *hash = content_hash_new();
     bool is_right;
 
-    hash_start(self, path, head_bytes, hash);
-    hash_start(self, append->stage, append->size - head_bytes, hash);
+    hash_start(self, path, prefix_bytes, hash);
+    hash_start(self, append->stage, append->size - prefix_bytes, hash);
     is_right = content_hash_is(hash, append->hash);
     content_hash_free(&hash);
     return is_right;
@@ -294,7 +294,7 @@ has_head(struct edits *self, const char *path, const struct op *append, uint64_t
 
 /* Return the offset at which the append begins; UINT64_MAX if its stage is gone. */
 static uint64_t
-head_bytes_of(const struct edits *self, const struct op *append)
+prefix_bytes_of(const struct edits *self, const struct op *append)
 {
     struct lookup tail = { .path = append->stage };
     struct report ignored;
@@ -312,16 +312,16 @@ static bool
 is_torn(struct edits *self, const char *path, uint64_t size, const struct file *file)
 {
     uint64_t explained = 0; /* bytes from the start */
-    bool has_tried_head = false;
+    bool has_tried_prefix = false;
 
     for (const struct version *v = file->versions; v && explained < size; v = v->next) {
         const struct op *op = v->op;
-        const uint64_t begin = op->is_tail ? head_bytes_of(self, op) : 0;
+        const uint64_t begin = op->is_tail ? prefix_bytes_of(self, op) : 0;
         const uint64_t end = MIN(size, op->is_tail ? op->size : body_view(&op->body).length);
 
-        if (op->is_tail && explained < begin && begin <= size && !has_tried_head) {
-            explained = has_head(self, path, op, begin) ? begin : 0;
-            has_tried_head = true;
+        if (op->is_tail && explained < begin && begin <= size && !has_tried_prefix) {
+            explained = has_prefix(self, path, op, begin) ? begin : 0;
+            has_tried_prefix = true;
         }
         if (begin <= explained && explained < end && is_part_of(self, path, op, begin, end))
             explained = end;
