@@ -382,6 +382,22 @@ expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
 }
 
 /*
+ * Return the latest time of use that we may have reached since the row has ended. A crash can set that
+ * clock back:
+ *
+ *     1. The place is full for days, so no segment records the time of use.
+ *     2. The term of a version ends, and we free its content.
+ *     3. We crash. Those days now count as one, and a scan reports the version as damaged.
+ */
+static uint64_t
+latest_use_ns(const struct message_segment *head, const struct message_item *old)
+{
+    const bool has_age = old->end_ns != UNKNOWN_NS && old->end_ns < head->clock_ns;
+
+    return MAX(head->use_ns, has_age ? old->end_use_ns + (head->clock_ns - old->end_ns) : 0);
+}
+
+/*
  * A full place frees content before its manifest can say so. Without this function:
  *
  *     1. We thin a busy file at once. The segment about that does not fit yet.
@@ -396,9 +412,11 @@ expiry_finish_thinning(struct backup *self, const struct item *prior)
     struct item old = { .path = NULL };
 
     retention.is_full = true;
-    while ((history_row_with(manifest, prior->copy.hash, 0, &old) ||
-               history_row_of_chain(manifest, prior->copy.chain, &old)) &&
-        review_row(self, &retention, &old) == 0) {
+    while (history_row_with(manifest, prior->copy.hash, 0, &old) ||
+        history_row_of_chain(manifest, prior->copy.chain, &old)) {
+        retention.now_ns = latest_use_ns(&manifest->head, &old.row);
+        if (review_row(self, &retention, &old) > 0)
+            break;
         manifest_want_segment(manifest);
         self->expiry.is_due = true;
     }

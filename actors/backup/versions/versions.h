@@ -125,7 +125,7 @@ bool expiry_await_item(struct job *, const char *path);
 /* Remove content, unless a present file or the recovery point may need that content. */
 bool expiry_free_content(struct job *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
-/* Drop the rows of missing content, if a full place would have thinned them. */
+/* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);
 void expiry_finish_zero_term(struct backup *);         /* before the head gets a longer term */
 void expiry_want_adoption(struct backup *);            /* look for priors without an item first */

@@ -589,6 +589,24 @@ a_scan_misses_only_versions_that_a_full_place_would_have_kept(void)
     end_backup();
 }
 
+/* See latest_use_ns(). */
+static void
+a_scan_does_not_miss_a_version_that_expired_in_a_full_place(void)
+{
+    begin();
+    change("/a", "new");
+    pass(HOUR_NS);
+    fill_place();
+    for (int day = 0; day < 5; day++) {
+        now_ns += DAY_NS;
+        pass_while_full();
+    }
+    crash();
+    start_backup();
+    check(keeps("") && count_bad_versions() == 0);
+    end_backup();
+}
+
 /* See is_unfinished(). The shell writes the file whose item the restart has lost. */
 static void
 an_old_row_stays_while_its_path_waits_for_space(void)
@@ -710,6 +728,8 @@ static const struct test tests[] = {
         a_full_place_counts_only_versions_whose_ends_are_durable },
     { "a scan misses only versions that a full place would have kept",
         a_scan_misses_only_versions_that_a_full_place_would_have_kept },
+    { "a scan does not miss a version that expired in a full place",
+        a_scan_does_not_miss_a_version_that_expired_in_a_full_place },
     { "an old row stays while its path waits for space",
         an_old_row_stays_while_its_path_waits_for_space },
     { "an old row stays while its new name waits for space",

@@ -19,12 +19,13 @@ struct noted_version {
     const char *path;
     uint64_t seq, arrival, end_ns;
     uint64_t last_end_ns; /* as in the last segment, which may be later than `end_ns` */
+    uint64_t aged_ns;     /* see note_setback() */
     bool is_stored;
 };
 
 struct noted_point {
     struct noted_point *next;
-    uint64_t arrival, begin_ns, end_ns;
+    uint64_t arrival, begin_ns, end_ns, aged_ns;
     bool is_given_up;
 };
 
@@ -102,6 +103,21 @@ note_item(struct ledger *self, const struct item *item)
         version->end_ns = row->end_use_ns;
 }
 
+/*
+ * A crash sets the time of use of a full backup back to its last segment. What had ended by then has
+ * aged up to the time that the backup had reached, and may be gone.
+ */
+static void
+note_setback(struct ledger *self, uint64_t reached_ns)
+{
+    for (struct noted_point *point = self->points; point; point = point->next)
+        if (point->end_ns > 0)
+            point->aged_ns = MAX(point->aged_ns, reached_ns);
+    for (struct noted_version *version = self->versions; version; version = version->next)
+        if (version->end_ns > 0)
+            version->aged_ns = MAX(version->aged_ns, reached_ns);
+}
+
 /* A head counts as durable when the next segment follows. */
 static void
 note_head(struct ledger *self, const struct message_segment *next)
@@ -113,6 +129,8 @@ note_head(struct ledger *self, const struct message_segment *next)
               " since=%" PRIu64 " end=%" PRIu64,
         self - ledgers, next->number + 1, next->series, next->point_arrival, next->point_seq,
         next->point_ns, next->point_end_ns);
+    if (next->use_ns < head->use_ns && world->filled >> (self - ledgers) & 1)
+        note_setback(self, head->use_ns);
     if (next->number == head->number + 1 && head->point_arrival > (last ? last->arrival : 0)) {
         self->points = arena_new(sizeof *last);
         *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
@@ -242,7 +260,8 @@ is_promised(unsigned backup, const struct noted_version *version,
     for (const struct noted_version *form = ledgers[backup].versions; form; form = form->next)
         if (form->seq == version->seq && form->end_ns > 0 &&
             strcmp(form->path, version->path) == 0 &&
-            head->use_ns >= form->end_ns + term_of_version(backup, form, head->keep_days * DAY_NS))
+            MAX(head->use_ns, form->aged_ns) >=
+                form->end_ns + term_of_version(backup, form, head->keep_days * DAY_NS))
             return false;
     return version->is_stored;
 }
@@ -268,7 +287,8 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
 
     for (const struct noted_point *point = ledgers[backup].points; point; point = point->next)
         if (!point->is_given_up &&
-            head->use_ns < point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
+            MAX(head->use_ns, point->aged_ns) <
+                point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
             !manifest_get(manifest, history_point_path(point->arrival, path), &item))
             world_fail("history lost", "b%u lacks the point %" PRIu64, backup, point->arrival);
     for (const struct noted_version *version = ledgers[backup].versions; version;
