@@ -565,7 +565,8 @@ struct horizon {
 /*
  * Return true if the row's place may still ask for tombstones. So may another disk of a backup, and
  * a backup that the operator has removed. Without them, its history would show no trace of a file
- * that came and went meanwhile, and --at would leave that file out without a word.
+ * that came and went meanwhile, and --at would leave that file out without a word. We cannot ask
+ * whether the place has a history, because a crash may have lost the report of its first point.
  */
 static bool
 needs_tombstones(struct journal *self, const struct catalog_backup *row,
@@ -577,7 +578,7 @@ needs_tombstones(struct journal *self, const struct catalog_backup *row,
         if (feed_is_disk_of(row, self->backups[b].name))
             return self->backups[b].receives && !is_long_gone(record);
     }
-    return row->retired && record->recovery_ns > 0 && !is_long_gone(record);
+    return row->retired && !is_long_gone(record);
 }
 
 /*
@@ -772,6 +773,7 @@ feed_begin_session(struct journal *self, unsigned b, const struct message_follow
     assert(!self->feeds->at[b].session.offers); /* the last session has ended */
     if (!self->backups[b].is_fresh)
         take_cursor(self, b, m);
+    self->feeds->at[b].record.seen_s = clock_wall_ns() / 1000000000; /* is saved with a new id */
     if (!self->is_finishing)
         journal_touch(self);
     self->feeds->at[b].session = (struct feed_session){ .number = m->session,

@@ -7,6 +7,8 @@ import os
 import shutil
 import signal
 
+import pytest
+
 from support import ROOT, backup, content_of, flaky, has, needs_no_worker, replace, tree, until
 from support.encryption import configure as encrypt
 from support.recovery import lose_primary
@@ -342,17 +344,24 @@ def test_a_backup_that_is_added_again_has_no_file_that_the_primary_never_had(sit
     assert names_on(site, "b") == ["stays"]
 
 
-def test_at_names_a_file_that_came_and_went_while_the_backup_was_removed(site):
-    """The only backup with a history was not configured while the file existed."""
+@pytest.mark.parametrize("crashes", [False, True])
+def test_at_names_a_file_that_came_and_went_while_the_backup_was_removed(site, crashes):
+    """The only backup with a history was not configured while the file existed. After the crash, the catalog does not know that the
+    backup has ever reached a recovery point."""
     def configure(*backups):
         site.configure([disk(site, "a"), *backups])
         site.knarr("config", "reload")
 
-    site.configure([disk(site, "a"), disk(site, "b", 30)])
+    site.configure([disk(site, "a"), disk(site, "b", 30)], knarr={"checkpoint_interval_ms": 3600000})
     site.start()
     write_all(site, "stays")
     site.in_sync()
-    configure()
+    if crashes:
+        site.stop(signal.SIGKILL)
+        site.configure([disk(site, "a")])
+        site.start()
+    else:
+        configure()
     write_all(site, "brief")
     then = moment(site)
     site.knarr("rm", ROOT + "brief", "--wait")
