@@ -481,7 +481,21 @@ an_illegal_path_is_dropped_despite_a_right_checksum(void)
     end();
 }
 
+/* This matters once the index is lost, which otherwise remembers when the place was plain. */
+static void
+an_old_row_without_a_mac_has_a_plain_hash(void)
+{
+    struct item old = {
+        .row = { .kind = PUT, .seq = 1, .until = 2, .hash = view_of("hash"), .end_use_ns = 1 }
+    };
+
+    check(item_has_plain_hash(&old));
+    old.row.mac = 1;
+    check(!item_has_plain_hash(&old));
+}
+
 static const struct test tests[] = {
+    { "an old row without a MAC has a plain hash", an_old_row_without_a_mac_has_a_plain_hash },
     { "a segment that the listing lacks is no gap", a_segment_that_the_listing_lacks_is_no_gap },
     { "a start with an index reads only the later segments",
         a_start_with_an_index_reads_only_the_later_segments },
