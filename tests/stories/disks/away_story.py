@@ -171,7 +171,7 @@ def test_the_pause_of_a_recovery_never_ends_by_itself(site):
     plug_in(site)
     stays_paused(site)
     said = wait(site, "--on", "usb", code=1)
-    assert "connected again" not in said, said
+    assert "plug the disk in" not in said, said
     site.knarr("backup", "resume", "usb")
     catches_up(site, "new")
 
