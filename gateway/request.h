@@ -49,6 +49,7 @@ struct request {
     struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */
+    struct relay *relay;  /* not NULL: `upload` has only the end of the body; gateway/relay.h */
 
     struct direct_file {
         struct sums sums;

@@ -6,6 +6,8 @@
  *
  *     client ──▶ buffer of 1 MiB ──full: by a job──▶ {workspace}/.knarr/gateway/
  *
+ * The content of a PUT usually needs no such file: see gateway/relay.h.
+ *
  * A file without a name disappears with the process, even after a crash.  But its blocks stay on the
  * disk.  So with encryption, each file has a random key, which exists only in memory.
  */

@@ -8,6 +8,7 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/users/identity.h"
 #include "gateway/users/origin.h"
+#include "gateway/webdav/webdav.h"
 
 #include <inttypes.h>
 
@@ -81,6 +82,14 @@ admit(struct request *request)
     return true;
 }
 
+/* Only in a PUT is the body a file's content.  JSON, forms and packages are parsed as a whole. */
+static void
+take(struct request *request)
+{
+    if (request->exchange->route->handle == webdav_put)
+        webdav_put_take(request);
+}
+
 static bool
 is_request_id(const char *id)
 {
@@ -133,7 +142,9 @@ const struct protocol api_protocol = {
     .parse = target_parse,
     .admit = admit,
     .lookup = identity_lookup,
+    .take = take,
     .finish = finish,
+    .end = webdav_put_end,
     .count_begin = count_begin,
     .count_end = count_end,
 };

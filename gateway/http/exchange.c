@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "gateway/json_weight.h"
+#include "gateway/relay.h"
 #include "gateway/users/access.h"
 #include "gateway/users/identity.h"
 
@@ -137,8 +138,8 @@ exchange_drop(struct exchange *self)
     if (atomic_fetch_sub(&self->users, 1) > 1)
         return;
     answer_fini(&self->answer);
-    if (self->protocol->end)
-        self->protocol->end(&self->request);
+    relay_free(&self->request);
+    self->protocol->end(&self->request);
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     hold_only(self, 0);
     upload_fini(&self->request.upload);
@@ -380,12 +381,14 @@ run_store(struct job *job)
 
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     self->buffered = 0;
-    if (credential_admits(&self->request) && self->protocol->take)
+    if (credential_admits(&self->request))
         self->protocol->take(&self->request);
     if (self->answer.status == 0 && upload->buffer.length > 0 &&
         upload_store(upload, self->request.gateway->uploads, &report) != DONE)
         answer_error(&self->request, report.cause, NULL, "%s", report.text);
     self->is_answered = self->answer.status != 0;
+    if (self->is_answered)
+        relay_free(&self->request);
     loop_resume(self->loop, self->connection);
 }
 
@@ -441,16 +444,13 @@ begin(struct exchange *self, const char *method, const char *version)
     return MHD_YES;
 }
 
-/*
- * Return true if bytes have waited too long in the buffer.  A protocol may pass the body on to the
- * server, which drops a silent upload.
- */
+/* Return true if bytes of a relay have waited too long, because the server drops a silent upload. */
 static bool
 is_overdue(struct exchange *self)
 {
     if (self->buffered == 0)
         self->buffered_ms = clock_ms();
-    return self->buffered > 0 && self->protocol->take &&
+    return self->buffered > 0 && self->request.relay &&
         clock_ms() - self->buffered_ms > BUFFERED_MS_MAX;
 }
 
@@ -470,7 +470,7 @@ make_room(struct upload *upload, size_t bytes, size_t max)
 
 /*
  * Add a piece of the body to the buffer.  If the buffer is full, the connection is suspended until
- * a job has moved the buffer to the file.  The library keeps the remaining bytes.  Otherwise it
+ * a job has emptied the buffer.  The library keeps the remaining bytes.  Otherwise it
  * would continue with the next chunk in the meantime.
  */
 static enum MHD_Result
@@ -512,6 +512,13 @@ is_inline(const struct exchange *self)
         (self->route->flags & MONITORED && monitor_await(self->request.gateway->monitor, false));
 }
 
+static bool
+is_quick(const struct exchange *self)
+{
+    return self->route->flags & QUICK && !self->request.relay &&
+        upload_size(&self->request.upload) <= QUICK_BYTES_MAX;
+}
+
 enum MHD_Result
 exchange_continue(void *gateway, struct MHD_Connection *connection, const char *url,
     const char *method, const char *version, const char *bytes, size_t *length, void **exchange)
@@ -538,8 +545,7 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         handle(self);
         return respond(self);
     }
-    if (self->route->flags & QUICK && upload_size(&self->request.upload) <= QUICK_BYTES_MAX &&
-        credential_is_current(&self->request)) {
+    if (is_quick(self) && credential_is_current(&self->request)) {
         if (has_parameters(self) && access_admits(&self->request))
             self->route->handle(&self->request);
         hold_answer(self);

@@ -6,7 +6,7 @@
  * gateway/ itself; handlers use request.h and answer.h.
  *
  *     target ─▶ headers ─▶ body ─▶ handler ─▶ answer ─▶ end
- *       │          │         └─ full buffers go into a file, by a job
+ *       │          │         └─ full buffers go to the server or into a file, by a job
  *       └──────────┴─ refused: answered at once, and the connection is closed
  *
  * The exchange lives until the library has ended the request and no job uses the exchange.

@@ -25,15 +25,13 @@ struct protocol {
      * body, before any byte is stored.
      */
     void (*lookup)(struct request *);
-    /*
-     * Take a full buffer of the body, or answer.  The remaining bytes go to the file.  May be NULL.
-     */
+    /* Take a full buffer of the body, or answer.  The remaining bytes go to the file. */
     void (*take)(struct request *);
     /* Answer with an error in the protocol's form.  NULL: OpenViking's JSON. */
     void (*fail)(struct request *, enum cause, const char *message);
     /* Add the headers of every answer. */
     void (*finish)(struct request *);
-    /* Free request->state, after the last job.  Or NULL. */
+    /* Free request->state, after the last job. */
     void (*end)(struct request *);
     /* Count a request for the metrics: after `admit` (may be NULL), and when it has ended. */
     void (*count_begin)(struct request *);

@@ -9,6 +9,7 @@
  */
 
 #include "gateway/reader.h"
+#include "gateway/relay.h"
 #include "gateway/s3/service.h"
 #include "gateway/s3/wire/payload.h"
 #include "gateway/upload.h"
@@ -58,7 +59,6 @@ struct call {
     struct bucket_root bucket;        /* .name is NULL at the level SERVICE */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
-    struct relay *relay;                /* not NULL: `body` has only the end of the content */
     struct object_source *source;       /* of PutObject, on the heap */
     struct knarr_write_options options; /* the backups to wait for */
     uint64_t began_ns;                  /* since the epoch */
@@ -89,12 +89,6 @@ struct operation {
 
 #define OPERATION(names, method, level, resource, function, flags) bool function(struct call *);
 #include "gateway/s3/dispatch/operations.def"
-
-/* The file for the content of a call, and the conditions of the write. */
-struct destination {
-    char *uri; /* on the heap, or NULL; free it also after a refusal */
-    struct knarr_write_options options;
-};
 
 /* Run the checks of put_object() or upload_part() that need no body. */
 bool object_destination(struct call *, struct destination *);

@@ -45,7 +45,7 @@ static void
 put_quickly(struct call *call)
 {
     struct knarr_write_options options = call->options;
-    char *uri = call->bucket.is_mapped || call_has_condition(call) || call->relay ||
+    char *uri = call->bucket.is_mapped || call_has_condition(call) ||
             call->payload.size > call->body->buffer.length
         ? NULL
         : object_uri(&call->bucket, view_of(call->key), false, &call->refusal);

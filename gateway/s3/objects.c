@@ -6,7 +6,6 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "gateway/s3/metadata.h"
-#include "gateway/s3/relay.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -333,8 +332,12 @@ source_put(struct call *call, struct object_source *self, const char *uri,
     struct knarr_write_options options, struct knarr_result *result)
 {
     options.attributes = self->attributes;
-    if (call->relay) {
-        relay_finish(call, uri, &options, result);
+    if (call->request->relay) {
+        if (relay_finish(call->request, uri, &options, result))
+            return;
+        *result = (struct knarr_result){ .outcome = KNARR_RETRY };
+        refuse(&call->refusal, S3_SLOW_DOWN,
+            "Another request has changed the name during the upload. Send the object again.");
         return;
     }
     if (self->put_on_server && self->put_on_server(self, uri, &options, result))
@@ -445,7 +448,7 @@ object_destination(struct call *call, struct destination *to)
     struct object old = { .exists = false };
     const bool may_write = object_key_fits(call) && metadata_add_headers(call, attributes) &&
         object_find(call, &call->bucket, call->key, &old) && object_may_change(call, &old);
-    const bool needs_parents = call->relay && !old.exists && !call->bucket.is_mapped;
+    const bool needs_parents = call->request->relay && !old.exists && !call->bucket.is_mapped;
     const bool is_found = may_write && (!needs_parents || free_parent_names(call));
 
     *to = (struct destination){ old.uri, conditional_options(call, &old) };

@@ -8,7 +8,6 @@
 #include "gateway/http/exchange.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/s3/dispatch/dispatch.h"
-#include "gateway/s3/relay.h"
 #include "gateway/s3/web/form.h"
 #include "gateway/s3/web/rules.h"
 #include "gateway/s3/web/web.h"
@@ -55,7 +54,6 @@ end(struct request *request)
     if (!self)
         return;
     atomic_fetch_sub(waits_of(self), self->is_waiting);
-    relay_free(self);
     head_fini(&self->head);
     payload_fini(&self->payload);
     bucket_root_fini(&self->bucket);
@@ -204,15 +202,28 @@ take_buffer(struct call *self)
     return payload_take(&self->payload, &self->body->buffer, &self->refusal);
 }
 
+static bool
+choose_file(struct request *request, struct destination *to)
+{
+    struct call *self = request->state;
+
+    self->knarr = request->knarr;
+    return call_find_destination(self, to);
+}
+
 static void
 take(struct request *request)
 {
     struct call *self = request->state;
+    struct knarr_result result;
 
-    if (take_buffer(self) && (!(self->operation->flags & HAS_CONTENT) || relay_take(self)))
-        return;
-    relay_free(self);
-    call_answer(self);
+    if (!take_buffer(self)) {
+        call_answer(self);
+    } else if (self->operation->flags & HAS_CONTENT &&
+        !relay_take(request, self->payload.expected, choose_file, &result)) {
+        call_succeeded(self, &result);
+        call_answer(self);
+    }
 }
 
 /*

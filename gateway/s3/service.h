@@ -28,7 +28,6 @@ struct s3_service {
     char **secrets; /* for each key of the configuration; NULL: the key is not usable */
     struct job sweeper;
     atomic_size_t helpers;              /* of DeleteObjects */
-    atomic_size_t relays;               /* gateway/s3/relay.h */
     _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;

@@ -59,8 +59,8 @@ webdav_changeable(struct request *request)
     return NULL;
 }
 
-static void
-refuse_condition(struct request *request)
+void
+webdav_refuse_condition(struct request *request)
 {
     answer_error_code(request, PRECONDITION_FAILED, "FAILED_PRECONDITION", NULL,
         "%s does not meet the condition of the request", request->path);
@@ -86,7 +86,7 @@ webdav_succeeded(struct request *request, enum knarr_outcome outcome, struct kna
     }
     knarr_result_clear(result);
     if (outcome != KNARR_DONE)
-        refuse_condition(request);
+        webdav_refuse_condition(request);
     return outcome == KNARR_DONE;
 }
 
@@ -163,7 +163,7 @@ lists_permit(struct files *self, enum presence presence)
         return false;
     if (conditions_lists_hold(request, *self->own.tag ? self->own.tag : NULL, find_tag, self))
         return true;
-    refuse_condition(request);
+    webdav_refuse_condition(request);
     return false;
 }
 
@@ -180,7 +180,7 @@ webdav_permits(struct request *request, const char *uri, enum presence presence,
         return false;
     tag = *files.own.tag ? files.own.tag : NULL;
     if (!conditions_hold(request, tag, files.own.mtime_ns) || conditions_exclude(request, tag)) {
-        refuse_condition(request);
+        webdav_refuse_condition(request);
         return false;
     }
     if (options) {

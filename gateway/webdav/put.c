@@ -1,11 +1,16 @@
 /*
  * put - PUT, with the checksums and times of ownCloud's clients.
+ *
+ * A large body goes to the server while it arrives (gateway/relay.h).  So the request is checked
+ * twice: before the first bytes leave, and after the last, because much can change in between.
  */
 
 #include "gateway/http/conditions.h"
 #include "gateway/quick.h"
+#include "gateway/relay.h"
 #include "gateway/routes.h"
 #include "gateway/server/direct.h"
+#include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 
 #include "base/clock.h"
@@ -16,43 +21,44 @@
 #include <stdio.h>
 #include <strings.h>
 
-enum { CREATED = 201, NO_CONTENT = 204, PART_BYTES = 256 << 10 };
+enum { CREATED = 201, NO_CONTENT = 204 };
 
 static const long long SECONDS_MAX = 1LL << 33; /* the year 2242 */
 static const uint64_t NS_PER_SECOND = 1000000000;
 
-static void
-hash_upload(const struct upload *upload, EVP_MD_CTX *context)
+/*
+ * Return the hash of the buffers so far, for a checksum of ownCloud's clients: "SHA1:3f78...".  NULL:
+ * the request has none, or one of a kind other than SHA1 and MD5.
+ */
+static EVP_MD_CTX *
+hash_of(struct request *request)
 {
-    char *part = memory_new(PART_BYTES);
-    uint64_t offset = 0;
-    ssize_t got;
+    const char *expected = request_header(request, "OC-Checksum");
+    const EVP_MD *kind = !expected               ? NULL
+        : strncasecmp(expected, "SHA1:", 5) == 0 ? EVP_sha1()
+        : strncasecmp(expected, "MD5:", 4) == 0  ? EVP_md5()
+                                                 : NULL;
 
-    while ((got = upload_read(upload, offset, part, PART_BYTES)) > 0) {
-        EVP_DigestUpdate(context, part, (size_t) got);
-        offset += (uint64_t) got;
+    if (kind && !request->state) {
+        request->state = EVP_MD_CTX_new();
+        if (!request->state || EVP_DigestInit_ex(request->state, kind, NULL) != 1)
+            memory_exhausted();
     }
-    free(part);
+    return request->state;
 }
 
-/* Verify a checksum of ownCloud's clients, "SHA1:3f78...".  Kinds other than SHA1 and MD5 pass. */
+/* Finish a copy of the hash with the last buffer.  The handler may run twice. */
 static bool
-has_checksum(const struct upload *upload, const char *expected)
+has_checksum(const EVP_MD_CTX *so_far, const struct bytes *last, const char *expected)
 {
-    const EVP_MD *kind = strncasecmp(expected, "SHA1:", 5) == 0 ? EVP_sha1()
-        : strncasecmp(expected, "MD5:", 4) == 0                 ? EVP_md5()
-                                                                : NULL;
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
     unsigned char digest[EVP_MAX_MD_SIZE];
     char found[2 * EVP_MAX_MD_SIZE + 1] = "";
-    EVP_MD_CTX *context;
     unsigned length = 0;
 
-    if (!kind)
-        return true;
-    context = EVP_MD_CTX_new();
-    if (!context || EVP_DigestInit_ex(context, kind, NULL) != 1)
+    if (!context || EVP_MD_CTX_copy_ex(context, so_far) != 1)
         memory_exhausted();
-    hash_upload(upload, context);
+    EVP_DigestUpdate(context, last->at, last->length);
     EVP_DigestFinal_ex(context, digest, &length);
     EVP_MD_CTX_free(context);
     for (unsigned i = 0; i < length; i++)
@@ -82,8 +88,9 @@ static bool
 is_intact(struct request *request)
 {
     const char *checksum = request_header(request, "OC-Checksum");
+    const EVP_MD_CTX *hash = hash_of(request);
 
-    if (!checksum || has_checksum(&request->upload, checksum))
+    if (!hash || has_checksum(hash, &request->upload.buffer, checksum))
         return true;
     answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
         "%s: the bytes do not have the checksum %s: send the file again", request->path, checksum);
@@ -165,7 +172,7 @@ put_quickly(struct request *request, const char *uri)
 
 /*
  * Try to create a file that the gateway does not see, without a lookup at the server: most files
- * are new.  Return true if the request is answered.
+ * are new.  A relay has no second attempt, so it needs the lookup.  Return true if the request is answered.
  */
 static bool
 put_new(struct request *request, const char *uri)
@@ -174,7 +181,8 @@ put_new(struct request *request, const char *uri)
     struct knarr_result result;
     bool is_answered;
 
-    if (direct_lookup(request, uri) != IS_UNKNOWN || conditions_are_given(request))
+    if (request->relay || direct_lookup(request, uri) != IS_UNKNOWN ||
+        conditions_are_given(request))
         return false;
     if (!webdav_has_parent(request, uri))
         return true;
@@ -184,20 +192,40 @@ put_new(struct request *request, const char *uri)
     return is_answered;
 }
 
+/*
+ * Check the present file, its directory and the client's conditions, and set the options of the
+ * write.  IS_UNKNOWN: the error is answered.
+ */
+static enum presence
+check_target(struct request *request, const char *uri, struct knarr_write_options *options)
+{
+    const enum presence presence = webdav_lookup(request, uri);
+
+    *options = options_for(request, KNARR_REPLACE);
+    if (presence == IS_DIRECTORY)
+        webdav_not_allowed(request, "a directory is not replaced by a file");
+    else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, options) &&
+        (presence == IS_FILE || webdav_has_parent(request, uri)))
+        return presence;
+    return IS_UNKNOWN;
+}
+
 static void
 put_after_lookup(struct request *request, const char *uri)
 {
-    const enum presence presence = webdav_lookup(request, uri);
-    struct knarr_write_options options = options_for(request, KNARR_REPLACE);
+    struct knarr_write_options options;
+    const enum presence presence = check_target(request, uri, &options);
     struct knarr_result result;
 
-    if (presence == IS_DIRECTORY) {
-        webdav_not_allowed(request, "a directory is not replaced by a file");
-    } else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &options) &&
-        (presence == IS_FILE || webdav_has_parent(request, uri))) {
+    if (presence == IS_UNKNOWN)
+        return;
+    if (!request->relay) {
         put(request, uri, &options, &result);
-        end_put(request, uri, &result, presence == IS_ABSENT ? CREATED : NO_CONTENT);
+    } else if (!relay_finish(request, uri, &options, &result)) {
+        webdav_refuse_condition(request);
+        return;
     }
+    end_put(request, uri, &result, presence == IS_ABSENT ? CREATED : NO_CONTENT);
 }
 
 static void
@@ -209,19 +237,62 @@ put_intact(struct request *request, const char *uri)
         put_after_lookup(request, uri);
 }
 
-void
-webdav_put(struct request *request)
+/* Return the URI of the request; free() the URI.  NULL: no PUT can succeed, and that is answered. */
+static char *
+uri_of(struct request *request)
 {
     char *uri = webdav_changeable(request);
 
     if (!uri)
-        return;
+        return NULL;
     if (request->path[strlen(request->path) - 1] == '/')
         webdav_not_allowed(request, "a directory is not replaced by a file");
     else if (request_header(request, "Content-Range")) /* RFC 9110, section 14.5 */
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "%s: PUT takes no Content-Range: send the whole file", request->path);
-    else if (is_intact(request))
+    else
+        return uri;
+    free(uri);
+    return NULL;
+}
+
+void
+webdav_put(struct request *request)
+{
+    char *uri = uri_of(request);
+
+    if (uri && is_intact(request))
         put_intact(request, uri);
     free(uri);
+}
+
+static bool
+choose_file(struct request *request, struct destination *to)
+{
+    to->uri = access_admits(request) ? uri_of(request) : NULL;
+    return to->uri && check_target(request, to->uri, &to->options) != IS_UNKNOWN;
+}
+
+void
+webdav_put_take(struct request *request)
+{
+    const struct upload *body = &request->upload;
+    const uint64_t size = body->expected > 0 ? body->expected : KNARR_SIZE_UNKNOWN;
+    EVP_MD_CTX *hash = hash_of(request);
+    struct knarr_result result;
+    char *uri;
+
+    if (hash)
+        EVP_DigestUpdate(hash, body->buffer.at, body->buffer.length);
+    if (relay_take(request, size, choose_file, &result) || result.outcome == KNARR_DONE)
+        return;
+    uri = webdav_uri(request, request->path);
+    webdav_succeeded(request, result.outcome, &result, uri);
+    free(uri);
+}
+
+void
+webdav_put_end(struct request *request)
+{
+    EVP_MD_CTX_free(request->state);
 }

@@ -37,6 +37,7 @@ bool webdav_has_parent(struct request *, const char *uri);
 /* ---- webdav/files.c ----------------------------------------------------------------------- */
 
 void webdav_not_allowed(struct request *, const char *reason); /* answers 405 */
+void webdav_refuse_condition(struct request *);                /* answers 412 */
 /*
  * Return the URI of the request; free() the URI.  NULL: the root or a scope, and 405 is the answer.
  */
@@ -57,6 +58,10 @@ bool webdav_permits(struct request *, const char *uri, enum presence, struct kna
  * the clock: backups are compared by size and time, so two versions must not have the same time.
  */
 uint64_t webdav_time(long long seconds);
+
+/* `take` and `end` of gateway/http/protocol.h.  request->state is the checksum of a PUT so far. */
+void webdav_put_take(struct request *);
+void webdav_put_end(struct request *);
 
 /* ---- webdav/xml.c ------------------------------------------------------------------------- */
 
