@@ -12,6 +12,7 @@
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/system/heap.h"
 #include "base/system/program.h"
 #include "conf/service.h"
 #include "gateway/gateway.h"
@@ -116,6 +117,7 @@ serve(const struct options *options)
         fprintf(stderr, "knarr-gateway: only the server uses --excerpt\n");
         return EXIT_USAGE;
     }
+    heap_share();
     block_signals(&ends);
     /* An attacker in here could ignore SIGTERM, and be an operator to the next server. */
     if (options->server && !program_end_with(options->server, SIGKILL))
@@ -135,6 +137,7 @@ serve(const struct options *options)
             remedy_plain(report.text));
         return EXIT_FAILED;
     }
+    heap_trim_after_loads(); /* only now: a thread inherits the sandbox */
     if (options->has_watchdog)
         loops_answer_pings(&gateway, PROGRAM_WATCHDOG);
     printf("knarr-gateway %s is ready at %s\n", KNARR_VERSION, gateway.url);

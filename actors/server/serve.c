@@ -19,7 +19,6 @@
 
 #include <czmq.h>
 #include <inttypes.h>
-#include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -524,8 +523,6 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
         return outcome;
     if ((*conf)->keys)
         server_forbid_dumps();
-    /* With a heap for each thread, each heap would keep its own peak. */
-    mallopt(M_ARENA_MAX, 1);
     signals = open_signals();
     s = server_new(*conf, options);
     s->signals = signals;

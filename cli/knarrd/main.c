@@ -12,6 +12,7 @@
 #include "actors/server/serve.h"
 #include "base/fault/fault.h"
 #include "base/log.h"
+#include "base/system/heap.h"
 #include "base/system/program.h"
 #include "cli/commands/openviking/state.h"
 #include "cli/knarrd/notify/notifier.h"
@@ -65,7 +66,9 @@ run_configured(struct conf **conf, struct report *report)
 {
     /* The messages of a notifier go to notify_url, and those of a service to a log. */
     const bool is_unattended = given.notify_for || (!given.private_for && !isatty(STDERR_FILENO));
+    pid_t helper;
 
+    heap_share();
     service_set_reader(is_unattended ? FOR_OPERATOR : FOR_CALLER, (*conf)->file,
         (*conf)->workspace);
     log_setup((enum log_level)(*conf)->log_level, (*conf)->log_json);
@@ -73,8 +76,9 @@ run_configured(struct conf **conf, struct report *report)
         return notifier_run(*conf, given.notify_for, given.is_standby, report);
     if (given.private_for)
         return serve_privately(conf, report);
-    return serve(conf,
-        (struct serve_options){ given.config, given.node, .helper = state_start_saving(*conf) },
+    helper = state_start_saving(*conf); /* forks, so before any thread */
+    heap_trim_after_loads();
+    return serve(conf, (struct serve_options){ given.config, given.node, .helper = helper },
         report);
 }
 

@@ -28,7 +28,7 @@ budgets_init(struct budget *readers, struct budget *guests, size_t connections_m
         .max = { connections_max / 4, READERS_BYTES / 2 } };
 }
 
-/* After a large answer, glibc would keep up to 64 MiB of freed memory for each thread. */
+/* After a large answer, glibc would keep up to 64 MiB of freed memory. */
 static void
 return_large_blocks(void)
 {

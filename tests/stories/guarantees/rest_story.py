@@ -4,6 +4,7 @@ The stories count wakeups. A thread that polls exceeds its limit in every period
 """
 
 import collections
+import concurrent.futures
 import contextlib
 import glob
 import os
@@ -16,9 +17,9 @@ import time
 import msgpack
 import zmq
 
-from support import TIMEOUT_SECONDS, backup, content_of, needs_private_mounts, until
+from support import MIB, TIMEOUT_SECONDS, backup, content_of, needs_private_mounts, until
 from support.folders import folder
-from support.gateway import addresses, ask, gateway_of, serve
+from support.gateway import addresses, ask, dav, gateway_of, serve
 from support.s3_api import serve as serve_s3
 from support.trees import URI, make
 from support.workers import FAR, Worker
@@ -66,6 +67,21 @@ def test_in_the_server_and_its_gateways_only_the_report_of_a_backup_wakes_thread
     s3.do("PUT", "/photos")
     s3.do("PUT", "/photos/a", b"a")
     s3.connection.close()
+    rests(site, REPORTS)
+
+
+def own_mib(pid):
+    """Return the memory of a process, without mapped files."""
+    return int(re.search(rb"RssAnon:\s*(\d+)", content_of("/proc/%d/status" % pid))[1]) / 1024
+
+
+def test_memory_returns_after_a_load(site):
+    serve(site)
+    before, content = {pid: own_mib(pid) for pid in (site.servers[0].pid, gateway_of(site))}, os.urandom(12 * MIB)
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(lambda name: dav(site, "PUT", name, content).status, "abcdefgh")) == {201}
+    site.in_sync()
+    until(lambda: all(own_mib(pid) < mib + 5 for pid, mib in before.items()), "the server and the gateway are small again")
     rests(site, REPORTS)
 
 

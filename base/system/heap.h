@@ -1,0 +1,23 @@
+#ifndef BASE_SYSTEM_HEAP_H
+#define BASE_SYSTEM_HEAP_H
+
+/*
+ * heap - gives freed memory back to the system after a load.
+ *
+ *     asleep ──the process has worked──▶ waiting ──two quiet seconds──▶ trim, and asleep again
+ *
+ * During a load, glibc keeps freed buffers, which saves page faults (memory_keep_freed()).  But it
+ * would keep them for ever.  Our thread sleeps on the process's CPU clock, which stands still at
+ * rest.  So an idle process needs no timer, and nobody has to report a load.
+ */
+
+/*
+ * Let all threads share one heap.  Otherwise each heap would keep its own peak, and glibc trims the
+ * end of only the first.  Call before any thread starts.
+ */
+void heap_share(void);
+
+/* Start the thread, which ends with the process. */
+void heap_trim_after_loads(void);
+
+#endif
