@@ -6,12 +6,13 @@ import hashlib
 import os
 import re
 import shutil
+import statistics
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from machine import (DISK, KIB, MIB, WORK, Failed, checked, clock, drop_caches, is_late, load, read, scaled, sync,
+from machine import (DISK, KIB, MIB, WORK, Failed, checked, clock, drop_caches, is_late, load, read, run, scaled, sync,
                      without_flushes)
 from s3 import S3, element
 from systems import but, servers
@@ -71,9 +72,9 @@ def larger_puts():
         puts(f'PUT {title} x4', but('syncthing', 'lsyncd', 'knarr-w'), size, 4, count, rounds=2)
 
 
-def upload_in_parts(system, bodies, parts):
+def upload_in_parts(system, bodies, parts, prefix='big'):
     """Returns the time at which all parts were sent."""
-    s3, path, tags = S3(system.port), '/copied/big/k00000000', {}
+    s3, path, tags = S3(system.port), f'/copied/{prefix}/k00000000', {}
     upload = {'uploadId': element('UploadId', s3.ask('POST', path, {'uploads': ''}))}
 
     def send(lane):
@@ -116,6 +117,59 @@ def one_gigabyte():
     turns(f'PUT {mib:.0f} MiB', but('syncthing', 'lsyncd', 'knarr-w'), measure, 1)
 
 
+def beside_an_upload():
+    """1 KiB PUT of one client, alone and while another uploads 512 MiB in parts"""
+    part, parts = 16 * MIB, scaled(32)
+    bodies = [bytearray(os.urandom(part)) for _ in range(4)]
+
+    def measure(system, turn):
+        def median_ms(prefix):
+            return checked(system.put(prefix=prefix, count=5000, seconds=.2))['p50']
+        alone, beside = statistics.median(median_ms(f'lone-{turn}-{i}') for i in range(5)), []
+        with ThreadPoolExecutor(1) as pool:
+            upload = pool.submit(upload_in_parts, system, bodies, parts, f'busy-{turn}')
+            while not upload.done():
+                beside.append(median_ms(f'crowded-{turn}-{len(beside)}'))
+            upload.result()
+        checked(system.wait(prefix=f'busy-{turn}', size=parts * part, seconds=40))
+        beside = statistics.median(beside[:-1] or beside)  # the last sample has outlived the upload
+        return {'alone ms': alone, 'beside ms': beside, 'times as long': beside / alone}
+    turns('PUT and an upload', servers('knarr-w'), measure, 1)
+
+
+def edit():
+    """4 KiB change in a file of 200 MiB: the bytes to and from a worker, and those of rsync (needs rsync)"""
+    def wire_bytes(system):
+        sockets = run('ss', '-tniH', 'sport', f':{system.port + 2}')
+        return sum(map(int, re.findall(r'bytes_(?:acked|received):(\d+)', sockets)))
+
+    def replicate(system):
+        run('knarr', '--config', system.home + '/ov.conf', 'put', source, 'viking://resources/edited')
+        system.catch_up()
+        stats = run('rsync', '--no-whole-file', '--ignore-times', '--stats', '--no-human-readable', source, copy)
+        return sum(map(int, re.findall(r'Total bytes (?:sent|received): (\d+)', stats)))
+
+    def measure(system, turn):
+        with open(source, 'wb') as out:
+            for _ in range(mib):
+                out.write(os.urandom(MIB))
+        replicate(system)
+        with open(source, 'r+b') as out:
+            out.seek(mib * MIB // 3)
+            out.write(os.urandom(4 * KIB))
+        before = wire_bytes(system)
+        theirs = replicate(system)
+        ours = wire_bytes(system) - before
+        os.remove(source)
+        os.remove(copy)
+        return {'KiB on the wire': ours / KIB, "rsync's KiB": theirs / KIB, 'times as much': ours / theirs}
+    mib, source, copy = scaled(200), DISK + '/edited', DISK + '/edited-by-rsync'
+    if shutil.which('rsync'):
+        turns(f'edit in {mib} MiB', [system for system in servers() if system.name == 'knarr-w'], measure, 1)
+    else:
+        print('edit: left out, needs rsync')
+
+
 def fill_one(system, shape, count):
     result = system.fills[shape] = system.fill(shape, count, int(shape == 'nested'))
     result.setdefault('prefix', shape)
@@ -136,7 +190,8 @@ def fill(shape):
 
 
 def small_gets():
-    """GET of 1 KiB; wide: 20,000 objects in the page cache; warm: 2,000 that were just read; cold: after a drop of all caches"""
+    """GET of 1 KiB; wide: 20,000 objects in the page cache, after a remount; named: with their names in the cache, too;
+                 warm: 2,000 that were just read; cold: after a drop of all caches"""
     def get(system, ring, **options):
         ring = min(ring, system.fills['flat']['n'])
         return checked(load('get', port=system.port, bucket=system.filled, prefix='flat',
@@ -153,6 +208,12 @@ def small_gets():
         asked[system] += round(result['files/s'])
         return result
 
+    def named(system, turn):  # the remount after the fill has made the kernel forget the names
+        if system not in walked:
+            run('du', '-s', system.home)
+            walked.add(system)
+        return wide(system, turn)
+
     def warm(system, turn):  # more objects than knarr's gateway keeps in its own memory
         get(system, 2000, clients=16, seconds=20)
         return measure(system, 2000, count=100000)
@@ -160,8 +221,8 @@ def small_gets():
     def cold(system, turn):
         drop_caches(system.tree())
         return measure(system, 20000)
-    systems, asked = fill('flat'), collections.Counter()
-    for state in wide, warm, cold:
+    systems, asked, walked = fill('flat'), collections.Counter(), set()
+    for state in wide, named, warm, cold:
         for clients in 1, 16:
             turns(f'GET 1 KiB {state.__name__} x{clients}', systems, state)
 
@@ -282,5 +343,5 @@ def syncs():
         print('syncs: left out, needs strace')
 
 
-WORKLOADS = (small_puts, overwrites, copy_delay, larger_puts, one_gigabyte, small_gets, list_and_delete, busy_neighbour, syncs,
-             catch_up)
+WORKLOADS = (small_puts, overwrites, copy_delay, larger_puts, one_gigabyte, beside_an_upload, edit, small_gets,
+             list_and_delete, busy_neighbour, syncs, catch_up)
