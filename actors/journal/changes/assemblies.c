@@ -203,6 +203,18 @@ read_slice(struct assembly *self, uint64_t number, const struct fingerprint *wan
     return DONE;
 }
 
+/* Hash a slice, and pass it to the PUT. `own` is the hash of the part alone, or NULL. */
+static enum outcome
+write_slice(struct assembly *self, struct content_hash *own, struct view bytes,
+    struct report *report)
+{
+    if ((own && !primary_hash(self->journal, self->fiber, own, bytes)) ||
+        !primary_hash(self->journal, self->fiber, self->hash, bytes))
+        return report_cancelled(report);
+    upload_write(&self->upload, bytes);
+    return upload_outcome(&self->upload, report);
+}
+
 /*
  * Pass a part to the PUT. The block checksums verify the part. Without them, and in a copy, the hash
  * of the row does.
@@ -229,11 +241,7 @@ add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
             break;
         if (slice.offset == 0 && slice.is_unchecked && !verified)
             verified = own = content_hash_new();
-        if (own)
-            content_hash_add(own, slice.into, slice.got);
-        content_hash_add(self->hash, slice.into, slice.got);
-        upload_write(&self->upload, (struct view){ slice.into, slice.got });
-        outcome = upload_outcome(&self->upload, report);
+        outcome = write_slice(self, own, (struct view){ slice.into, slice.got }, report);
     }
     if (outcome == DONE && verified && !content_hash_is(verified, wanted.hash))
         outcome = refuse_part(number, "is damaged on the primary", report);

@@ -220,11 +220,12 @@ add_to_hash(struct staging *self, struct view bytes)
     if (self->size < self->old_size && self->old_size - self->size <= bytes.length) {
         const size_t length = (size_t) (self->old_size - self->size);
 
-        content_hash_add(self->hash, bytes.at, length);
+        primary_hash(self->journal, self->place.fiber, self->hash,
+            (struct view){ bytes.at, length });
         content_hash_result(self->hash, self->head_hash);
         bytes = view_after(bytes, length);
     }
-    content_hash_add(self->hash, bytes.at, bytes.length);
+    primary_hash(self->journal, self->place.fiber, self->hash, bytes);
 }
 
 static void
@@ -234,7 +235,7 @@ add(struct staging *self, struct body *take, bool is_written)
 
     add_to_hash(self, bytes);
     if (self->tail_hash && is_written)
-        content_hash_add(self->tail_hash, bytes.at, bytes.length);
+        primary_hash(self->journal, self->place.fiber, self->tail_hash, bytes);
     self->size += bytes.length;
     self->has_failed |= is_written && !upload_write(&self->upload, bytes);
     body_clear(take);

@@ -167,9 +167,11 @@ write_fetched(struct fetch *self)
     while (outcome == DONE) {
         const struct view bytes = body_view(envelope_body(self->answer));
 
-        content_hash_add(hash, bytes.at, bytes.length);
-        if (self->asked.offset < size ? bytes.length == 0
-                                      : is_recorded && !content_hash_is(hash, self->wanted.hash))
+        if (!primary_hash(step->journal, step->place.fiber, hash, bytes))
+            outcome = report_cancelled(&step->report);
+        else if (self->asked.offset < size
+                ? bytes.length == 0
+                : is_recorded && !content_hash_is(hash, self->wanted.hash))
             outcome = report_set(&step->report, REFUSED, CAUSE_DAMAGED,
                 "primary: %.200s is damaged. Run " CMD "knarr verify --repair" CMD_END, step->path);
         else if (upload_write(&self->upload, bytes))

@@ -9,7 +9,7 @@ import subprocess
 import msgpack
 import zmq
 
-from support import DISK, MIB, content_of, has, needs_private_mounts, needs_root, until, without_checksums
+from support import DISK, MIB, content_if_there, content_of, has, needs_private_mounts, needs_root, until, without_checksums
 from support.s3_api import after
 from support.uploads import PART, Upload, begin, counter, without_a_disk, written
 from support.zmtp import next_answer
@@ -56,6 +56,25 @@ def test_complete_finds_the_object_assembled(site):
 
 def test_complete_finds_an_encrypted_object_assembled(site):
     complete_reads_little(site, ENCRYPTED)
+
+
+def hashing_threads(site):
+    names = glob.glob("/proc/%d/task/*/comm" % site.servers[-1].pid)
+    return [content_if_there(name) for name in names].count(b"hash-pool\n")
+
+
+def test_the_journal_leaves_the_hash_of_large_content_to_other_threads(site):
+    """Otherwise a small write would wait for each piece of a large one."""
+    s3 = begin(site).s3
+    s3.do("PUT", "/photos/small", b"small")
+    assert hashing_threads(site) == 0
+    s3.do("PUT", "/photos/large", os.urandom(PART))
+    assert hashing_threads(site) > 0
+    site.stop()
+    after(site, site.start)
+    site.knarr("cp", "s3://photos/large", "s3://photos/copy")
+    assert hashing_threads(site) > 0
+    site.knarr("verify", "--content")
 
 
 def test_after_a_crash_the_stored_parts_stay_in_place(site):
