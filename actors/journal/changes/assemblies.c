@@ -21,7 +21,8 @@ enum {
     SLICE_BYTES = 1 << 20, /* other work may follow each slice */
     AHEAD_MAX = 64,        /* assemblies; each has open files */
     IDLE_MS = 3600 * 1000, /* then an assembly stops running ahead */
-    NEAR_BYTES = 16 << 20, /* an assembly with so little left keeps no client waiting */
+    NEAR_BYTES = 64 << 20, /* an assembly with so little left keeps no client waiting */
+    NEAR_PARTS = 16,       /* limits the lookups if the parts are tiny */
     HOLD_MS = 10000,       /* the longest wait of a part's client, far below usual timeouts */
     STAGE_BYTES = sizeof STAGE_DIRECTORY + 24,
 };
@@ -38,6 +39,7 @@ struct assembly {
     struct content_hash *hash;
     struct message_part *parts; /* read so far */
     size_t count;
+    uint64_t offset;   /* in the next part */
     bool avoids_slots; /* parts were in the way */
 
     char stage[STAGE_BYTES]; /* the path of an upload that has begun ahead; or empty */
@@ -173,15 +175,23 @@ goes_on(const struct assembly *self)
         (!self->request || self->request->goes_on(self->request->context));
 }
 
-/* Let the clients go on if the assembly has nearly reached the first missing part. */
-static void
-release_if_near(struct assembly *self, uint64_t number, uint64_t left_bytes)
+/*
+ * Return true if the assembly has little to read before the first missing part. The clients may then
+ * go on: the rest keeps the assembly busy while their next parts arrive, and is all that the final
+ * request has to wait for.
+ */
+static bool
+is_near(const struct assembly *self)
 {
-    struct catalog_row next;
+    struct catalog_row row;
+    uint64_t bytes = 0;
 
-    if (!self->request && left_bytes <= NEAR_BYTES &&
-        !find_part(self->journal, self->from, number + 1, &next))
-        waits_release(self->journal, self->from);
+    for (size_t i = 1; i <= NEAR_PARTS && bytes <= self->offset + NEAR_BYTES; i++) {
+        if (!find_part(self->journal, self->from, self->count + i, &row))
+            return true;
+        bytes += row.size;
+    }
+    return false;
 }
 
 static enum outcome
@@ -233,7 +243,9 @@ add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
     enum outcome outcome = upload_outcome(&self->upload, report);
 
     for (; outcome == DONE && slice.offset < wanted.size; slice.offset += slice.got) {
-        release_if_near(self, number, wanted.size - slice.offset);
+        self->offset = slice.offset;
+        if (!self->request && is_near(self))
+            waits_release(self->journal, self->from);
         fiber_pause(self->fiber);
         outcome = goes_on(self) ? read_slice(self, number, &wanted, &slice, report)
                                 : report_cancelled(report);
@@ -250,6 +262,7 @@ add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
         self->parts[self->count++] =
             (struct message_part){ number, read_version(wanted.size, wanted.mtime_ns) };
     }
+    self->offset = 0;
     content_hash_free(&own);
     free(slice.into);
     free(path);
@@ -397,7 +410,7 @@ assemblies_note(struct journal *journal, const struct op *op)
     }
     if (self->is_idle)
         fiber_start(&journal->changes->assembly_jobs, run_ahead, NULL, self);
-    return self->is_idle ? 0 : clock_ms() + HOLD_MS;
+    return self->is_idle || is_near(self) ? 0 : clock_ms() + HOLD_MS;
 }
 
 void

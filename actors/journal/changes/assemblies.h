@@ -12,8 +12,9 @@
  * encryption, or with unequal parts, the PUT writes the bytes again.
  *
  * On a disk, an assembly runs ahead of the client's request, up to the first missing part. So the
- * request has little left to do. Running ahead is only a cache: after a restart, or if the client
- * lists other parts, the assembly begins at the first part.
+ * request has little left to do. The answers to parts wait only while the assembly is far behind.
+ * Running ahead is only a cache: after a restart, or if the client lists other parts, the assembly
+ * begins at the first part.
  *
  * A standby has the parts as ordinary files, and assembles by itself.
  */

@@ -39,14 +39,15 @@ def test_btrfs_has_slots_too(site):
 
 
 def complete_reads_little(site, top):
+    """The assembly may be 64 MiB behind. It reads plain bytes twice, because it compares them with their slots."""
     if top is ENCRYPTED:
         needs_root()  # a server with keys hides its counters in /proc from its own user
     upload = begin(site, top)
-    for number in [*range(2, 13), 1]:
+    for number in [*range(2, 19), 1]:
         upload.send(number, bytes([number]) * PART)
     before = counter(site, "rchar")
     assert upload.ask_to_complete().status == 200
-    assert counter(site, "rchar") - before < 35 * MIB, "Complete has read the parts"
+    assert counter(site, "rchar") - before < (70 if top is ENCRYPTED else 135) * MIB, "Complete has read the parts"
     site.knarr("verify", "--content")
 
 
@@ -56,6 +57,20 @@ def test_complete_finds_the_object_assembled(site):
 
 def test_complete_finds_an_encrypted_object_assembled(site):
     complete_reads_little(site, ENCRYPTED)
+
+
+def test_the_answer_to_a_part_does_not_wait_for_an_assembly_that_is_near(site):
+    """Part 1 begins the assembly again. The server may be faster than our look at its counter, so one success is enough."""
+    def is_answered_early():
+        before = counter(site, "rchar")
+        upload.send(1, bytes(PART))
+        return counter(site, "rchar") - before < 60 * MIB
+
+    upload = begin(site)
+    for number in range(2, 13):
+        upload.send(number, bytes([number]) * PART)
+    assert any(is_answered_early() for _ in range(10))
+    upload.complete()
 
 
 def hashing_threads(site):
