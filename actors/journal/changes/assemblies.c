@@ -7,6 +7,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
 
@@ -57,18 +58,19 @@ path_of(const char *from, uint64_t number)
     return number > 0 ? part_path(from, number) : view_dup(view_of(from));
 }
 
-/* Get the row of a part, without its path. False: no such file, or no hash is known yet. */
+/* Get the row of a part, without its path. False: no such file, or it waits for its hash. */
 static bool
 find_part(struct journal *journal, const char *from, uint64_t number, struct catalog_row *row)
 {
     char *path = path_of(from, number);
     const bool exists = catalog_row_get(journal->catalog, path, row);
+    const bool is_ready =
+        exists && row->kind != MKDIR && !row->is_uncertain && !row_lacks_hash(journal, row);
 
     free(path);
     row->path = NULL;
     row->kind = exists ? row->kind : REMOVE;
-    return exists && row->kind != MKDIR && !row->is_uncertain &&
-        content_hash_view(row->hash).length > 0;
+    return is_ready;
 }
 
 /* A short last part shares the slot file of the first part, if that part has come earlier. */
@@ -206,8 +208,8 @@ read_slice(struct assembly *self, uint64_t number, const struct fingerprint *wan
         return refuse_part(number, "is damaged on the primary", report);
     if (outcome != DONE && report->cause != CAUSE_CONFLICT && outcome != REFUSED)
         return outcome;
-    if (outcome != DONE || slice->got < slice->length ||
-        !fingerprint_fits(wanted, slice->entry.size, slice->entry.mtime_ns))
+    if (outcome != DONE || slice->got < slice->length || slice->entry.size != wanted->size ||
+        !mtime_is_near(slice->entry.mtime_ns, wanted->mtime_ns))
         return refuse_part(number, "has changed, or cannot be read on the primary", report);
     slice->if_version = slice->entry.version;
     return DONE;
@@ -227,7 +229,7 @@ write_slice(struct assembly *self, struct content_hash *own, struct view bytes,
 
 /*
  * Pass a part to the PUT. The block checksums verify the part. Without them, and in a copy, the hash
- * of the row does.
+ * of the row does. A part that has lost its checksums and has no hash counts as damaged.
  */
 static enum outcome
 add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
@@ -239,7 +241,9 @@ add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
         .into = memory_resize(NULL, SLICE_BYTES),
         .may_yield = true,
         .ahead_key = ahead_key_new() };
-    struct content_hash *own = NULL, *verified = self->count == 0 ? self->hash : NULL;
+    struct content_hash *own = NULL;
+    struct content_hash *verified =
+        self->count == 0 && fingerprint_is_known(&wanted) ? self->hash : NULL;
     enum outcome outcome = upload_outcome(&self->upload, report);
 
     for (; outcome == DONE && slice.offset < wanted.size; slice.offset += slice.got) {

@@ -19,7 +19,9 @@
 #include "actors/journal/changes/assemblies.h"
 #include "actors/journal/changes/stage_copies.h"
 #include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/rows.h"
 #include "backends/place/prefixes.h"
+#include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -50,6 +52,7 @@ struct staging {
     bool has_failed; /* upload_end() tells the reason */
     uint64_t size;   /* so far */
     struct content_hash *hash;
+    bool skips_hash;                /* see path_needs_no_hash() */
     struct content_hash *tail_hash; /* only in a cluster, for a tail; else NULL */
     uint8_t head_hash[CONTENT_HASH_BYTES];
     uint64_t old_size; /* of the file that a stage without a base will replace; or 0 */
@@ -233,7 +236,8 @@ add(struct staging *self, struct body *take, bool is_written)
 {
     const struct view bytes = body_view(take);
 
-    add_to_hash(self, bytes);
+    if (!self->skips_hash)
+        add_to_hash(self, bytes);
     if (self->tail_hash && is_written)
         primary_hash(self->journal, self->place.fiber, self->tail_hash, bytes);
     self->size += bytes.length;
@@ -328,6 +332,35 @@ close_clone(struct staging *self)
     self->clone_fd = -1;
 }
 
+/*
+ * Hash a finished part after all if it has got no checksums, because it is too large for them or the
+ * file system cannot store them. An encrypted part has its tag instead.
+ */
+static enum outcome
+hash_if_unchecked(struct staging *self, struct report *report)
+{
+    struct reading slice = { .path = self->path, .length = 1, .may_yield = true };
+    enum outcome outcome;
+
+    if (!self->skips_hash || self->journal->conf->primary.is_encrypted)
+        return DONE;
+    slice.into = memory_resize(NULL, SLICE_BYTES);
+    outcome = blocking_read(self->place, &slice, report);
+    self->skips_hash = !slice.is_unchecked;
+    slice.length = SLICE_BYTES;
+    for (; outcome == DONE && !self->skips_hash && slice.got > 0; slice.offset += slice.got) {
+        outcome = blocking_read(self->place, &slice, report);
+        if (outcome == DONE &&
+            !primary_hash(self->journal, self->place.fiber, self->hash,
+                (struct view){ slice.into, slice.got }))
+            outcome = report_cancelled(report);
+    }
+    free(slice.into);
+    if (outcome != DONE)
+        partial_remove(primary_place(self->journal, NULL), self->path);
+    return outcome;
+}
+
 static enum outcome
 write_stage(struct staging *self, struct report *report)
 {
@@ -349,7 +382,9 @@ write_stage(struct staging *self, struct report *report)
         outcome = copy_pieces(self, report);
     if (outcome == DONE && self->asked.tail)
         outcome = copy_base(self, UINT64_MAX, report);
-    return upload_end(&self->upload, goes_on(self) || self->has_failed ? outcome : RETRY, report);
+    outcome =
+        upload_end(&self->upload, goes_on(self) || self->has_failed ? outcome : RETRY, report);
+    return outcome == DONE ? hash_if_unchecked(self, report) : outcome;
 }
 
 static enum outcome
@@ -392,7 +427,7 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
     if (outcome == DONE && self->asked.is_tail)
         prefixes_put(primary_prefixes(self->journal), self->base, self->size, self->asked.mtime_ns,
             self->hash);
-    if (self->upload.change.kind == PUT)
+    if (self->upload.change.kind == PUT && !self->skips_hash)
         content_hash_result(self->hash, hash);
     host_post(self->journal->host, "router",
         &(struct message){ .tag = STAGED,
@@ -558,6 +593,7 @@ on_stage(void *arg, struct envelope *envelope)
         .mtime_ns = links ? 0 : m->mtime_ns };
     if (!self->base[0] && catalog_row_get(journal->catalog, self->owner, &old))
         self->old_size = old.size;
+    self->skips_hash = !self->base[0] && !self->from && path_needs_no_hash(journal, self->owner);
     body_move(&self->parts, envelope_body(envelope));
     HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
     fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);

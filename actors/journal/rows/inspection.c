@@ -6,6 +6,8 @@
  * A row is incomplete if a scan has found the file and the hash is missing, or if a change of the
  * path has failed. The catalog knows these rows, so the work continues after a restart. Passes
  * repeat with backoff while some file cannot be read.
+ *
+ * The part of an upload may have no hash on purpose. It gets one here if the server joins a cluster.
  */
 
 #include "actors/journal/core/decide.h"
@@ -15,6 +17,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/object.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -42,7 +45,7 @@ struct inspection {
 };
 
 struct batch {
-    struct inspection *inspection;
+    struct journal *journal;
     struct bytes rows;
     uint64_t content_bytes;
 };
@@ -72,14 +75,34 @@ inspection_note_refusal(struct journal *self)
 }
 
 /*
+ * No backup gets a part of an upload, and the object gets a hash of its own. But a standby checks its
+ * copy of a part by the hash, and only a disk has checksums that can take the place of the hash.
+ */
+bool
+path_needs_no_hash(const struct journal *self, const char *path)
+{
+    const unsigned disk_traits = HAS_NO_NETWORK | IS_PERSISTENT;
+
+    return part_number_of(view_of(path)) > 0 && !self->conf->cluster.name &&
+        (self->primary_kind->traits & disk_traits) == disk_traits;
+}
+
+/* A part that a scan has found has no seq, and also lacks its attributes. */
+bool
+row_lacks_hash(const struct journal *self, const struct catalog_row *row)
+{
+    return row_is_file(row) && content_hash_view(row->hash).length == 0 &&
+        (row->seq == 0 || !path_needs_no_hash(self, row->path));
+}
+
+/*
  * Return true if a pass is about to hash the file. After one attempt the row is offered, and the
  * backup fails and tells the reason.
  */
 bool
 inspection_will_hash(const struct journal *self, const struct catalog_row *row)
 {
-    return row_is_file(row) && content_hash_view(row->hash).length == 0 &&
-        row->position > self->inspection->tried_position;
+    return row_lacks_hash(self, row) && row->position > self->inspection->tried_position;
 }
 
 uint64_t
@@ -96,25 +119,27 @@ add_row(void *context, const struct catalog_row *row)
 
     if (batch->content_bytes >= BATCH_BYTES)
         return;
+    strcpy(batch->journal->inspection->after, row->path);
+    if (!row->is_uncertain && !row_lacks_hash(batch->journal, row))
+        return;
     memcpy(version.hash, row->hash, sizeof row->hash);
     batch->rows.length += message_pack(
         &(struct message){ .tag = ROW,
             .row = { .path = view_of(row->path), .version = fingerprint_view(&version) } },
         bytes_more(&batch->rows, ROW_BYTES_MAX), ROW_BYTES_MAX);
     batch->content_bytes += row->size;
-    strcpy(batch->inspection->after, row->path);
 }
 
 /* Schedule the next pass, with backoff. Only a pass without rows shows that the work is done. */
 static void
-end_pass(struct inspection *self)
+end_pass(struct inspection *self, bool had_rows)
 {
     if (self->hashed > 0)
         LOG(INFO, "hashed", "files=%" PRIu64, self->hashed);
     self->backoff_ms = self->backoff_ms ? 2 * self->backoff_ms : BACKOFF_MIN_MS;
     if (self->backoff_ms > BACKOFF_MAX_MS)
         self->backoff_ms = BACKOFF_MAX_MS;
-    self->due_ms = self->after[0] ? clock_ms() + self->backoff_ms : UINT64_MAX;
+    self->due_ms = had_rows ? clock_ms() + self->backoff_ms : UINT64_MAX;
     self->after[0] = '\0';
     self->tried_position = self->begun_position;
     self->hashed = 0;
@@ -124,18 +149,21 @@ uint64_t
 inspection_work(struct journal *self)
 {
     struct inspection *inspection = self->inspection;
-    struct batch batch = { .inspection = inspection };
+    const bool is_new_pass = !inspection->after[0];
+    struct batch batch = { .journal = self };
     struct body body;
 
     if (inspection->is_asked || self->awaits_commit || !journal_is_serving(self))
         return UINT64_MAX;
     if (clock_ms() < inspection->due_ms)
         return inspection->due_ms;
-    if (!inspection->after[0])
+    if (is_new_pass)
         inspection->begun_position = catalog_head(self->catalog);
-    if (catalog_rows_incomplete(self->catalog, inspection->after, BATCH_ROWS, add_row, &batch) ==
-        0) {
-        end_pass(inspection);
+    while (batch.rows.length == 0 &&
+        catalog_rows_incomplete(self->catalog, inspection->after, BATCH_ROWS, add_row, &batch) > 0)
+        continue; /* past the parts of uploads */
+    if (batch.rows.length == 0) {
+        end_pass(inspection, !is_new_pass);
         return inspection->due_ms;
     }
     inspection->is_asked = true;

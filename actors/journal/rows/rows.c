@@ -126,7 +126,7 @@ put_with_parents(struct journal *self, const struct op *op, struct catalog_row r
                 .is_uncertain = old.is_uncertain });
     }
     put(self, op, row);
-    if (row.kind != MKDIR && content_hash_view(row.hash).length == 0)
+    if (row_lacks_hash(self, &row))
         inspection_soon(self);
 }
 

@@ -46,6 +46,10 @@ void inspection_open(struct journal *);
 void inspection_close(struct journal *);
 void inspection_soon(struct journal *);
 void inspection_note_refusal(struct journal *); /* outdates an unanswered INSPECT */
+/* Return true if a write of this path may leave its row without a hash for good. */
+bool path_needs_no_hash(const struct journal *, const char *path);
+/* Return true for a file that should have a hash, and has none yet. */
+bool row_lacks_hash(const struct journal *, const struct catalog_row *);
 bool inspection_will_hash(const struct journal *, const struct catalog_row *);
 uint64_t inspection_backoff_ms(const struct journal *); /* grows while a file is unreadable */
 uint64_t inspection_work(struct journal *);             /* returns the next due time */

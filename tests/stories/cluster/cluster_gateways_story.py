@@ -148,6 +148,23 @@ def test_the_next_leader_completes_an_upload_in_parts_and_undoes_half_a_copy(rig
         s3.expect(503, "DELETE", "/photos/large")
 
 
+@in_cluster(starts=False)
+def test_the_standbys_get_a_part_from_before_the_cluster(rig):
+    """A single server has given the part no hash."""
+    site, content = rig.start_alone("a"), os.urandom(5 << 20)
+    site.knarr("mkdir", "s3://.uploads/photos_1")
+    site.knarr("put", "-", "s3://.uploads/photos_1/00001", stdin=content)
+    assert site.stop() == 0
+    rig.configure()
+    for name in "abc":
+        rig.start_etcd(name)
+    for name in "abc":
+        rig.start_node(name)
+    assert rig.await_complete() == "a"
+    rig.stop("a")
+    assert rig.read(rig.await_complete(), "s3://.uploads/photos_1/00001") == content
+
+
 def parts_cross_once(rig, *amendments):
     def received(name):
         lines = content_of("/proc/%d/net/dev" % rig.processes["knarrd", name].pid).decode().splitlines()[2:]

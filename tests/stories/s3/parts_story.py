@@ -1,6 +1,8 @@
 """An S3 upload in parts is written once, and every other order of events still gives the right object."""
 
 import glob
+import hashlib
+import io
 import os
 import random
 import signal
@@ -9,8 +11,10 @@ import subprocess
 import msgpack
 import zmq
 
-from support import DISK, MIB, content_if_there, content_of, has, needs_private_mounts, needs_root, until, without_checksums
-from support.s3_api import after
+import knarr
+from support import (DISK, MIB, TIMEOUT_SECONDS, backup, content_if_there, content_of, has, needs_private_mounts, needs_root, until,
+                     without_checksums)
+from support.s3_api import after, serve
 from support.uploads import PART, Upload, begin, counter, without_a_disk, written
 from support.zmtp import next_answer
 
@@ -246,6 +250,57 @@ def test_a_damaged_part_is_named_and_can_be_sent_again(site):
         has(upload.ask_to_complete().fails(400, "InvalidPart"), "Part 2 is damaged")
         upload.send(2)
         upload.complete()
+
+
+def hash_of_new_part(site):
+    site.knarr("mkdir", "s3://.uploads/other")
+    with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client:
+        return client.put(io.BytesIO(b"x" * PART), "s3://.uploads/other/00001").hash
+
+
+def parts_need_no_hash(site, top):
+    """The parts hold up no backup, and get no hash after a crash either. Damage is still found."""
+    upload = begin(site, top, items=[backup("copy", "copy")])
+    upload.send(1)
+    upload.send(3)
+    assert hash_of_new_part(site) == ""
+    site.stop(signal.SIGKILL)
+    upload.s3 = after(site, site.start)
+    site.write("later", "a row behind those of the parts")
+    site.knarr("wait")
+    site.knarr("verify", "--content")
+    assert "hashed" not in site.logged()
+    path = os.path.join(upload.directory, "00003") if top else upload.slot_file()
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        file.seek(-4321, os.SEEK_END)
+        file.write(b"damage")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert b"00003" in site.run("verify", "--content").stdout
+    upload.send(2)
+    has(upload.ask_to_complete().fails(400, "InvalidPart"), "Part 3 is damaged")
+    upload.send(3)
+    upload.complete()
+
+
+def test_only_the_object_is_hashed(site):
+    parts_need_no_hash(site, None)
+
+
+def test_only_the_encrypted_object_is_hashed(site):
+    parts_need_no_hash(site, ENCRYPTED)
+
+
+def test_a_part_that_gets_no_checksums_gets_a_hash(site):
+    """ramfs has no extended attributes."""
+    needs_private_mounts()
+    os.makedirs(site.path("files"))
+    subprocess.run(["mount", "-t", "ramfs", "none", site.path("files")], check=True)
+    try:
+        serve(site, items=[], knarr={"primary_dir": site.path("files")})
+        assert hash_of_new_part(site) == hashlib.sha256(b"x" * PART).hexdigest()
+    finally:
+        subprocess.run(["umount", "--lazy", site.path("files")], check=True)
 
 
 def test_a_part_is_an_ordinary_file_but_stays_in_its_directory(site):
