@@ -273,10 +273,13 @@ is_starved(const struct jobs *jobs)
  * Ask for a round for a new row. A small file that comes after a pause will probably stay alone, so
  * a delay would only make its copy late. The pause must be several flushes long, which limits the
  * time that the disk spends on such rounds. A bucket charges for each round, and gets none of them.
+ *
+ * A directory does not end the pause: its row comes just before that of its first file.
  */
 static void
-want_round_for(struct backup *self, const struct message_offer *offer, bool at_once)
+want_round_for(struct backup *self, const struct job *job, bool at_once)
 {
+    const struct message_offer *offer = &job->offer;
     struct rounds *rounds = &self->rounds;
     const uint64_t now_ms = clock_ms();
     const uint64_t pause_ms =
@@ -284,7 +287,8 @@ want_round_for(struct backup *self, const struct message_offer *offer, bool at_o
     const bool is_alone = offer->inlined && backup_has(self, HAS_NO_NETWORK) &&
         now_ms - rounds->offered_ms > pause_ms;
 
-    rounds->offered_ms = now_ms;
+    if (job->item.row.kind != MKDIR)
+        rounds->offered_ms = now_ms;
     rounds_want(self, at_once || offer->awaited || is_alone ? ROUND_NOW : ROUND_SOON);
 }
 
@@ -307,7 +311,7 @@ on_offered(void *arg, struct envelope *envelope)
     if (!jobs->offered)
         rounds_want(self, ROUND_SOON);
     while (jobs->offered) {
-        want_round_for(self, &jobs->offered->offer, is_starved(jobs));
+        want_round_for(self, jobs->offered, is_starved(jobs));
         job_move(jobs->offered, JOB_UNANNOUNCED);
     }
 }

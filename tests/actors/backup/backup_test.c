@@ -209,11 +209,14 @@ skipping_ns(void)
     return real_clock->monotonic_ns() + skipped_ms * 1000000;
 }
 
+/* Begin a backup that waits an hour for more rows, and let an hour pass. */
 static void
-a_small_file_after_a_pause_waits_for_no_other_row(void)
+begin_after_pause(void)
 {
-    const struct clock_source skipping = { skipping_ns, clock_source->wall_ns };
+    static struct clock_source skipping;
 
+    skipping = (struct clock_source){ skipping_ns, clock_source->wall_ns };
+    skipped_ms = 0;
     real_clock = clock_source;
     clock_source = &skipping;
     begin_backup();
@@ -225,8 +228,26 @@ a_small_file_after_a_pause_waits_for_no_other_row(void)
                            .flush_items = ROWS_MAX } },
         view_of(""));
     skipped_ms = HOUR_MS;
+}
+
+static void
+a_small_file_after_a_pause_waits_for_no_other_row(void)
+{
+    begin_after_pause();
     offer_file(2, "/b", "alone", inlined);
     while (!in_place("grep -qsx alone b"))
+        check(clock_ms() < deadline_ms);
+    end_backup();
+    clock_source = real_clock;
+}
+
+static void
+the_first_file_of_a_directory_waits_for_no_other_row(void)
+{
+    begin_after_pause();
+    offer_row(row_at(2, "/d", MKDIR), NULL, plain);
+    offer_file(3, "/d/b", "alone", inlined);
+    while (!in_place("grep -qsx alone d/b"))
         check(clock_ms() < deadline_ms);
     end_backup();
     clock_source = real_clock;
@@ -711,6 +732,8 @@ static const struct test tests[] = {
     { "needed content survives without its item", needed_content_survives_without_its_item },
     { "a small file after a pause waits for no other row",
         a_small_file_after_a_pause_waits_for_no_other_row },
+    { "the first file of a directory waits for no other row",
+        the_first_file_of_a_directory_waits_for_no_other_row },
     { "wrong bytes never replace a copy", wrong_bytes_never_replace_a_copy },
     { "a row is in the manifest before its file changes",
         a_row_is_in_the_manifest_before_its_file_changes },
