@@ -113,7 +113,7 @@ struct change {
     uint64_t expected;   /* an estimate of an unknown size; or 0 */
     uint64_t holes;      /* so many of the bytes may need no space */
     uint64_t as_of;      /* the journal's number of this version; or 0 */
-    const uint8_t *hash; /* SHA-256; other content is a CONFLICT */
+    const uint8_t *hash; /* SHA-256, which the caller checks before the last bytes; or NULL */
     bool is_conditional; /* another writer's file at path is a CONFLICT */
     bool only_creates;   /* any file at path is ALREADY_EXISTS */
     bool replaces_file;  /* path probably has a file */

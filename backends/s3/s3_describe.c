@@ -91,7 +91,9 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
     if (change->as_of)
         s3_request_header(request, METADATA "knarr-seq", "%" PRIu64, change->as_of);
     if (part_bytes == 0) {
-        sigv4_hash(request->body, request->hash);
+        object_hash(change, request->hash); /* the service compares it with the body */
+        if (!*request->hash)
+            sigv4_hash(request->body, request->hash);
         s3_request_header(request, METADATA "sha256", "%s", request->hash);
         if (!task->job.place->is_encrypted)
             blocks_describe(request);

@@ -119,6 +119,7 @@ struct backend {
     struct tag *tags;                        /* s3_tag.c */
     bool is_unconditional;                   /* the service's ETags are of no use in a condition */
     unsigned condition_refusals[CONDITIONS]; /* in a row; s3_fallback.c */
+    bool refuses_unsigned;                   /* bodies; s3_fallback.c */
     bool may_hide_keys;                      /* see directory/s3_hidden.c */
     struct bytes hiding;                     /* the directories where it does, each with a NUL */
     bool refuses_batches;                    /* of deletions; s3_sweep.c */

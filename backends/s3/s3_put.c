@@ -6,7 +6,6 @@
  */
 #include "backends/request.h"
 #include "backends/s3/s3_upload.h"
-#include "base/content_hash.h"
 #include "base/crypto/cipher.h"
 
 enum { PARTS_SENT = 4 /* at once */, UPLOADS_BYTES = 128 << 20 };
@@ -16,11 +15,10 @@ static const uint64_t object_max = S3_PARTS_MAX * (UINT64_C(5) << 30); /* bytes;
 struct draft {
     struct task task;
     struct multipart multipart;
-    struct content_hash *hash; /* of the received bytes, if a hash was announced; else NULL */
-    struct bytes buffer;       /* bytes not sent yet */
-    struct bytes spare;        /* buffer of a sent part; allocating costs more than filling */
-    struct fibers parts;       /* being sent */
-    enum outcome outcome;      /* of the requests; the task's job has the report */
+    struct bytes buffer;  /* bytes not sent yet */
+    struct bytes spare;   /* buffer of a sent part; allocating costs more than filling */
+    struct fibers parts;  /* being sent */
+    enum outcome outcome; /* of the requests; the task's job has the report */
 };
 
 /* Return the announced or estimated size; 0: unknown. */
@@ -137,8 +135,6 @@ s3_begin(struct backend *self, struct upload *upload, struct report *report)
     draft->parts = (struct fibers){ .owner = draft, .limit = PARTS_SENT };
     draft->multipart.task = &draft->task;
     draft->multipart.part_bytes = s3_part_bytes(self->bucket, size_of(change));
-    if (change->hash && change->size > draft->multipart.part_bytes)
-        draft->hash = content_hash_new();
     upload->draft = draft;
     return DONE;
 }
@@ -152,8 +148,6 @@ s3_write(struct backend *self, struct upload *upload, struct view bytes, struct 
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%s: more bytes came for %s than 10000 parts can hold: part_bytes is too small",
             self->name, path_excerpt(upload->change.path).text);
-    if (draft->hash)
-        content_hash_add(draft->hash, bytes.at, bytes.length);
     while (bytes.length > 0 && draft->outcome == DONE) {
         const size_t capacity = (size_t) draft->multipart.part_bytes - draft->buffer.length;
         const size_t length = bytes.length < capacity ? bytes.length : capacity;
@@ -176,11 +170,7 @@ s3_finish(struct backend *self, struct upload *upload, struct report *report)
 {
     struct draft *draft = upload->draft;
 
-    /* The file was replaced while being read, or the announced hash is wrong. */
-    if (draft->task.upload && draft->hash && !content_hash_is(draft->hash, upload->change.hash))
-        return report_set(report, RETRY, CAUSE_CONFLICT,
-            "%s: the bytes sent for %s do not have the expected hash", self->name,
-            path_excerpt(upload->change.path).text);
+    (void) self;
     if (draft->task.upload)
         send_part(draft);
     draft->task.body = bytes_view(&draft->buffer);
@@ -207,6 +197,5 @@ s3_drop(struct backend *self, struct draft *draft)
     task_fini(&draft->task);
     bytes_free(&draft->buffer);
     bytes_free(&draft->spare);
-    content_hash_free(&draft->hash);
     free(draft);
 }

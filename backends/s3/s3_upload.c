@@ -394,6 +394,7 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
     request->body = bytes;
     request->http.pace = job->place->pace;
     request->sends_md5 = upload->task->change->etag != NULL;
+    s3_request_unsigned_body(request);
     outcome = s3_send(job, HTTP_PUT, upload->task->key);
     if (outcome != DONE)
         return outcome;

@@ -8,6 +8,7 @@
  *     ----------------------------   ------------------------   ---------------------------------
  *     every request so far           a LIST at BUCKET.HOST      all requests go to that host
  *     a request with a condition     the same without it        we soon stop sending the condition
+ *     an unsigned body               the same with a signature  we sign all further bodies
  *     a HEAD, which gives no reason  a GET of the first byte    its headers are the answer
  *     one key                        a GET of another key       the credentials are not at fault
  *     a read or a DELETE, with 403   a LIST                     it shows whether the object exists
@@ -163,6 +164,55 @@ try_without_condition(struct job *job, enum outcome outcome)
     request->condition = NO_CONDITION;
     outcome = s3_repeat(job);
     *refusals += outcome == DONE;
+    return outcome;
+}
+
+/* ---- unsigned bodies ------------------------------------------------------------------------ */
+
+/*
+ * TLS protects the body on its way, and the signature still covers its Content-MD5. That saves both
+ * us and the service a pass of SHA-256.
+ */
+void
+s3_request_unsigned_body(struct s3_request *request)
+{
+    const struct backend *self = request->place;
+
+    if (self->refuses_unsigned || !view_begins(view_of(self->bucket->server), "https:"))
+        return;
+    strcpy(request->hash, SIGV4_UNSIGNED);
+    request->sends_md5 = true;
+}
+
+/*
+ * Return true if the missing signature may explain a failure. A policy denies the request, and an
+ * old service takes the word for a wrong hash. Either may hang up while we are still sending.
+ */
+static bool
+may_want_signature(enum cause cause)
+{
+    return cause == CAUSE_PERMISSION_DENIED || cause == CAUSE_INVALID_ARGUMENT ||
+        cause == CAUSE_UNSUPPORTED || cause == CAUSE_DAMAGED || cause == CAUSE_NETWORK ||
+        cause == CAUSE_IO;
+}
+
+static void
+sign_body(void *arg)
+{
+    struct s3_request *request = arg;
+
+    sigv4_hash(request->body, request->hash);
+}
+
+/* If the first failure was an accident, we lose only some speed, until the handle closes. */
+static enum outcome
+try_signed(struct job *job, enum outcome outcome)
+{
+    if (outcome == DONE || job_is_cancelled(job) || !may_want_signature(job->report.cause))
+        return outcome;
+    job_compute(job, job->request.body.length, sign_body, &job->request);
+    outcome = s3_repeat(job);
+    job->place->refuses_unsigned |= outcome == DONE;
     return outcome;
 }
 
@@ -379,6 +429,8 @@ fallback_run(struct job *job, enum outcome outcome)
     outcome = try_host_style(job, outcome);
     if (request->condition != NO_CONDITION)
         outcome = try_without_condition(job, outcome);
+    if (strcmp(request->hash, SIGV4_UNSIGNED) == 0)
+        outcome = try_signed(job, outcome);
     if (outcome == DONE || job->report.cause == CAUSE_CONFIG)
         return outcome;
     if (request->method == HTTP_HEAD && (*status == 400 || *status == 403))

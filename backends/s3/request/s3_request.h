@@ -61,6 +61,8 @@ void s3_request_header(struct s3_request *, const char *name, const char *format
 void s3_request_drop_header(struct s3_request *, const char *name);
 /* Add a condition, unless the service keeps refusing it. The request may succeed without it. */
 void s3_request_condition(struct s3_request *, enum s3_condition, const char *value);
+/* Over TLS, send the body's MD5 instead of its SHA-256, unless the service has refused that. */
+void s3_request_unsigned_body(struct s3_request *);
 /*
  * After a successful PUT with `sends_md5`: did the service receive the right bytes? The ETag shows
  * that. With a key of its own, a service reports another ETag, but such services compare the MD5.
