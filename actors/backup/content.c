@@ -410,10 +410,12 @@ transfer_of(struct job *job, uint64_t offset, struct content_hash *hash)
     return (struct transfer){ .pulls = &self->pulls,
         .partials = self->args.relay ? &self->jobs.partials : NULL,
         .place = job_place(job),
+        .pool = host_pool(self->host),
         .item = &job->item,
         .offset = offset,
         .hash = hash,
         .is_encrypted = !is_plain(job),
+        .is_in_server = !self->args.relay,
         .is_awaited = job->offer.awaited };
 }
 
@@ -432,7 +434,7 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, struc
     if (outcome != DONE)
         return outcome;
     content_record(job, transfer->whole);
-    if (job->offer.appended)
+    if (job->offer.appended && is_plain(job))
         prefixes_put(&job->backup->prefixes, job->item.path, row->size, row->mtime_ns,
             transfer->hash);
     return DONE;

@@ -2,6 +2,7 @@
 
 #include "backends/request.h"
 #include "base/clock.h"
+#include "base/crypto/cipher_pool.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 
@@ -79,6 +80,13 @@ is_complete(const struct attempt *attempt)
     return attempt->offset >= attempt->transfer->whole.size;
 }
 
+/* Return true if the bytes are still in the very buffers that the reader has hashed. */
+static bool
+is_hashed_by_reader(const struct transfer *self)
+{
+    return self->is_encrypted && self->is_in_server;
+}
+
 /* Return true if the content has ended too early, or is complete with another size or hash. */
 static bool
 is_wrong(const struct attempt *attempt, size_t last_piece_bytes)
@@ -87,8 +95,37 @@ is_wrong(const struct attempt *attempt, size_t last_piece_bytes)
 
     if (!is_complete(attempt))
         return last_piece_bytes == 0;
+    if (is_hashed_by_reader(self))
+        return attempt->offset > self->whole.size || !fingerprint_is_known(&self->whole);
     return attempt->offset > self->whole.size ||
         (self->hash && !content_hash_is(self->hash, self->whole.hash));
+}
+
+struct hashing {
+    struct content_hash *hash;
+    struct view bytes;
+};
+
+static void
+run_hash(void *hashing)
+{
+    const struct hashing *call = hashing;
+
+    content_hash_add(call->hash, call->bytes.at, call->bytes.length);
+}
+
+/* Hash a piece. A large one goes to the pool, so that several files use several cores. */
+static enum outcome
+hash_piece(struct transfer *self, struct view bytes, struct report *report)
+{
+    struct pool *pool = bytes.length >= CIPHER_POOL_MIN_BYTES ? self->pool : NULL;
+
+    if (!self->hash || is_hashed_by_reader(self))
+        return DONE;
+    return cipher_pool_run(pool, self->place.fiber, run_hash,
+               &(struct hashing){ self->hash, bytes })
+        ? DONE
+        : report_cancelled(report);
 }
 
 /* Get and hash the next piece. Wrong content ends in DAMAGED instead of its last piece. */
@@ -107,8 +144,8 @@ next_piece(struct attempt *attempt, struct body *body, struct report *report)
     bytes = body_view(body);
     if (outcome == DONE && self->is_encrypted)
         self->whole = piece.whole;
-    if (self->hash)
-        content_hash_add(self->hash, bytes.at, bytes.length);
+    if (outcome == DONE)
+        outcome = hash_piece(self, bytes, report);
     attempt->offset += bytes.length;
     if (outcome == DONE && is_wrong(attempt, bytes.length))
         outcome = report_wrong_content(report, "primary", self->item->path);

@@ -5,7 +5,8 @@
  *
  * Plain content must have the row's hash. For encrypted content, the reader has compared the plain
  * bytes with the row, and gives us the hash of what it has sent. A file gets its last bytes only
- * after this check, so wrong bytes never replace a copy.
+ * after this check, so wrong bytes never replace a copy. Inside the server, we get the reader's own
+ * buffers, so we record its hash of the encrypted bytes without computing it again.
  *
  * Over a network, a large file collects in a partial file (partials.h), so that the next attempt
  * can resume:
@@ -26,12 +27,14 @@ struct transfer {
     struct pulls *pulls;
     struct partials *partials; /* NULL: never resume */
     struct blocking place;
+    struct pool *pool; /* hashes large pieces; or NULL */
     const struct item *item;
     const char *stage; /* as in PULL; or NULL */
     uint64_t offset;   /* of a plain tail; else 0 */
     /* Has seen the bytes before `offset`, and gets the rest. NULL: a tail without a check. */
     struct content_hash *hash;
     bool is_encrypted; /* the bytes on the way */
+    bool is_in_server; /* no network lies between the reader and us */
     bool is_awaited;   /* by a client */
     bool is_old;       /* as in PULL; such a transfer never resumes */
     /*

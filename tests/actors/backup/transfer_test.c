@@ -1,4 +1,4 @@
-/* The turns of pulls, and the end of partial files. */
+/* The turns of pulls, the check of their bytes, and the end of partial files. */
 
 #include "actors/backup/transfer/transfer.h"
 
@@ -252,6 +252,82 @@ a_large_file_has_a_turn_in_each_second_of_a_rate(void)
         pull_end(&pulls[i]);
 }
 
+/* ---- the check ------------------------------------------------------------------------------- */
+
+static const char content[MIB];
+
+struct fetch {
+    struct transfer transfer;
+    enum outcome outcome;
+    bool has_waited; /* for the pool */
+};
+
+static enum outcome
+fetch_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
+{
+    struct fetch *self = arg;
+    struct bytes got = { NULL, 0, 0 };
+
+    (void) owner;
+    self->transfer.place.fiber = fiber;
+    self->outcome = transfer_to_memory(&self->transfer, &got, report);
+    bytes_free(&got);
+    return DONE;
+}
+
+/* Transfer the content in one piece. The row and the piece both have this hash. */
+static struct fetch
+fetch_with_hash(struct transfer transfer, struct view hash)
+{
+    const struct item file = { .row = { .path = view_of("/a"), .size = MIB, .hash = hash },
+        .path = (char[]){ "/a" } };
+    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB };
+    struct fetch self = { .transfer = transfer };
+    struct envelope *envelope;
+    struct body body;
+
+    self.transfer.pulls = &all;
+    self.transfer.item = &file;
+    self.transfer.hash = content_hash_new();
+    self.transfer.pool = pool_new();
+    fiber_start(&fibers, fetch_job, NULL, &self);
+    pulls_work(&all);
+    body_copy(&body, (struct view){ content, MIB });
+    envelope =
+        envelope_make(&(struct message){ .tag = PIECE,
+                          .piece = { .ticket = last_credit.ticket, .size = MIB, .hash = hash } },
+            &body);
+    pulls_receive(&all, envelope);
+    envelope_close(&envelope);
+    fibers_resume(&fibers);
+    for (self.has_waited = fibers.running; fibers.running;)
+        pool_serve(self.transfer.pool);
+    fibers_cancel(&fibers);
+    pool_free(&self.transfer.pool);
+    content_hash_free(&self.transfer.hash);
+    return self;
+}
+
+static void
+only_encrypted_bytes_inside_the_server_keep_the_readers_hash(void)
+{
+    const uint8_t wrong[CONTENT_HASH_BYTES] = { 1 };
+    uint8_t right[CONTENT_HASH_BYTES];
+
+    content_hash_of((struct view){ content, MIB }, right);
+    for (unsigned i = 0; i < 4; i++) {
+        const struct transfer transfer = { .is_encrypted = i & 1, .is_in_server = i & 2 };
+        const bool hashes = !transfer.is_encrypted || !transfer.is_in_server;
+        const struct fetch good = fetch_with_hash(transfer, content_hash_view(right));
+
+        check(good.outcome == DONE && good.has_waited == hashes);
+        check(memcmp(good.transfer.whole.hash, right, sizeof right) == 0);
+        check(fetch_with_hash(transfer, content_hash_view(wrong)).outcome ==
+            (hashes ? REFUSED : DONE));
+        check(fetch_with_hash(transfer, view_of("")).outcome == REFUSED);
+    }
+}
+
 /* ---- partial files --------------------------------------------------------------------------- */
 
 static void
@@ -284,6 +360,8 @@ static const struct test tests[] = {
     { "removed files use none of the rate", removed_files_use_none_of_the_rate },
     { "a large file has a turn in each second of a rate",
         a_large_file_has_a_turn_in_each_second_of_a_rate },
+    { "only encrypted bytes inside the server keep the reader's hash",
+        only_encrypted_bytes_inside_the_server_keep_the_readers_hash },
     { "a partial file stays only while a row may need it",
         a_partial_file_stays_only_while_a_row_may_need_it },
 };
