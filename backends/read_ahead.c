@@ -18,7 +18,7 @@ enum {
     WINDOW_MAX = 32 << 20,
     WINDOW_MS = 500,
     SMALL_WINDOW_MS = 2000, /* a request in a small window may take so long */
-    WINDOW_CHUNKS = 4,      /* at least, so that the requests overlap */
+    WINDOW_CHUNKS = 4,      /* so that the requests of a single reader overlap */
     WINDOWS_MAX = 64,
 };
 
@@ -109,13 +109,17 @@ reserve_memory(size_t bytes)
     return false;
 }
 
-/* Request a chunk. False: the requests or the memory are used up. */
+/*
+ * Request a chunk. False: the requests or the memory are used up. The first chunk of a window is no
+ * extra request, because its reader would otherwise ask the place itself.
+ */
 static bool
 start_chunk(struct read_window *window, uint64_t offset, size_t length)
 {
+    const struct read_ahead *all = window->all;
     struct chunk *chunk;
 
-    if (window->all->request_count >= window->all->requests_max || !reserve_memory(length))
+    if ((window->chunks && all->request_count >= all->requests_max) || !reserve_memory(length))
         return false;
     chunk = memory_new(sizeof *chunk);
     chunk->job = (struct fibers){ .owner = window, .limit = 1 };
@@ -247,26 +251,39 @@ find_window(const struct read_ahead *self, const struct reading *reading)
     return nearest;
 }
 
+/* Count this window, and the others that have chunks. */
+static uint64_t
+count_sharers(const struct read_window *window)
+{
+    uint64_t sharers = 1;
+
+    for (const struct read_window *other = window->all->windows; other; other = other->next)
+        sharers += other != window && other->chunks;
+    return sharers;
+}
+
 /* Count a read, and return the new size of the window. Earlier reads fade within WINDOW_MS. */
 static uint64_t
 resize_window(struct read_window *window, size_t read_bytes)
 {
     const uint64_t now_ms = clock_ms(), passed_ms = MIN(now_ms - window->used_ms, WINDOW_MS);
-    uint64_t sharers = 1, most;
+    const uint64_t most = MIN(window->line_bytes, READ_AHEAD_BYTES / count_sharers(window));
 
-    for (const struct read_window *other = window->all->windows; other; other = other->next)
-        sharers += other != window && other->chunks;
     window->recent_bytes = window->recent_bytes * (WINDOW_MS - passed_ms) / WINDOW_MS + read_bytes;
     window->used_ms = now_ms;
-    most = MIN(window->line_bytes, READ_AHEAD_BYTES / sharers);
     return MAX(read_bytes, MIN(WINDOW_SMALL + window->recent_bytes, most));
 }
 
-/* Request the chunks that fit into the window. A chunk holds a whole number of such reads. */
+/*
+ * Request the chunks that fit into the window. A chunk holds a whole number of such reads. The
+ * requests of many readers overlap anyway, so each of them asks for fewer and larger chunks.
+ */
 static void
 fill_window(struct read_window *window, const struct reading *reading, uint64_t window_bytes)
 {
-    const uint64_t most = MIN(window_bytes / WINDOW_CHUNKS, READ_AHEAD_CHUNK_MAX);
+    const uint64_t sharers = count_sharers(window);
+    const uint64_t requests = howmany(window->all->requests_max, sharers);
+    const uint64_t most = MIN(window_bytes / MIN(requests, WINDOW_CHUNKS), READ_AHEAD_CHUNK_MAX);
     const uint64_t length = MAX(most / reading->length, 1) * reading->length;
     uint64_t offset = window->chunks ? end_of(&window->chunks->prev->reading) : reading->offset;
 

@@ -163,11 +163,10 @@ stream_free(struct stream **stream)
 enum outcome
 stream_convert(struct stream *self, struct bytes *piece, bool is_last, struct report *report)
 {
-    const bool needs_cipher = self->decryptor || self->encryptor;
     struct conversion call = { self, piece, is_last, .report = report };
 
     assert(!self->has_ended);
-    if (!needs_cipher || piece->length < CIPHER_POOL_MIN_BYTES)
+    if (piece->length < CIPHER_POOL_MIN_BYTES)
         convert(&call);
     else if (!cipher_pool_run(self->pool, self->fiber, convert, &call))
         call.outcome = report_cancelled(report);

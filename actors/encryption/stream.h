@@ -11,9 +11,9 @@
  *     encrypted   plain       decrypt, hash
  *     encrypted   encrypted   decrypt, hash, hash the output; the bytes stay
  *
- * A large piece that needs a cipher runs in the encryption pool (base/crypto/cipher_pool.h), while
- * the job waits. No thread has the stream or the piece after a call, also in a cancelled job. The
- * stream holds its keys, so a reload may free the configuration at any time.
+ * A large piece runs in the encryption pool (base/crypto/cipher_pool.h), even if it is only hashed,
+ * and the job waits. No thread has the stream or the piece after a call, also in a cancelled job.
+ * The stream holds its keys, so a reload may free the configuration at any time.
  *
  * The output is untrusted until the last piece is DONE, or until the caller has compared the hash.
  */

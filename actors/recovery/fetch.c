@@ -13,10 +13,15 @@
 #include "actors/encryption/mac.h"
 #include "actors/encryption/stream.h"
 #include "actors/recovery/decide.h"
+#include "backends/read_ahead.h"
 
 #include <sys/param.h>
 
-enum { PIECE_BYTES = 1 << 20 };
+enum {
+    PIECE_BYTES = 1 << 20,
+    LARGE_BYTES = 2 * READ_AHEAD_CHUNK_MAX,
+    LARGE_COPIES_MAX = READ_AHEAD_BYTES / READ_AHEAD_CHUNK_MAX, /* at once */
+};
 
 struct transfer {
     struct attempt *attempt;
@@ -264,6 +269,46 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
             NULL);
 }
 
+/*
+ * Wait until few enough large copies are being read. They share the memory for reading ahead, so
+ * with more of them, each would ask a bucket for small ranges. A cancelled job does not wait.
+ */
+static void
+begin_large_copy(struct recovery_run *run, struct fiber *fiber)
+{
+    struct waiter waiter = { .pool = host_pool(run->host), .fiber = fiber };
+
+    if (pool_lock(&run->large_copies.queue, &waiter))
+        while (run->large_copies.count >= LARGE_COPIES_MAX && pool_wait(&waiter, NO_DEADLINE))
+            continue;
+    run->large_copies.count++;
+    pool_unlock(&run->large_copies.queue, &waiter);
+}
+
+static void
+end_large_copy(struct recovery_run *run)
+{
+    run->large_copies.count--;
+    if (run->large_copies.queue)
+        pool_wake(run->large_copies.queue);
+}
+
+static enum outcome
+pass_in_turn(struct transfer *self, struct report *report)
+{
+    struct attempt *attempt = self->attempt;
+    const bool is_large =
+        attempt->row.size > LARGE_BYTES && self->source->backup && self->source->backup->bucket;
+    enum outcome outcome;
+
+    if (is_large)
+        begin_large_copy(attempt->run, attempt->fiber);
+    outcome = attempt->writes ? write_all(self, report) : pass_all(self, report);
+    if (is_large)
+        end_large_copy(attempt->run);
+    return outcome;
+}
+
 static enum outcome
 transfer_copy(struct transfer *self, const struct copy_address *copy, struct report *report)
 {
@@ -285,7 +330,7 @@ transfer_copy(struct transfer *self, const struct copy_address *copy, struct rep
     if (outcome == DONE)
         outcome = open_copy(self, report);
     if (outcome == DONE)
-        outcome = attempt->writes ? write_all(self, report) : pass_all(self, report);
+        outcome = pass_in_turn(self, report);
     stream_free(&self->stream);
     bytes_free(&self->piece);
     return outcome;

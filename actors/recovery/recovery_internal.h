@@ -251,6 +251,10 @@ struct recovery_run {
     struct fibers steps, jobs; /* one fiber takes the steps, and starts the jobs */
     struct waiter waiter;      /* of the steps */
     size_t job_count;
+    struct {
+        size_t count;         /* that are being read from buckets */
+        struct waiter *queue; /* of the jobs that wait to begin one */
+    } large_copies;
     uint64_t number; /* of the last change of the primary */
 
     struct summary summary;

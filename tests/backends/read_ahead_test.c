@@ -292,6 +292,19 @@ all_readers_share_the_memory_and_idle_readers_return_it(void)
 }
 
 static void
+many_readers_ask_for_large_ranges(void)
+{
+    enum { READERS = READ_AHEAD_BYTES / READ_AHEAD_CHUNK_MAX, PIECES = 33 };
+
+    begin();
+    for (uint64_t i = 0; i < PIECES; i++)
+        for (uint64_t ahead_key = 1; ahead_key <= READERS; ahead_key++)
+            check(read_pieces(ahead_key, i, i + 1) == CAUSE_NONE);
+    check(place.requests <= READERS * PIECES / 2);
+    end();
+}
+
+static void
 a_waiting_reader_can_be_cancelled(void)
 {
     struct reading second = { .path = "/f",
@@ -328,6 +341,7 @@ static const struct test tests[] = {
     { "a slow line gets no long queue", a_slow_line_gets_no_long_queue },
     { "all readers share the memory and idle readers return it",
         all_readers_share_the_memory_and_idle_readers_return_it },
+    { "many readers ask for large ranges", many_readers_ask_for_large_ranges },
     { "a waiting reader can be cancelled", a_waiting_reader_can_be_cancelled },
 };
 

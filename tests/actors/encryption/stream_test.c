@@ -173,7 +173,7 @@ every_conversion_keeps_the_content(void)
 }
 
 static void
-only_large_pieces_with_a_cipher_go_to_the_pool(void)
+only_large_pieces_go_to_the_pool(void)
 {
     begin();
     for (unsigned forms = 0; forms < 4; forms++) {
@@ -181,7 +181,7 @@ only_large_pieces_with_a_cipher_go_to_the_pool(void)
         struct transfer large = transfer_of(SIZE, forms & 1, forms & 2, LARGE);
 
         check(!run(&small));
-        check(run(&large) == (forms != 0));
+        check(run(&large));
         expect_content(&small);
         expect_content(&large);
     }
@@ -343,8 +343,7 @@ static const struct test tests[] = {
     { "a repeatable key encrypts only its own content",
         a_repeatable_key_encrypts_only_its_own_content },
     { "every conversion keeps the content", every_conversion_keeps_the_content },
-    { "only large pieces with a cipher go to the pool",
-        only_large_pieces_with_a_cipher_go_to_the_pool },
+    { "only large pieces go to the pool", only_large_pieces_go_to_the_pool },
     { "plain output is the head of a longer file", plain_output_is_the_head_of_a_longer_file },
     { "the plain hash covers all encrypted output", the_plain_hash_covers_all_encrypted_output },
     { "damaged input is refused", damaged_input_is_refused },
