@@ -125,6 +125,7 @@ struct change {
     struct part_slot slot; /* a part needs `expected`; an assembly may end with CONFLICT */
     const char *clone;     /* a file in the place that may share its blocks; or NULL */
     const int *clone_fd;   /* the same for any open file; only during upload_start() */
+    const char *base; /* an older version in the place, which shares its equal blocks; or NULL */
 
     /* Hints that save a bucket requests. If a hint is wrong, the objects in the way stay. */
     bool has_parents;   /* the caller creates the parents, now or later */

@@ -101,6 +101,14 @@ real_clone(int from, int to)
 }
 
 static int
+real_clone_range(int from, int to, off_t offset, size_t bytes)
+{
+    const struct file_clone_range range = { from, (uint64_t) offset, bytes, (uint64_t) offset };
+
+    return ioctl(to, FICLONERANGE, &range);
+}
+
+static int
 real_allocate(int fd, off_t offset, off_t bytes)
 {
     return fallocate(fd, 0, offset, bytes);
@@ -304,6 +312,7 @@ const struct disk disk_real = {
     .pwritev = pwritev,
     .copy = real_copy,
     .clone = real_clone,
+    .clone_range = real_clone_range,
     .truncate = ftruncate,
     .allocate = real_allocate,
     .writeout = real_writeout,

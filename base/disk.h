@@ -35,6 +35,8 @@ struct disk {
     ssize_t (*copy)(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
     /* Let the empty file `to` share all blocks of `from` (a reflink). Never copies. May be NULL. */
     int (*clone)(int from, int to);
+    /* The same for whole blocks at the same offset in both files; `to` may grow. May be NULL. */
+    int (*clone_range)(int from, int to, off_t offset, size_t bytes);
     int (*truncate)(int fd, off_t bytes);
     int (*allocate)(int fd, off_t offset, off_t bytes);                /* fallocate, mode 0 */
     int (*writeout)(int fd, off_t offset, off_t bytes, enum writeout); /* makes nothing durable */

@@ -15,7 +15,10 @@
 #include "backends/place/aside.h"
 #include "backends/request.h"
 
+#include <sys/param.h>
+
 enum { PIECE_BYTES = 1 << 20, CANDIDATES_MAX = 4 };
+enum { BASE_MIN_BYTES = 1 << 20 }; /* a smaller file is not worth a comparison of its blocks */
 
 static bool
 is_plain(const struct job *job)
@@ -419,6 +422,20 @@ transfer_of(struct job *job, uint64_t offset, struct content_hash *hash)
         .is_awaited = job->offer.awaited };
 }
 
+/*
+ * Return true if the row may be an edit of the old copy, so that most of their blocks are equal.
+ * A repair or a comparison doubts that copy, and must not inherit a bad sector from it.
+ */
+static bool
+may_be_edit(const struct job *job)
+{
+    const struct copy *old = &job->old.copy;
+
+    return is_plain(job) && !backup_is_bucket(job->backup) && old->exists &&
+        MIN(old->stored.size, job->item.row.size) >= BASE_MIN_BYTES && !job->is_repair &&
+        !row_is_comparison(&job->facts);
+}
+
 static enum outcome
 fetch_rest(struct job *job, struct transfer *transfer, const char *target, struct report *report)
 {
@@ -430,6 +447,8 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, struc
     change.path = target;
     change.whole = transfer->offset > 0 ? row->size : 0;
     change.hash = is_plain(job) ? transfer->whole.hash : NULL;
+    if (target == job->item.path && transfer->offset == 0 && may_be_edit(job))
+        change.base = target;
     outcome = transfer_to_file(transfer, change, report);
     if (outcome != DONE)
         return outcome;

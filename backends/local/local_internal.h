@@ -323,4 +323,13 @@ name_of(const char *path)
     return strrchr(path, '/') + 1;
 }
 
+/* ---- local_share.c: a new version shares its equal blocks with change.base ---- */
+
+/* `fd` is the new file, with `kept` bytes. NULL: the file system cannot share, or has no base. */
+struct sharing *sharing_open(const struct backend *, const char *base, int fd, uint64_t kept);
+/* Append to the file. These two return 0, or -1 with errno. */
+int sharing_write(struct sharing *, struct view);
+int sharing_finish(struct sharing *);
+void sharing_close(struct sharing **);
+
 #endif

@@ -5,7 +5,8 @@
  * holes.
  *
  * With a hint, the temporary file begins as a clone of another file, or its bytes lie in slots
- * (local_slots.c). The caller still passes every byte, and only the differences are written.
+ * (local_slots.c), or it shares blocks with an older version (local_share.c). The caller still
+ * passes every byte, and only the differences are written.
  *
  * A flush between two pieces need not cover the file. The file gets its note at the end.
  */
@@ -36,7 +37,8 @@ enum {
 struct draft {
     struct temporary temporary; /* without a parent: published or dropped */
     struct summing summing;
-    struct slots *slots; /* or NULL */
+    struct slots *slots;     /* or NULL */
+    struct sharing *sharing; /* or NULL */
     bool is_clone;
 };
 
@@ -141,6 +143,9 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
         outcome = slots_finish(upload->draft->slots, temporary, report);
     if (outcome != DONE)
         return outcome;
+    if (upload->draft->sharing && sharing_finish(upload->draft->sharing) != 0)
+        return local_failed(self, errno, "write", change->path, report);
+    sharing_close(&upload->draft->sharing);
     if ((temporary->is_partial && partial_seal(self, temporary, change) != 0) ||
         (upload->draft->is_clone && disk->truncate(temporary->fd, (off_t) upload->written) != 0))
         return local_failed(self, errno, "finish", change->path, report);
@@ -223,7 +228,7 @@ run_clone(void *arg)
     cloning->is_done = disk->clone(cloning->from, cloning->to) == 0;
 }
 
-/* A file with checksums may be a backup's copy, and a backup must never share blocks. */
+/* A file with checksums may be a backup's copy, which must share no blocks with the primary. */
 static bool
 is_from_a_place(int fd)
 {
@@ -259,6 +264,25 @@ try_clone(struct backend *self, struct upload *upload, struct report *report)
     return local_failed(self, errno, "create", change->path, report);
 }
 
+/*
+ * Let the new file share its equal blocks with an older version. All blocks may differ, so the file
+ * needs as much free space as any other. The truncation removes the trial of sharing_open().
+ */
+static enum outcome
+try_sharing(struct backend *self, struct upload *upload, struct report *report)
+{
+    const struct change *change = &upload->change;
+    struct draft *draft = upload->draft;
+
+    if (change->size != SIZE_UNKNOWN && local_lacks_space(self, change, change->size))
+        return local_failed(self, ENOSPC, "reserve space for", change->path, report);
+    draft->sharing = sharing_open(self, change->base, draft->temporary.fd, upload->kept);
+    upload->is_shared = draft->sharing != NULL;
+    if (disk->truncate(draft->temporary.fd, (off_t) upload->kept) != 0)
+        return local_failed(self, errno, "create", change->path, report);
+    return DONE;
+}
+
 enum outcome
 local_begin(struct backend *self, struct upload *upload, struct report *report)
 {
@@ -276,8 +300,10 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     upload->is_shared = draft->slots && change->slot.number == 0;
     if (upload->is_shared)
         return DONE;
-    if (change->partial && !draft->slots)
-        return partial_open(self, &draft->temporary, upload, report);
+    if (change->partial && !draft->slots) {
+        outcome = partial_open(self, &draft->temporary, upload, report);
+        return outcome == DONE && change->base ? try_sharing(self, upload, report) : outcome;
+    }
     draft->temporary.is_unnamed = self->has_unnamed && may_be_unnamed(change) && !draft->slots;
     outcome =
         temporary_create(self, &draft->temporary, change->path, change->seq, change->mode, report);
@@ -286,7 +312,9 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     slots_close(&draft->slots);
     if ((change->clone || change->clone_fd) && disk->clone)
         outcome = try_clone(self, upload, report);
-    if (outcome != DONE || draft->is_clone)
+    else if (change->base)
+        outcome = try_sharing(self, upload, report);
+    if (outcome != DONE || upload->is_shared)
         return outcome;
     error = preallocate(self, draft->temporary.fd, change);
     return error ? local_failed(self, error, "reserve space for", change->path, report) : DONE;
@@ -319,10 +347,14 @@ append_bytes(const struct backend *self, struct upload *upload, const void *byte
 {
     const int fd = upload->draft->temporary.fd;
     const off_t offset = (off_t) upload->written;
-    const int result = upload->draft->is_clone
-        ? disk_write_changed(fd, bytes, length, offset, false)
-        : disk_append_sparse(fd, bytes, length, offset);
+    int result;
 
+    if (upload->draft->sharing)
+        result = sharing_write(upload->draft->sharing, (struct view){ bytes, length });
+    else if (upload->draft->is_clone)
+        result = disk_write_changed(fd, bytes, length, offset, false);
+    else
+        result = disk_append_sparse(fd, bytes, length, offset);
     return result == 0 ? local_write_behind(self, fd, 0, upload->written, length) : -1;
 }
 
@@ -361,6 +393,7 @@ local_drop(struct backend *self, struct draft *draft)
         notes_drop_removed(self);
     }
     slots_close(&draft->slots);
+    sharing_close(&draft->sharing);
     summing_fini(&draft->summing);
     free(draft);
 }

@@ -222,6 +222,15 @@ fault_clone(int from, int to)
     return -1;
 }
 
+static int
+fault_clone_range(int from, int to, off_t offset, size_t bytes)
+{
+    if (below->clone_range)
+        return below->clone_range(from, to, offset, bytes);
+    errno = EOPNOTSUPP;
+    return -1;
+}
+
 static bool
 fault_has_unnamed(int dir)
 {
@@ -323,6 +332,7 @@ static const struct disk disk_fault = {
     .renameat = fault_renameat,
     .linkat = fault_linkat,
     .clone = fault_clone,
+    .clone_range = fault_clone_range,
     .has_unnamed = fault_has_unnamed,
     .may_hold = fault_may_hold,
     .unlinkat = fault_unlinkat,

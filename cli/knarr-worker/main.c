@@ -225,7 +225,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
         return EXIT_FAILED;
     }
     if (is_done)
-        printf("%s %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
+        printf("%s up to %" PRIu64 " bytes of versions%s\n", removes ? "removed" : "would remove",
             bytes > left ? bytes - left : 0, removes ? "" : "; add --yes");
     return is_done ? EXIT_DONE : EXIT_FAILED;
 }

@@ -43,7 +43,7 @@ print_versions(const struct knarr_backup_status *status)
     char bytes[TEXT_FIELD_BYTES];
 
     if (status->versions_bytes > 0)
-        printf("    %s of versions, kept for %" PRIu64 " %s\n",
+        printf("    up to %s of versions, kept for %" PRIu64 " %s\n",
             size_text(status->versions_bytes, bytes), status->keep_days,
             status->keep_days == 1 ? "day" : "days");
     if (status->set_keep_days < status->keep_days)

@@ -102,7 +102,7 @@ function row(backup, admin) {
             make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.read_hits + backup.read_misses > 0
                 ? make("small", {}, `Read hits: ${numberFormat.format(backup.read_hits)}, misses: ${numberFormat.format(backup.read_misses)}`) : null,
-            backup.keep_days > 0 ? make("small", {}, `${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
+            backup.keep_days > 0 ? make("small", {}, `up to ${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
         cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
         cell("Recovery point", recovery_point_s === null ? "none" : recovery_point_s === 0 ? "now" : `${duration(recovery_point_s)} ago`),

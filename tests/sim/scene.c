@@ -265,11 +265,14 @@ read_backups(struct parser *r, struct settings *s)
     for (const char *kind = next_word(r); *kind; kind = next_word(r)) {
         const bool is_versioned = strcmp(kind, "versioned") == 0;
         const bool is_bucket = is_versioned || strcmp(kind, "bucket") == 0;
+        const bool is_worker = strcmp(kind, "worker") == 0;
 
-        if (s->backups == SCRIPT_BACKUPS_MAX || (!is_bucket && strcmp(kind, "disk") != 0))
-            refuse(r, "up to four of disk, bucket and versioned", kind);
+        if (s->backups == SCRIPT_BACKUPS_MAX ||
+            (!is_bucket && !is_worker && strcmp(kind, "disk") != 0))
+            refuse(r, "up to four of disk, worker, bucket and versioned", kind);
         s->known_backups = ++s->backups;
         s->in_buckets |= (unsigned) is_bucket << s->backups;
+        s->remote |= (unsigned) is_worker << s->backups;
         s->has_versioning |= is_versioned;
     }
 }
@@ -297,13 +300,15 @@ read_setting(struct parser *r, const char *word)
 static bool
 read_change(struct parser *r, const char *word, struct step *step)
 {
-    static const enum op_kind kinds[] = { OP_PUT, OP_APPEND, OP_REMOVE, OP_RENAME };
+    static const enum op_kind kinds[] = { OP_PUT, OP_APPEND, OP_WRITE_AT, OP_REMOVE, OP_RENAME };
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (strcmp(word, op_names[kinds[i]]) != 0)
             continue;
         step->kind = kinds[i];
         read_path(r, step->path);
+        if (step->kind == OP_WRITE_AT)
+            step->offset = number_of(r, next_word(r));
         if (step->kind == OP_RENAME)
             read_path(r, step->to);
         else if (step->kind != OP_REMOVE)

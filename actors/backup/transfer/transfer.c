@@ -167,6 +167,7 @@ write_rest(struct attempt *attempt, struct upload *upload, struct report *report
         body_clear(&body);
     }
     pull_end(&attempt->pull);
+    attempt->transfer->is_shared = upload->is_shared;
     return upload_end(upload, outcome, report);
 }
 
@@ -290,24 +291,44 @@ write_file(struct transfer *self, struct change change, struct report *report)
     return outcome;
 }
 
+/* Begin anew. Not for a tail. */
+static enum outcome
+write_again(struct transfer *self, struct change change, struct report *report)
+{
+    struct content_hash *empty = content_hash_new();
+
+    if (self->hash)
+        content_hash_copy(self->hash, empty);
+    content_hash_free(&empty);
+    return write_file(self, change, report);
+}
+
+/* Return true if the use of the old copy may have caused the failure. */
+static bool
+may_blame_base(const struct transfer *self, const struct report *report)
+{
+    if (fiber_is_cancelled(self->place.fiber))
+        return false;
+    return !self->has_source_failed && self->is_shared && report->cause == CAUSE_IO;
+}
+
 /* A sparse file may be too large for the disk only on paper. Then the primary knows its holes. */
 enum outcome
 transfer_to_file(struct transfer *self, struct change change, struct report *report)
 {
     const bool may_have_holes = self->hash && self->offset == 0 && !self->is_encrypted &&
         !self->is_old && self->item->row.size >= CHECKED_MIN_BYTES;
-    const enum outcome outcome = write_file(self, change, report);
-    struct content_hash *empty;
+    enum outcome outcome = write_file(self, change, report);
 
-    if (outcome == DONE || report->cause != CAUSE_NO_SPACE || !may_have_holes)
+    if (outcome != DONE && report->cause == CAUSE_NO_SPACE && may_have_holes) {
+        change.holes = pull_ask_holes(self->pulls, self->place.fiber, self->item);
+        if (change.holes > 0)
+            outcome = write_again(self, change, report);
+    }
+    if (outcome == DONE || !change.base || !may_blame_base(self, report))
         return outcome;
-    change.holes = pull_ask_holes(self->pulls, self->place.fiber, self->item);
-    if (change.holes == 0)
-        return outcome;
-    empty = content_hash_new();
-    content_hash_copy(self->hash, empty);
-    content_hash_free(&empty);
-    return write_file(self, change, report);
+    change.base = NULL;
+    return write_again(self, change, report);
 }
 
 enum outcome

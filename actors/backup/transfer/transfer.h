@@ -44,6 +44,7 @@ struct transfer {
     uint64_t *busy_since_ms;
 
     /* Results. */
+    bool is_shared;           /* the file was to share blocks with change.base */
     struct fingerprint whole; /* size and hash of all bytes */
     bool has_source_failed;   /* the failure came from the source, and not from the place */
 };

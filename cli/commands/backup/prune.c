@@ -233,7 +233,7 @@ prune_versions(struct call *call, const char *name)
         printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
             options.yes ? "true" : "false");
     else
-        text_line(stdout, "%s %s of versions that ended before %s from '%s'%s",
+        text_line(stdout, "%s up to %s of versions that ended before %s from '%s'%s",
             options.yes ? "removed" : "would remove", size_text(result.count, size),
             text_time(before.first_ns, time), name, options.yes ? "" : "; add --yes");
     return call_end(&result);

@@ -34,6 +34,7 @@ const struct disk sim_disk = {
     .pwrite = sim_pwrite,
     .pwritev = sim_pwritev,
     .copy = sim_copy,
+    .clone_range = sim_clone_range,
     .truncate = sim_truncate,
     .allocate = sim_allocate,
     .writeout = sim_writeout,

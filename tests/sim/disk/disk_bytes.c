@@ -75,6 +75,32 @@ sim_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
     return put;
 }
 
+/*
+ * Clone on the ordered devices, as XFS does. The bytes are as volatile as written ones, and take
+ * their own space. So rot never hits two files at once.
+ */
+int
+sim_clone_range(int from, int to, off_t offset, size_t bytes)
+{
+    struct node *source = disk_node(from), *target = disk_node(to);
+    const uint64_t end = (uint64_t) offset + bytes;
+    const uint64_t more = end > target->visible.size ? end - target->visible.size : 0;
+    char page[PAGE_BYTES];
+
+    if (!disks->devices[target->device].is_ordered)
+        return disk_fail(EOPNOTSUPP);
+    if ((uint64_t) offset % PAGE_BYTES || bytes % PAGE_BYTES || end > source->visible.size)
+        return disk_fail(EINVAL);
+    if (disk_refuses(target, "clone", "") || !disk_has_space(target, more))
+        return -1;
+    for (uint64_t at = (uint64_t) offset; at < end; at += PAGE_BYTES) {
+        node_read(source, page, PAGE_BYTES, at);
+        node_write(target, page, PAGE_BYTES, at);
+    }
+    disks->devices[target->device].used_bytes += more;
+    return 0;
+}
+
 int
 sim_truncate(int fd, off_t bytes)
 {

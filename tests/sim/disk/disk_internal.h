@@ -124,6 +124,7 @@ int sim_lock(int fd, int how);
 ssize_t sim_pread(int fd, void *into, size_t bytes, off_t offset);
 ssize_t sim_pwrite(int fd, const void *from, size_t bytes, off_t offset);
 ssize_t sim_pwritev(int fd, const struct iovec *from, int count, off_t offset);
+int sim_clone_range(int from, int to, off_t offset, size_t bytes);
 ssize_t sim_copy(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes);
 int sim_truncate(int fd, off_t bytes);
 int sim_allocate(int fd, off_t offset, off_t bytes);

@@ -216,6 +216,7 @@ settings_make_plain(struct settings *s)
         .has_ordered_disks = true,
         .acks = 1,
         .answer_ns = PRIMARY_NS,
+        .remote_ns = 20000000,
         .page_keys = 1000,
         .stall_ms = 30000,
         .connections = 32,

@@ -14,7 +14,8 @@ from support import LeftOut, needs_private_mounts, until
 
 FS_IOC_SHUTDOWN = 0x8004587D  # _IOR('X', 125, uint32_t)
 LOG_FLUSHED, LOG_DROPPED = (struct.pack("I", how) for how in (1, 2))
-MKFS = {"ext4": ["mkfs.ext4", "-q", "-F", "-m0", "-b4096"], "xfs": ["mkfs.xfs", "-q", "-f"]}
+MKFS = {"ext4": ["mkfs.ext4", "-q", "-F", "-m0", "-b4096"], "xfs": ["mkfs.xfs", "-q", "-f"],
+        "btrfs": ["mkfs.btrfs", "-q", "-f"]}
 
 
 def run(*command):

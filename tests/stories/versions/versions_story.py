@@ -91,7 +91,7 @@ def test_a_prune_does_not_guess_whether_m_means_minutes_or_months(site):
             assert done.returncode == 2
             has(done.stderr.decode(), "'%s' could mean minutes or months" % age, "6min or 6mo")
         for age in "6min", "6mo":
-            has(site.knarr(*words, "--versions-before", age, "--yes", name=program), "removed 0 ")
+            has(site.knarr(*words, "--versions-before", age, "--yes", name=program), "removed up to 0 ")
     for age in "6m", "6min", "6mo":
         site.knarr("versions", "a", "--since", age)
 
