@@ -449,6 +449,8 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, struc
     change.hash = is_plain(job) ? transfer->whole.hash : NULL;
     if (target == job->item.path && transfer->offset == 0 && may_be_edit(job))
         change.base = target;
+    if (change.base && job->backup->assigned.knows_blocks)
+        transfer->base_bytes = job->old.copy.stored.size;
     outcome = transfer_to_file(transfer, change, report);
     if (outcome != DONE)
         return outcome;

@@ -2,6 +2,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest/item.h"
+#include "actors/backup/transfer/blocks.h"
 #include "actors/encryption/stream.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/content.h"
@@ -46,6 +47,8 @@ struct supply {
         uint8_t claimed[CONTENT_HASH_BYTES];
         struct content_hash *hash; /* NULL: no such bytes */
     } head;
+    struct bytes blocks; /* as in PULL, but cut off soon after the most that is allowed */
+    bool wants_hashes;
 };
 
 struct supplies {
@@ -68,6 +71,8 @@ send_piece(struct supply *self, struct message_piece piece, struct body *take)
 
     piece.backup = self->key.backup;
     piece.ticket = self->key.ticket;
+    if (self->blocks.length > 0 && self->entry.size == self->wanted.row.size)
+        piece.version = self->entry.version; /* a file that has grown still has the version */
     host_post(self->all->host, backup_mailbox(&self->conf->backups[self->backup], name),
         &(struct message){ .tag = PIECE, .piece = piece }, take);
 }
@@ -468,6 +473,61 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
     return outcome;
 }
 
+/* Send the bytes up to `end`, or add their hashes. A piece never spans two runs of blocks. */
+static enum outcome
+supply_run(struct supply *self, struct bytes *read, struct bytes *hashes, struct report *report)
+{
+    struct reading reading = { .shows_damage = true };
+
+    while (self->offset < self->end && !self->is_cancelled) {
+        const enum outcome outcome = read_next(self, &reading, read, report);
+
+        if (outcome != DONE)
+            return outcome;
+        if (!may_supply(self) || read->length < reading.length)
+            return refuse(self, report);
+        self->offset += read->length;
+        if (self->wants_hashes)
+            blocks_hash(bytes_view(read), hashes);
+        else
+            send_bytes(self, read, view_of(""));
+        fiber_pause(self->fiber);
+    }
+    return DONE;
+}
+
+/*
+ * Answer a PULL with `blocks`. An encrypted place gets no hashes, because they would confirm its
+ * guesses of the content.
+ */
+static enum outcome
+supply_blocks(struct supply *self, struct bytes *read, struct report *report)
+{
+    const struct blocks blocks = { bytes_view(&self->blocks), self->offset, self->wanted.row.size };
+    const uint64_t answer_bytes = blocks_answer_bytes(&blocks, self->wants_hashes);
+    struct bytes hashes = { NULL, 0, 0 };
+    enum outcome outcome = DONE;
+
+    if (self->form.encrypts)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "an encrypted backup gets only whole files");
+    if (self->kind != PULL_CONTENT || self->is_old || self->head.hash ||
+        self->blocks.length > BLOCKS_MAX / 8 || answer_bytes == 0)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the blocks are wrong");
+    self->size = self->offset + answer_bytes;
+    for (uint64_t at = blocks.offset; outcome == DONE && at < blocks_limit(&blocks);
+         at = self->end) {
+        self->offset = at;
+        self->end = blocks_run_end(&blocks, at);
+        if (blocks_select(&blocks, at))
+            outcome = supply_run(self, read, &hashes, report);
+    }
+    if (outcome == DONE && self->wants_hashes)
+        send_bytes(self, &hashes, view_of(""));
+    bytes_free(&hashes);
+    return outcome;
+}
+
 static enum outcome
 supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
@@ -483,7 +543,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         outcome =
             report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the offset or the size is wrong");
     if (outcome == DONE)
-        outcome = supply_file(self, &read, report);
+        outcome = (self->blocks.length > 0 ? supply_blocks : supply_file)(self, &read, report);
     if ((outcome != DONE || self->kind != PULL_CONTENT) && !self->is_cancelled &&
         !fiber_is_cancelled(fiber))
         send_piece(self,
@@ -495,6 +555,7 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     all->counts[self->key.backup % BACKUPS_MAX]--;
     HASH_DEL(all->by_key, self);
     bytes_free(&read);
+    bytes_free(&self->blocks);
     content_hash_free(&self->head.hash);
     stream_free(&self->stream);
     form_free_keys(&self->old_keys);
@@ -536,6 +597,7 @@ begin(struct supplies *all, const struct message_pull *m)
         .kind = (enum pull_kind) m->kind,
         .offset = m->offset,
         .credit = m->credit,
+        .wants_hashes = m->hashes,
         .is_resumable = m->resumable && m->kind == PULL_CONTENT && !m->is_old,
         .is_old = m->is_old && m->kind == PULL_CONTENT };
     if (self->is_resumable && m->head.length > 0) {
@@ -544,6 +606,8 @@ begin(struct supplies *all, const struct message_pull *m)
         self->head.hash = content_hash_new();
         content_hash_from(self->head.claimed, m->head);
     }
+    bytes_add(&self->blocks,
+        (struct view){ m->blocks.at, MIN(m->blocks.length, BLOCKS_MAX / 8 + 1) });
     self->form = form_of(conf, self->backup);
     if (conf->backups[self->backup].is_standby)
         take_standby_fields(self, m);

@@ -43,8 +43,8 @@ struct worker {
     struct link link;     /* without a session until the server answers the HELLO */
     uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t beat_ms, connect_ms;
-    uint64_t warn_ms; /* earliest time to log the next refusal */
-    bool knows_marks; /* as in the ADMIT */
+    uint64_t warn_ms;               /* earliest time to log the next refusal */
+    bool knows_marks, knows_blocks; /* as in the ADMIT */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
@@ -207,6 +207,7 @@ on_admit(struct worker *self, const struct message_admit *m, int connection)
     }
     self->warn_ms = 0;
     self->knows_marks = m->knows_marks;
+    self->knows_blocks = m->knows_blocks;
     link_begin(&self->link, m->session, self->args->rate, connection);
     LOG(INFO, "admitted", "server=%s backup=%s", servers_current(&self->servers),
         self->args->backup);
@@ -253,6 +254,14 @@ pass_to_standby(struct worker *self, struct message message, struct body *take)
 }
 
 static void
+pass_to_backup(struct worker *self, struct message message, struct body *take)
+{
+    if (message.tag == ASSIGN)
+        message.assign.knows_blocks = self->knows_blocks;
+    message_send(zsock_resolve(self->follower.socket), view_of(""), &message, take);
+}
+
+static void
 pass_to_actor(struct worker *self, struct parcel *parcel)
 {
     struct envelope *envelope = parcel_open(parcel);
@@ -260,8 +269,7 @@ pass_to_actor(struct worker *self, struct parcel *parcel)
     if (envelope && self->args->node_key)
         pass_to_standby(self, *envelope_message(envelope), envelope_body(envelope));
     else if (envelope)
-        message_send(zsock_resolve(self->follower.socket), view_of(""), envelope_message(envelope),
-            envelope_body(envelope));
+        pass_to_backup(self, *envelope_message(envelope), envelope_body(envelope));
     envelope_close(&envelope);
 }
 

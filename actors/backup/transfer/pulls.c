@@ -1,5 +1,6 @@
 #include "actors/backup/transfer/pulls.h"
 
+#include "actors/backup/transfer/blocks.h"
 #include "actors/encryption/form.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -44,10 +45,20 @@ pull_new(struct pulls *all, struct fiber *fiber, const struct pull_request *requ
     return pull;
 }
 
+/* Return the size of the answer, if that is plain. */
+static uint64_t
+plain_bytes(const struct pull_request *request)
+{
+    const struct blocks blocks = { request->blocks, request->offset, request->item->row.size };
+
+    return request->blocks.length > 0 ? blocks_answer_bytes(&blocks, request->wants_hashes)
+                                      : blocks.file_bytes - blocks.offset;
+}
+
 static struct pull **
 queue_of(const struct pull *pull)
 {
-    const uint64_t bytes = pull->request.item->row.size - pull->request.offset;
+    const uint64_t bytes = plain_bytes(&pull->request);
 
     return bytes <= SMALL_FILE_BYTES ? &pull->all->small : &pull->all->large;
 }
@@ -86,6 +97,8 @@ send_pull(struct pull *pull, enum pull_kind kind, uint64_t credit)
         m.stage = view_of(pull->request.stage ? pull->request.stage : "");
         m.resumable = pull->request.is_resumable;
         m.head = content_hash_view(pull->request.prefix_hash);
+        m.blocks = pull->request.blocks;
+        m.hashes = pull->request.wants_hashes;
     }
     pull->is_sent = true;
     pull->all->post(pull->all->owner, (struct message){ .tag = PULL, .pull = m });
@@ -116,6 +129,8 @@ pull_begin(struct pulls *all, struct fiber *fiber, const struct pull_request *re
 
     pull->wanted = request->is_resumable ? form_size_max(size) - request->offset
                                          : form_size_max(size - request->offset);
+    if (request->blocks.length > 0)
+        pull->wanted = plain_bytes(request);
     if (request->is_awaited)
         DL_PREPEND(*queue, pull);
     else
@@ -129,7 +144,7 @@ pull_next(struct pull *pull, struct piece *into, struct report *report)
     struct piece *piece;
 
     body_init(&into->body);
-    pull->has_news = pull->pieces || pull->is_over;
+    pull->has_news = pull_is_ready(pull);
     if (!fiber_wait(pull->fiber, &pull->has_news))
         return report_set(report, RETRY, CAUSE_BUSY, "the storage was closed");
     piece = pull->pieces;
@@ -141,9 +156,22 @@ pull_next(struct pull *pull, struct piece *into, struct report *report)
     pull->buffered -= body_view(&piece->body).length;
     into->whole = piece->whole;
     into->holes = piece->holes;
+    into->version = piece->version;
     body_move(&into->body, &piece->body);
     free(piece);
     return DONE;
+}
+
+bool
+pull_is_ready(const struct pull *pull)
+{
+    return pull->pieces || pull->is_over;
+}
+
+bool
+pull_has_all_credit(const struct pull *pull)
+{
+    return pull->wanted == 0;
 }
 
 void
@@ -219,6 +247,7 @@ add_piece(struct pull *pull, const struct message_piece *m, struct body *take)
 
     piece->whole.size = m->size;
     piece->holes = m->holes;
+    piece->version = m->version;
     content_hash_from(piece->whole.hash, m->hash);
     body_move(&piece->body, take);
     DL_APPEND(pull->pieces, piece);
@@ -335,7 +364,7 @@ grant(struct pulls *all, struct pull *pull)
     if (all->under_way + credit > usable_window(all) || rate_due_ms(&all->rate) > now_ms)
         return false;
     send_pull(pull, pull->is_sent ? PULL_MORE : PULL_CONTENT, credit);
-    if (!awaits_late_start(pull))
+    if (!awaits_late_start(pull) && !pull->request.wants_hashes) /* else we would time a disk */
         window_note_credit(&all->window, pull->ticket, pull->granted, now_ms);
     rate_charge(&all->rate, credit, now_ms);
     all->under_way += credit;

@@ -48,6 +48,8 @@ struct pull_request {
     bool is_resumable, is_old, is_encrypted; /* as in PULL */
     bool is_awaited;                         /* by a client: gets the next turn */
     bool may_start_late;                     /* the reader reads much before the first piece */
+    struct view blocks;                      /* as in PULL; must outlive the pull */
+    bool wants_hashes;                       /* of these blocks */
 };
 
 struct piece {
@@ -55,11 +57,14 @@ struct piece {
     struct body body;
     struct fingerprint whole; /* size and hash as in PIECE */
     uint64_t holes;           /* the same */
+    uint64_t version;         /* the same */
 };
 
 struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_request *);
 /* Wait for the next piece. The caller clears the body. */
 enum outcome pull_next(struct pull *, struct piece *, struct report *);
+bool pull_is_ready(const struct pull *);       /* pull_next() would not wait */
+bool pull_has_all_credit(const struct pull *); /* so a later pull takes none from this one */
 void pull_end(struct pull **);
 
 /* Questions without content. */

@@ -1,5 +1,6 @@
 #include "actors/backup/transfer/transfer.h"
 
+#include "actors/backup/transfer/delta.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/crypto/cipher_pool.h"
@@ -17,11 +18,12 @@ enum {
 
 enum attempt_kind { ONE_SHOT, RESUMABLE };
 
-/* One PULL of a transfer. */
+/* One pass through the content. */
 struct attempt {
     struct transfer *transfer;
     struct pull *pull;
-    uint64_t offset; /* of the next byte */
+    uint64_t offset;     /* of the next byte */
+    struct delta *delta; /* instead of `pull`; or NULL */
 };
 
 static void
@@ -70,8 +72,11 @@ attempt_begin(struct transfer *self, enum attempt_kind kind, uint64_t kept)
         content_hash_result(self->hash, request.prefix_hash);
     self->whole.size = row->size;
     content_hash_from(self->whole.hash, row->hash);
+    if (is_resumable && self->base_bytes > 0)
+        return (struct attempt){ self, NULL, request.offset,
+            delta_new(self->pulls, self->place, &request, self->item->path, self->base_bytes) };
     return (struct attempt){ self, pull_begin(self->pulls, self->place.fiber, &request),
-        request.offset };
+        request.offset, NULL };
 }
 
 static bool
@@ -138,7 +143,8 @@ next_piece(struct attempt *attempt, struct body *body, struct report *report)
     struct view bytes;
 
     note_waiting(self);
-    outcome = pull_next(attempt->pull, &piece, report);
+    outcome = attempt->delta ? delta_next(attempt->delta, &piece, report)
+                             : pull_next(attempt->pull, &piece, report);
     note_busy(self);
     body_move(body, &piece.body);
     bytes = body_view(body);
@@ -166,7 +172,9 @@ write_rest(struct attempt *attempt, struct upload *upload, struct report *report
             upload_write(upload, body_view(&body));
         body_clear(&body);
     }
-    pull_end(&attempt->pull);
+    if (attempt->pull)
+        pull_end(&attempt->pull);
+    delta_free(&attempt->delta);
     attempt->transfer->is_shared = upload->is_shared;
     return upload_end(upload, outcome, report);
 }
@@ -305,11 +313,13 @@ write_again(struct transfer *self, struct change change, struct report *report)
 
 /* Return true if the use of the old copy may have caused the failure. */
 static bool
-may_blame_base(const struct transfer *self, const struct report *report)
+may_blame_base(const struct transfer *self, enum outcome outcome, const struct report *report)
 {
     if (fiber_is_cancelled(self->place.fiber))
         return false;
-    return !self->has_source_failed && self->is_shared && report->cause == CAUSE_IO;
+    if (self->has_source_failed) /* two different blocks may have had the same hash */
+        return self->base_bytes > 0 && outcome == REFUSED;
+    return self->is_shared && report->cause == CAUSE_IO;
 }
 
 /* A sparse file may be too large for the disk only on paper. Then the primary knows its holes. */
@@ -325,9 +335,10 @@ transfer_to_file(struct transfer *self, struct change change, struct report *rep
         if (change.holes > 0)
             outcome = write_again(self, change, report);
     }
-    if (outcome == DONE || !change.base || !may_blame_base(self, report))
+    if (outcome == DONE || !change.base || !may_blame_base(self, outcome, report))
         return outcome;
     change.base = NULL;
+    self->base_bytes = 0;
     return write_again(self, change, report);
 }
 

@@ -33,10 +33,11 @@ struct transfer {
     uint64_t offset;   /* of a plain tail; else 0 */
     /* Has seen the bytes before `offset`, and gets the rest. NULL: a tail without a check. */
     struct content_hash *hash;
-    bool is_encrypted; /* the bytes on the way */
-    bool is_in_server; /* no network lies between the reader and us */
-    bool is_awaited;   /* by a client */
-    bool is_old;       /* as in PULL; such a transfer never resumes */
+    uint64_t base_bytes; /* of change.base, if only the changed blocks are to come; else 0 */
+    bool is_encrypted;   /* the bytes on the way */
+    bool is_in_server;   /* no network lies between the reader and us */
+    bool is_awaited;     /* by a client */
+    bool is_old;         /* as in PULL; such a transfer never resumes */
     /*
      * If not NULL, this is set to 0 while we wait for the server, and else to the time at which the
      * place began to work on a piece.

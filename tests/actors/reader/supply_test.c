@@ -2,6 +2,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/backup/manifest/item.h"
+#include "actors/backup/transfer/blocks.h"
 #include "actors/encryption/form.h"
 #include "base/crypto/cipher.h"
 #include "conf/conf.h"
@@ -34,6 +35,8 @@ end(void)
 
 static struct copy held_copy; /* for PULL_SAME_CONTENT */
 static uint8_t head[CONTENT_HASH_BYTES];
+static struct view blocks;
+static bool wants_hashes;
 
 /*
  * Ask for the version with this content. A verification guesses only the bytes from the offset on.
@@ -55,7 +58,8 @@ pull(unsigned backup, enum pull_kind kind, const char *path, const char *content
         &item);
     send_to_reader(&(struct message){ .tag = PULL,
         .pull = { backup, ++ticket, kind, bytes_view(&item), offset, .credit = 4096,
-            .resumable = is_resumable, .head = content_hash_view(head) } });
+            .resumable = is_resumable, .head = content_hash_view(head), .blocks = blocks,
+            .hashes = wants_hashes } });
     bytes_free(&item);
     check(receive_from(backups[backup])->tag == PIECE &&
         envelope_message(received)->piece.ticket == ticket);
@@ -152,7 +156,48 @@ a_transfer_resumes_only_after_the_same_bytes(void)
     end();
 }
 
+static void
+only_a_backup_that_may_have_the_plain_bytes_gets_blocks_or_their_hashes(void)
+{
+    struct bytes hashes = { NULL, 0, 0 };
+
+    begin();
+    blocks = view_of("\xff");
+    blocks_hash(view_of(CONTENT_TEXT), &hashes);
+    for (int i = 0; i < 2; i++) {
+        wants_hashes = i == 0;
+        check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 0) == DONE);
+        check(view_equal(got, wants_hashes ? bytes_view(&hashes) : view_of(CONTENT_TEXT)));
+        for (enum pull_kind kind = PULL_CONTENT; kind < PULL_MORE; kind++) {
+            check(pull(ENCRYPTED_BACKUP, kind, PATH, CONTENT_TEXT, 0) == REFUSED);
+            check(pull(PLAIN_BACKUP, kind, "/default/resources/a-b.md", "TWO\n", 0) == REFUSED);
+        }
+    }
+    blocks = view_of("");
+    bytes_free(&hashes);
+    end();
+}
+
+static void
+impossible_blocks_are_refused(void)
+{
+    begin();
+    blocks = view_of("\x01");
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 8) == REFUSED);
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, UINT64_MAX) == REFUSED);
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT "more", 0) == REFUSED);
+    blocks = view_of("\x02"); /* after the end */
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 0) == REFUSED);
+    blocks = view_of("111111111111111111111111111111111"); /* a byte too long */
+    check(pull(PLAIN_BACKUP, PULL_CONTENT, PATH, CONTENT_TEXT, 0) == REFUSED);
+    blocks = view_of("");
+    end();
+}
+
 static const struct test tests[] = {
+    { "only a backup that may have the plain bytes gets blocks or their hashes",
+        only_a_backup_that_may_have_the_plain_bytes_gets_blocks_or_their_hashes },
+    { "impossible blocks are refused", impossible_blocks_are_refused },
     { "a transfer resumes only after the same bytes",
         a_transfer_resumes_only_after_the_same_bytes },
     { "a copy in another form is recognized, but a guess is not",

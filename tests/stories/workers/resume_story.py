@@ -1,21 +1,24 @@
-"""Transfers to a worker resume and take turns. The stories count the bytes on the link."""
+"""Transfers to a worker resume, take turns, and bring only changed blocks. The stories count the bytes on the link."""
 
 import contextlib
 import glob
 import math
 import os
+import re
 import select
 import signal
 import socket
 import threading
 
 from support import MIB, ROOT, backup, content_of, has, until
+from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure, damage, key_of
 from support.envelope import decrypt
 from support.workers import FAR, Worker
 
 SIZE = 6 * MIB
+BLOCK = 64 << 10
 LOSS = MIB // 4  # of one interruption: a part of a message, and the start of a session
 
 
@@ -24,6 +27,8 @@ class Link:
 
     def __init__(self, site):
         self.site, self.sent, self.limit, self.ends = site, 0, math.inf, []
+        self.heard = bytearray()  # from the worker
+        self.alter = lambda data: data  # from the server
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(site.path("link.sock"))
         self.listener.listen()
@@ -42,8 +47,12 @@ class Link:
                 data = end.recv(32 << 10)
                 if not data:
                     return
-                self.sent += len(data) if end is server else 0
-                (worker if end is server else server).sendall(data)
+                if end is server:
+                    self.sent += len(data)
+                    worker.sendall(self.alter(data))
+                else:
+                    self.heard += data
+                    server.sendall(data)
 
     def cut(self):
         for end in self.ends:
@@ -248,3 +257,94 @@ def test_smaller_files_do_not_wait_for_large_files_and_large_files_take_turns(si
     region.worker.start()
     until(lambda: set(sizes) < set(os.listdir(site.path("far/default/resources"))), "the smaller files arrive")
     until(lambda: sum(os.path.getsize(path) > 0 for path in region.partials()) == 4, "four large files grow")
+
+
+def with_old_copy(site, size=SIZE, prepare=plain):
+    content = os.urandom(size)
+    region = prepare(site, content)
+    region.start_worker()
+    site.in_sync()
+    return region, content
+
+
+def edited(content, *offsets, length=4096):
+    changed = bytearray(content)
+    for offset in offsets:
+        changed[offset:offset + length] = os.urandom(length)
+    return bytes(changed)
+
+
+def sends(region, content, most_bytes):
+    """Return the bytes that the link has carried for the new version."""
+    before = region.link.sent
+    region.put(content)
+    region.finish(before + most_bytes)
+    assert region.copy() == content
+    return region.link.sent - before
+
+
+def test_a_worker_pulls_only_the_changed_blocks(site):
+    region, content = with_old_copy(site, SIZE + 1000)
+    for change, needed in (
+            (lambda: edited(content, 0, 3 * MIB - 100, SIZE - 3096), 4 * BLOCK + 1000),
+            (lambda: edited(content, 5)[:5 * MIB + 7], 2 * BLOCK),
+            (lambda: edited(content, 5) + os.urandom(MIB), MIB + 2 * BLOCK),
+            (lambda: os.urandom(SIZE), SIZE)):
+        content = change()
+        sends(region, content, needed + BLOCK // 2)
+
+
+def test_a_worker_asks_ahead_and_for_many_blocks_at_once(site):
+    """So a long round trip is paid neither for each 16 MiB nor for each edit."""
+    region, content = with_old_copy(site, 33 * MIB)
+    held = []
+
+    def hold_pieces(data):
+        if not held and b"PIECE" not in data:
+            return data
+        held.append(data)
+        return b""
+
+    content = edited(content, *range(0, 33 * MIB, MIB))
+    region.link.heard.clear()
+    region.link.alter = hold_pieces
+    region.put(content)
+    until(lambda: region.link.heard.count(b"PULL") == 3, "the worker asks for all hashes")
+    region.link.alter = lambda data: b"".join(held.pop(0) for _ in range(len(held))) + data
+    region.finish(region.link.sent + 34 * BLOCK)
+    assert region.copy() == content
+    assert region.link.heard.count(b"\xff" * 32) == 3 and region.link.heard.count(b"\x01\x00" * 16) == 2
+
+
+def test_a_transfer_of_changed_blocks_resumes(site):
+    region, content = with_old_copy(site)
+    content, before = edited(content, 0, length=3 * MIB), region.link.sent
+    region.pass_bytes(2 * MIB, lambda: region.put(content))
+    region.restart_worker()
+    region.finish(before + 3 * MIB + 2 * LOSS)
+    assert region.copy() == content
+
+
+def test_a_wrong_result_makes_the_worker_pull_the_whole_file_once(site):
+    """The old copy changes after the comparison, which has the effect of two blocks with one hash."""
+    region, content = with_old_copy(site)
+    content, before = edited(content, 0, length=2 * MIB), region.link.sent
+    region.pass_bytes(MIB, lambda: region.put(content))
+    rot(site.path("far/default/resources/large"), 5 * MIB)
+    region.link.limit = math.inf
+    site.in_sync()
+    assert region.copy() == content
+    assert 0 < region.link.sent - before - 2 * MIB - SIZE < LOSS
+
+
+def test_a_worker_pulls_whole_files_from_a_server_of_1_0(site):
+    """Its ADMIT lacks the last flag, and it would ignore a PULL with more fields."""
+    region, content = with_old_copy(site)
+    region.link.alter = lambda data: re.sub(rb"(?s)(ADMIT.{,24}\xa0\xa0\x01)\x01", b"\\1\x00", data)
+    region.restart_worker()
+    assert sends(region, edited(content, 0), SIZE + LOSS) > SIZE
+
+
+def test_an_encrypted_backup_gets_whole_files(site):
+    region, content = with_old_copy(site, prepare=encrypted)
+    assert sends(region, edited(content, 0), SIZE + LOSS) > SIZE
