@@ -3,7 +3,7 @@
 #include "actors/backup/transfer/delta.h"
 #include "backends/request.h"
 #include "base/clock.h"
-#include "base/crypto/cipher_pool.h"
+#include "base/hash_pool.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 
@@ -106,29 +106,12 @@ is_wrong(const struct attempt *attempt, size_t last_piece_bytes)
         (self->hash && !content_hash_is(self->hash, self->whole.hash));
 }
 
-struct hashing {
-    struct content_hash *hash;
-    struct view bytes;
-};
-
-static void
-run_hash(void *hashing)
-{
-    const struct hashing *call = hashing;
-
-    content_hash_add(call->hash, call->bytes.at, call->bytes.length);
-}
-
-/* Hash a piece. A large one goes to the pool, so that several files use several cores. */
 static enum outcome
 hash_piece(struct transfer *self, struct view bytes, struct report *report)
 {
-    struct pool *pool = bytes.length >= CIPHER_POOL_MIN_BYTES ? self->pool : NULL;
-
     if (!self->hash || is_hashed_by_reader(self))
         return DONE;
-    return cipher_pool_run(pool, self->place.fiber, run_hash,
-               &(struct hashing){ self->hash, bytes })
+    return hash_pool_add(self->pool, self->place.fiber, self->hash, bytes)
         ? DONE
         : report_cancelled(report);
 }

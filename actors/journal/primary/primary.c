@@ -4,19 +4,15 @@
 #include "actors/journal/rows/findings.h"
 #include "backends/place/aside.h"
 #include "backends/place/marker.h"
+#include "base/hash_pool.h"
 #include "base/memory.h"
-#include "base/system/pool.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
 
-enum {
-    JOBS_MAX = 256,
-    LONG_JOBS_MAX = 64,
-    POOLED_HASH_BYTES = 256 << 10, /* a smaller piece is not worth two switches between threads */
-};
+enum { JOBS_MAX = 256, LONG_JOBS_MAX = 64 };
 
 struct blocking
 primary_place(const struct journal *self, struct fiber *fiber)
@@ -49,29 +45,11 @@ primary_shares(const struct journal *self)
     return (self->primary_kind->traits & SHARES) && !self->conf->primary.is_encrypted;
 }
 
-struct hashing {
-    struct content_hash *hash;
-    struct view bytes;
-};
-
-static void
-run_hashing(void *arg)
-{
-    const struct hashing *hashing = arg;
-
-    content_hash_add(hashing->hash, hashing->bytes.at, hashing->bytes.length);
-}
-
 bool
 primary_hash(struct journal *self, struct fiber *fiber, struct content_hash *hash,
     struct view bytes)
 {
-    struct hashing hashing = { hash, bytes };
-
-    if (fiber && bytes.length >= POOLED_HASH_BYTES)
-        return pool_compute(host_pool(self->host), fiber, "hash-pool", run_hashing, &hashing);
-    run_hashing(&hashing);
-    return true;
+    return hash_pool_add(host_pool(self->host), fiber, hash, bytes);
 }
 
 void

@@ -58,10 +58,7 @@ struct space primary_space(const struct journal *); /* unknown unless the primar
 bool primary_shares(const struct journal *);        /* a PUT may have hints such as a slot */
 void primary_begin_epoch(struct journal *);         /* at a start, before primary_number() */
 uint64_t primary_number(struct journal *);          /* differs from every seq and content id */
-/*
- * Add bytes of a file to its hash. A large piece goes to the threads "hash-pool" while the job waits,
- * so that it delays no other change. False: the job is cancelled, and the hash is useless.
- */
+/* As hash_pool_add(), in the pool of the journal. */
 bool primary_hash(struct journal *, struct fiber *, struct content_hash *, struct view);
 void primary_start(struct journal *, struct step);
 void primary_work(struct journal *);

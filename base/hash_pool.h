@@ -1,0 +1,15 @@
+#ifndef BASE_HASH_POOL_H
+#define BASE_HASH_POOL_H
+
+/*
+ * hash_pool - hashes large pieces in the threads "hash-pool", while the job waits. So they delay none
+ * of the actor's other work, and several files use several cores.
+ */
+
+#include "base/content_hash.h"
+#include "base/system/pool.h"
+
+/* Add bytes to a hash. The pool and the fiber may be NULL. False: cancelled, and the hash is useless. */
+bool hash_pool_add(struct pool *, struct fiber *, struct content_hash *, struct view);
+
+#endif
