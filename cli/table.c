@@ -336,6 +336,12 @@ static const struct command file_commands[] = {
     { "du", "[PATH...]", "Add up the sizes of the files below a directory",
         "knarr du -h -d 1 photos", READS_FILES | IS_MINOR, 0, MANY, .run = run_du,
         .options = du_options },
+    { "changes", "[PATH]", "Print what has changed below a directory, or in a bucket",
+        "knarr changes photos --cursor now --follow\n"
+        "knarr changes s3://photos --json",
+        READS_FILES | IS_MINOR, 0, 1, .run = run_changes, .options = changes_options,
+        .details =
+            "The last line has a cursor. Give it to --cursor to get only the later changes." },
     { "glob", "PATTERN [-u PATH]", "Find files by name", "knarr glob '**/*.md' -u notes",
         TAKES_PATHS | IS_MINOR, 1, 1, .run = run_glob, .options = glob_options,
         .details = "'*' matches within a name, and '**/' matches any number of directories." },

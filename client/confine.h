@@ -8,8 +8,8 @@
 #include "client/knarr.h"
 
 /*
- * In the following calls of knarr_list, knarr_glob and knarr_grep, the server does not enter the
- * directories of other users and of unfinished uploads.
+ * In the following calls of knarr_list, knarr_glob, knarr_grep and knarr_changes, the server does
+ * not enter the directories of other users and of unfinished uploads.
  */
 void session_confine(struct knarr *, bool is_confined);
 

@@ -361,6 +361,39 @@ enum knarr_outcome knarr_grep(struct knarr *, const char *uri, const char *patte
     bool (*found)(void *context, const char *uri, uint64_t line, const char *text), void *context,
     struct knarr_result *);
 
+/* ---- the change feed ------------------------------------------------------------------------ */
+
+enum knarr_change_kind { KNARR_FILE, KNARR_DIRECTORY, KNARR_REMOVED };
+
+/* The newest state of a path. In a bucket, it is that of an object, and never a directory. */
+struct knarr_change {
+    enum knarr_change_kind kind;
+    const char *name; /* the path below the directory, without escapes; in a bucket, the key */
+    const char *uri;
+
+    /* Only of a file. */
+    uint64_t size, mtime_ns;
+    char hash[65]; /* as in knarr_result */
+};
+
+/* How far a client has followed. To go on after a restart of your program, save the text. */
+struct knarr_cursor {
+    char text[128]; /* at first "", to begin with all files; or "now", to begin with none */
+    bool has_more;  /* set by each call: the client has not caught up yet */
+};
+
+/*
+ * Pass on one page of the changes below the directory `uri`, and then move the cursor. If there is
+ * no change, wait up to `wait_ms` for one. After a failure, or if the callback stops the call, the
+ * cursor stays where it was. A change may come twice.
+ *
+ * The cause "cursor_expired" means that the server cannot tell what has changed since the cursor.
+ * Forget what you know of the files, and begin again with "".
+ */
+enum knarr_outcome knarr_changes(struct knarr *, const char *uri, struct knarr_cursor *,
+    uint64_t wait_ms, bool (*changed)(void *context, const struct knarr_change *), void *context,
+    struct knarr_result *);
+
 /* ---- health and status ---------------------------------------------------------------------- */
 
 /* A problem or a note. */

@@ -1,9 +1,10 @@
 /*
- * list - stat, list, glob and grep.
+ * list - stat, list, glob, grep and the change feed.
  */
 
 #include "client/list.h"
 
+#include "base/content_hash.h"
 #include "base/hex.h"
 #include "client/confine.h"
 #include "client/pages.h"
@@ -30,6 +31,13 @@ add_detail(struct texts *texts, struct view text)
     return text.length > 0 ? texts_add(texts, text) : "";
 }
 
+static void
+take_hash(char text[2 * CONTENT_HASH_BYTES + 1], struct view hash)
+{
+    if (hash.length == CONTENT_HASH_BYTES)
+        hex_write(text, (const uint8_t *) hash.at, hash.length);
+}
+
 static enum page_step
 on_entry(void *context, const struct message *message, struct texts *texts)
 {
@@ -50,8 +58,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .attributes = add_detail(texts, message->entry.attributes),
         .since_ns = message->entry.since_ns,
     };
-    if (message->entry.hash.length == sizeof entry.hash / 2)
-        hex_write(entry.hash, (const uint8_t *) message->entry.hash.at, message->entry.hash.length);
+    take_hash(entry.hash, message->entry.hash);
     is_wanted = finder->found(finder->context, &entry);
     return is_wanted && ++finder->count != finder->limit ? READ_ON : READ_NO_MORE;
 }
@@ -211,4 +218,55 @@ knarr_grep(struct knarr *session, const char *uri, const char *pattern, bool ign
     };
 
     return pages_read(&pages, result);
+}
+
+struct follower {
+    bool (*changed)(void *context, const struct knarr_change *);
+    void *context;
+};
+
+static enum page_step
+on_change(void *context, const struct message *message, struct texts *texts)
+{
+    const struct message_entry *m = &message->entry;
+    const struct follower *follower = context;
+    struct knarr_change change;
+
+    if (message->tag != ENTRY)
+        return READ_MALFORMED;
+    change = (struct knarr_change){
+        .kind = m->is_removed ? KNARR_REMOVED
+            : m->is_directory ? KNARR_DIRECTORY
+                              : KNARR_FILE,
+        .name = texts_add(texts, m->name),
+        .uri = texts_add(texts, m->uri),
+        .size = m->size,
+        .mtime_ns = m->mtime_ns,
+    };
+    take_hash(change.hash, m->hash);
+    return read_on_if(follower->changed(follower->context, &change));
+}
+
+enum knarr_outcome
+knarr_changes(struct knarr *session, const char *uri, struct knarr_cursor *cursor, uint64_t wait_ms,
+    bool (*changed)(void *context, const struct knarr_change *), void *context,
+    struct knarr_result *result)
+{
+    struct pages pages = { session,
+        .request = { .tag = CHANGES,
+            .changes = { .uri = view_of(uri),
+                .cursor = view_of(cursor->text),
+                .wait_ms = wait_ms,
+                .only_user = view_of(session->is_confined ? session->user : "") } },
+        .each = on_change, .context = &(struct follower){ changed, context }, .cursor = cursor };
+
+    return pages_read(&pages, result);
+}
+
+const char *
+change_kind_name(enum knarr_change_kind kind)
+{
+    static const char *const names[] = { "file", "directory", "removed" };
+
+    return names[kind];
 }

@@ -14,4 +14,7 @@
 enum knarr_outcome session_list_tree(struct knarr *, const char *uri, const char *after_name,
     uint64_t depth, uint64_t limit, knarr_found *, void *context, struct knarr_result *);
 
+/* Return the word for the kind, as the command line and the HTTP API print it. */
+const char *change_kind_name(enum knarr_change_kind);
+
 #endif

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 enum { TEXTS_MAX = 10 };
 
@@ -51,6 +52,16 @@ turn_page(struct pages *pages, const struct message_page *page)
     return READ_ON;
 }
 
+static enum page_step
+move_cursor(struct knarr_cursor *cursor, const struct message_page *page)
+{
+    if (page->next.length == 0 || page->next.length >= sizeof cursor->text)
+        return READ_MALFORMED;
+    snprintf(cursor->text, sizeof cursor->text, "%.*s", VIEW(page->next));
+    cursor->has_more = page->more;
+    return READ_NO_MORE;
+}
+
 static enum outcome
 on_page(struct pages *pages, struct envelope *envelope, bool *is_over, struct report *report)
 {
@@ -58,7 +69,7 @@ on_page(struct pages *pages, struct envelope *envelope, bool *is_over, struct re
     enum page_step reading = read_body(pages, page, body_view(envelope_body(envelope)));
 
     if (reading == READ_ON)
-        reading = turn_page(pages, page);
+        reading = pages->cursor ? move_cursor(pages->cursor, page) : turn_page(pages, page);
     *is_over = reading != READ_ON;
     if (reading == READ_MALFORMED)
         return session_protocol_error(pages->session, "a page is malformed", report);

@@ -25,7 +25,8 @@ struct pages {
     struct view *after;     /* the position in `request`; NULL: the answer has a single page */
     enum page_step (*each)(void *context, const struct message *, struct texts *);
     void *context;
-    char *position; /* the text of `after`, owned by pages_read */
+    struct knarr_cursor *cursor; /* not NULL: read a single page, and then move this cursor */
+    char *position;              /* the text of `after`, owned by pages_read */
 };
 
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);

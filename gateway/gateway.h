@@ -51,7 +51,7 @@ struct gateway {
     atomic_size_t accepting;          /* loops that still use the listener */
     size_t connections_max;
     atomic_size_t connections; /* open */
-    atomic_size_t waits;       /* requests that wait for backups */
+    atomic_size_t waits;       /* gateway/wait.h */
     atomic_size_t relays;      /* gateway/relay.h */
     atomic_size_t buffered;    /* bytes of content in memory, of all requests */
 };

@@ -8,7 +8,10 @@
 #include <poll.h>
 #include <string.h>
 
-enum { POLL_MS = 1000, PAUSE_MS = 50, TIMEOUT_SECONDS_MAX = 1000000000 };
+enum {
+    PAUSE_MS = 50, /* between two polls, because the server answers at once if a backup is paused */
+    TIMEOUT_SECONDS_MAX = 1000000000,
+};
 
 bool
 wait_options_read(struct request *request, struct wait_options *self)
@@ -24,12 +27,9 @@ wait_options_read(struct request *request, struct wait_options *self)
     return true;
 }
 
-/*
- * Return true if the client has closed the connection. libmicrohttpd does not watch the connection
- * during a request. This also pauses, because the server answers at once if a backup is paused.
- */
-static bool
-has_hung_up(const struct request *request)
+/* libmicrohttpd does not watch the connection during a request. */
+bool
+wait_has_hung_up(const struct request *request, int pause_ms)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(request->exchange->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
@@ -38,7 +38,38 @@ has_hung_up(const struct request *request)
     if (!info)
         return false;
     connection.fd = info->connect_fd;
-    return poll(&connection, 1, PAUSE_MS) > 0;
+    return poll(&connection, 1, pause_ms) > 0;
+}
+
+static atomic_size_t *
+waits_of(const struct request *request)
+{
+    struct budget *budget = exchange_budget(request->exchange);
+
+    return budget ? &budget->waits : &request->gateway->waits;
+}
+
+size_t
+wait_limit(const struct request *request)
+{
+    const struct budget *budget = exchange_budget(request->exchange);
+
+    return budget ? budget->waits_max : WAITS_MAX;
+}
+
+bool
+wait_begin(struct request *request)
+{
+    if (atomic_fetch_add(waits_of(request), 1) < wait_limit(request))
+        return true;
+    wait_end(request);
+    return false;
+}
+
+void
+wait_end(struct request *request)
+{
+    atomic_fetch_sub(waits_of(request), 1);
 }
 
 static bool
@@ -59,14 +90,14 @@ poll_backups(struct request *request, const struct wait_options *self, uint64_t 
         const uint64_t left_ms = self->timeout_ms - waited_ms;
 
         knarr_sync_wait(request->knarr, seq, uri, NULL,
-            left_ms == 0            ? 1
-                : left_ms < POLL_MS ? left_ms
-                                    : POLL_MS,
+            left_ms == 0                  ? 1
+                : left_ms < WAIT_SLICE_MS ? left_ms
+                                          : WAIT_SLICE_MS,
             &result);
         waited_ms = clock_ms() - began_ms;
         if (!is_late(&result))
             break;
-        if (waited_ms >= self->timeout_ms || has_hung_up(request)) {
+        if (waited_ms >= self->timeout_ms || wait_has_hung_up(request, PAUSE_MS)) {
             answer_late(request, &result, uri ? uri : "viking://", waited_ms);
             return false;
         }
@@ -80,24 +111,20 @@ poll_backups(struct request *request, const struct wait_options *self, uint64_t 
     return true;
 }
 
-/*
- * Wait, or answer that the gateway is busy.  Every wait occupies a job thread, so the number of
- * waits is limited.
- */
 bool
 wait_for_backups(struct request *request, const struct wait_options *self, uint64_t seq,
     const char *uri)
 {
-    struct budget *budget = exchange_budget(request->exchange);
-    atomic_size_t *waits = budget ? &budget->waits : &request->gateway->waits;
-    const size_t max = budget ? budget->waits_max : WAITS_MAX;
-    bool has_arrived = false;
+    bool has_arrived;
 
-    if (atomic_fetch_add(waits, 1) < max)
-        has_arrived = poll_backups(request, self, seq, uri);
-    else
+    if (!wait_begin(request)) {
         answer_error(request, CAUSE_BUSY, NULL,
-            "%zu requests wait for backups already; what was written is safe on the primary", max);
-    atomic_fetch_sub(waits, 1);
+            "%zu requests wait for backups or changes already; what was written is safe on the "
+            "primary",
+            wait_limit(request));
+        return false;
+    }
+    has_arrived = poll_backups(request, self, seq, uri);
+    wait_end(request);
     return has_arrived;
 }

@@ -2,12 +2,24 @@
 #define GATEWAY_WAIT_H
 
 /*
- * wait - waits until the backups have a change.
+ * wait - requests that wait: until the backups have a change, or until there is a change.
  *
  * If the client hangs up, the wait ends within a second.  The change itself stays.
  */
 
 #include "gateway/request.h"
+
+enum { WAIT_SLICE_MS = 1000 }; /* the longest wait at the server, between two looks at the client */
+
+/*
+ * Every wait occupies a job thread, so only wait_limit() of them are allowed, and read-only keys have
+ * their own share.  False: there are too many.  Otherwise call wait_end() afterwards.
+ */
+bool wait_begin(struct request *);
+void wait_end(struct request *);
+size_t wait_limit(const struct request *);
+/* Return true if the client closes its connection within this time. */
+bool wait_has_hung_up(const struct request *, int pause_ms);
 
 struct wait_options {
     bool waits;          /* the parameter `wait` */

@@ -11,6 +11,7 @@
 #include "actors/journal/checkpoint.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/polls.h"
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
@@ -43,6 +44,7 @@ own_work(struct journal *self)
     due = earlier(due, stagings_work(self));
     due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
+    due = earlier(due, polls_answer(self));
     due = earlier(due, censuses_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
     return earlier(due, scans_work(self));
@@ -194,6 +196,7 @@ static const struct handler handlers[] = {
     { FOLLOW, on_follow },
     { RESEND, on_resend },
     { AWAIT, on_await },
+    { CHANGES, on_poll },
     { CANCEL, on_cancel_wait },
     { FINISH, on_finish },
     { RECONFIGURE, on_reconfigure },

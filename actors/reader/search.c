@@ -175,22 +175,12 @@ relative_path(const struct search *self)
 }
 
 static bool
-belongs_to_other_user(struct view path, struct view user)
-{
-    struct view account, scope, owner;
-    const bool has_owner = path_next(&path, &account) && path_next(&path, &scope) &&
-        view_is(scope, "user") && path_next(&path, &owner);
-
-    return has_owner && !view_equal(owner, user);
-}
-
-static bool
 is_forbidden(const struct search *self)
 {
     const struct view path = view_of(self->path);
 
     return self->args->is_confined &&
-        (path_is_in_uploads(path) || belongs_to_other_user(path, self->args->user));
+        (path_is_in_uploads(path) || path_belongs_to_other_user(path, self->args->user));
 }
 
 static bool

@@ -69,6 +69,16 @@ leave(struct router *self)
         request_free(self->requests);
 }
 
+/* A poll that waits for changes gets an empty page, and its client asks the next server. */
+static void
+begin_stop(struct router *self)
+{
+    self->stopped_ms = clock_ms();
+    for (struct request *r = self->requests; r; r = r->hh.next)
+        if (r->tag == CHANGES)
+            request_abandon(r);
+}
+
 /* Return true if the time has not come yet, and wake the router then. */
 static bool
 waits_until(struct router *self, uint64_t until_ms)
@@ -86,7 +96,7 @@ leaving_advance(void *router)
     uint64_t longest_ms = 0;
 
     if (self->stopped_ms == 0)
-        self->stopped_ms = clock_ms();
+        begin_stop(self);
     for (const struct request *r = self->requests; r; r = r->hh.next)
         longest_ms = MAX(longest_ms, grace_ms(r));
     if (waits_until(self, self->stopped_ms + longest_ms))

@@ -141,6 +141,14 @@ begin_status(struct request *r, const struct message *message)
         &reads);
 }
 
+static void
+begin_changes(struct request *r, struct message message)
+{
+    message.changes.id = r->number;
+    message.changes.uri = view_of(r->path);
+    send_journal(r->router, &message, NULL);
+}
+
 /* Read from the named place. On the primary, a path also reaches files that have no URI. */
 static void
 begin_read_copy(struct request *r, const struct message_read_copy *m)
@@ -180,6 +188,7 @@ begin(struct request *r, const struct message *message)
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;
+    case CHANGES: begin_changes(r, *message); break;
     default: begin_status(r, message); break;
     }
 }
@@ -301,6 +310,7 @@ lookup_cancel(struct request *r)
     }
     HASH_DELETE(hh_client, r->session->requests, r);
     r->is_cancelled = true;
+    request_abandon(r);
 }
 
 void
@@ -320,6 +330,7 @@ lookups_forget(struct session *session)
         DL_DELETE2(session->working, r, lookup_prev, lookup_next);
         r->is_working = false;
         r->session = NULL;
+        request_abandon(r);
     }
 }
 
@@ -396,6 +407,14 @@ void
 on_grep(void *arg, struct envelope *envelope)
 {
     const struct message_grep *m = &envelope_message(envelope)->grep;
+
+    lookup(arg, envelope, m->id, m->uri);
+}
+
+void
+on_changes(void *arg, struct envelope *envelope)
+{
+    const struct message_changes *m = &envelope_message(envelope)->changes;
 
     lookup(arg, envelope, m->id, m->uri);
 }

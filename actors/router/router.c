@@ -208,7 +208,8 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 void
 request_abandon(struct request *request)
 {
-    bool waits = request->tag == WAIT_SYNC || (request->is_committed && !request->has_lock);
+    bool waits = request->tag == WAIT_SYNC || request->tag == CHANGES ||
+        (request->is_committed && !request->has_lock);
 
     if (request->is_upload || (request->from && !request->has_lock && !request->is_committed))
         request_free(request);
@@ -364,6 +365,7 @@ static const struct handler handlers[] = {
     { LIST, on_list },
     { GLOB, on_glob },
     { GREP, on_grep },
+    { CHANGES, on_changes },
     { STATUS, on_status },
     { ASSESS, on_assess_request },
     { MEASURE, on_measure },

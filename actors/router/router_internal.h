@@ -387,6 +387,7 @@ void on_stat(void *, struct envelope *);
 void on_list(void *, struct envelope *);
 void on_glob(void *, struct envelope *);
 void on_grep(void *, struct envelope *);
+void on_changes(void *, struct envelope *);
 void on_status(void *, struct envelope *);
 void on_explain(void *, struct envelope *);
 void on_routed(void *, struct envelope *); /* continues an EXPLAIN */

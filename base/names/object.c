@@ -93,6 +93,33 @@ object_add_part(struct bytes *part, struct view name)
 }
 
 bool
+object_add_key(struct bytes *key, struct view path)
+{
+    struct view account, scope, bucket, name;
+
+    if (!path_next(&path, &account) || !path_next(&path, &scope) || !path_next(&path, &bucket))
+        return false;
+    while (path_next(&path, &name) && object_add_part(key, name)) {
+        if (path.length == 0)
+            return true;
+        bytes_add_text(key, "/");
+    }
+    return false;
+}
+
+char *
+object_other_path(struct view path)
+{
+    const struct view name = path_name(path);
+    const bool is_shadowed = view_begins(name, OBJECT_SHADOWED);
+    const struct view plain = is_shadowed ? view_after(name, strlen(OBJECT_SHADOWED)) : name;
+    const struct view directory = path_parent(path);
+
+    return memory_print("%.*s/%s%.*s", VIEW(directory), is_shadowed ? "" : OBJECT_SHADOWED,
+        VIEW(plain));
+}
+
+bool
 object_is_escaped(struct view name)
 {
     struct bytes part = { NULL, 0, 0 };

@@ -41,6 +41,12 @@ void object_add_name(struct bytes *, struct view part);
 /* Append the part of a key for a name, also for a shadowed file. False: no key has this name. */
 bool object_add_part(struct bytes *, struct view name);
 
+/* Append the key of the object at a path. False: no key leads to this path. */
+bool object_add_key(struct bytes *, struct view path);
+
+/* Return the other path that the same object can have, on the heap: "%=a" for "a", and back. */
+char *object_other_path(struct view path);
+
 /* True if the name begins with '%' and belongs to a key. */
 bool object_is_escaped(struct view name);
 

@@ -587,6 +587,16 @@ path_is_scope(struct view path)
 }
 
 bool
+path_belongs_to_other_user(struct view path, struct view user)
+{
+    struct view account, scope, owner;
+    const bool has_owner = path_next(&path, &account) && path_next(&path, &scope) &&
+        view_is(scope, "user") && path_next(&path, &owner);
+
+    return has_owner && !view_equal(owner, user);
+}
+
+bool
 name_shows_account(struct view name, bool is_directory)
 {
     return is_directory && (is_scope(name) || view_is(name, "_system"));

@@ -56,6 +56,9 @@ enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct
 /* True for the root of an account and for scopes: both always exist as directories. */
 bool path_is_scope(struct view path);
 
+/* True at and below the directory of any user but this one: /{account}/user/{other}. */
+bool path_belongs_to_other_user(struct view path, struct view user);
+
 /* True if a directory at the top of a place is an account because it has this entry. */
 bool name_shows_account(struct view name, bool is_directory);
 

@@ -28,6 +28,8 @@ struct options {
     const char *at, *since, *from, *versions_before;
     int check, parent;
     char *max_lag;
+    char *cursor;
+    int follow;
 };
 
 extern struct options options;

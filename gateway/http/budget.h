@@ -32,7 +32,7 @@ struct budget {
     size_t max[RESOURCES];
     atomic_size_t used[RESOURCES];
     size_t waits_max;
-    atomic_size_t waits; /* for backups; these count neither in the parent nor in the gateway */
+    atomic_size_t waits; /* gateway/wait.h; these count neither in the parent nor in the gateway */
 };
 
 /* Set up both budgets of a gateway that can have so many connections. */

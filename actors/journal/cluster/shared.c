@@ -12,6 +12,7 @@
 #include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/polls.h"
 #include "actors/journal/rows/rows.h"
 #include "base/memory.h"
 
@@ -22,7 +23,7 @@
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, TERM, PROMOTION, "place/",
     "limit/", "accepted/", "seen/", "unplaced/", "recoveries", "lost", "forgotten", "config_apply",
-    "folder:", PLAIN_UNTIL, NODE_SETTINGS, NULL };
+    "folder:", PLAIN_UNTIL, NODE_SETTINGS, POLL_NUMBERS, NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;

@@ -9,6 +9,7 @@
 
 #include "actors/encryption/form.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/polls.h"
 #include "actors/policy/rules.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"
@@ -181,6 +182,7 @@ void
 feeds_close(struct journal *self)
 {
     waits_free(self);
+    polls_free(self);
     limits_close(self);
     for (unsigned b = 0; b < self->backup_count; b++)
         feed_fini(&self->feeds->at[b]);

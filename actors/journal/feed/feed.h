@@ -17,6 +17,7 @@
  *     kits.c       KIT: the settings and keys for a recovery
  *     away.c       a disk that travels
  *     waits.h      clients that wait until a path is not pending
+ *     polls.h      clients that follow the catalog themselves: the change feed
  *     leader.h     the standbys of a cluster, which are backups with further duties
  *
  * The journal remembers only the last report. The journal repeats no row by itself, and has no

@@ -18,6 +18,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/polls.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/place/marker.h"
@@ -605,7 +606,7 @@ feeds_begin_checkpoint(struct journal *self)
 void
 feeds_save(struct journal *self)
 {
-    struct horizon horizon = { self, self->feeds->checkpoint_position };
+    struct horizon horizon = { self, MIN(self->feeds->checkpoint_position, polls_horizon(self)) };
 
     if (self->standby) /* the leader decides */
         return;

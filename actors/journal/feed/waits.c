@@ -1,6 +1,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/polls.h"
 #include "actors/journal/feed/waits.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
@@ -745,7 +746,7 @@ on_await(void *arg, struct envelope *envelope)
         look_for_absent(self, wait);
 }
 
-/* Make the wait expire now. */
+/* Make the wait or the poll expire now. */
 void
 on_cancel_wait(void *arg, struct envelope *envelope)
 {
@@ -756,6 +757,7 @@ on_cancel_wait(void *arg, struct envelope *envelope)
     DL_SEARCH_SCALAR(self->feeds->waits, wait, request, m->id);
     if (wait)
         wait->deadline_ms = 0;
+    polls_end_wait(self, m->id);
 }
 
 /* ---- a reload ------------------------------------------------------------------------------ */

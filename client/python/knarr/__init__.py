@@ -6,9 +6,9 @@
             file.read(16)
 """
 
-from .client import Client, Entry
-from .connection import Error
+from .client import Change, Client, Entry
+from .connection import CursorExpired, Error
 from .files import Receipt
 
-__all__ = ["Client", "Entry", "Error", "Receipt"]
+__all__ = ["Change", "Client", "CursorExpired", "Entry", "Error", "Receipt"]
 __version__ = "1.0.0"

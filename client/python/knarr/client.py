@@ -19,11 +19,13 @@ SCHEME, S3_SCHEME = "viking://", "s3://"
 HOW = {"w": 0, "a": 1, "x": 2}
 ATTEMPTS = 6  # a single restart of the server may use up three
 PAGE_ENTRIES = 1000
+POLL_MS = 60_000
 UNWRITABLE = re.compile("[#?]|%(?=[0-9A-F]{2})(?!23|25|3A|3F|5C|7B)", re.IGNORECASE)  # see base/names/uri.h
 
 MTIME_WRAP = 15_280_000_000 * 10 ** 9  # from here on: the two's complement of a time before 1970
 
 Entry = collections.namedtuple("Entry", "uri is_directory mode size mtime_ns")
+Change = collections.namedtuple("Change", "kind name uri size mtime_ns hash")
 
 
 def uri_of(name):
@@ -38,9 +40,19 @@ def ack_fields(wait=False, acks=None, timeout=None):
     return UNKNOWN if acks is None else acks, int(bool(wait)), max(1, round(timeout * 1000)) if timeout else 0
 
 
+def signed_time(mtime_ns):
+    return mtime_ns - 2 ** 64 if mtime_ns >= MTIME_WRAP else mtime_ns
+
+
 def entries_of(body):
-    return [Entry(uri, bool(is_directory), mode, size, mtime_ns - 2 ** 64 if mtime_ns >= MTIME_WRAP else mtime_ns)
+    return [Entry(uri, bool(is_directory), mode, size, signed_time(mtime_ns))
             for _, uri, is_directory, mode, size, mtime_ns, *_ in unpack(body)]
+
+
+def change_of(_tag, uri, is_directory, _mode, size, mtime_ns, name="", _version=0, _attributes=b"", digest=b"", _since_ns=0,
+              is_removed=False, *_):
+    kind = "removed" if is_removed else "directory" if is_directory else "file"
+    return Change(kind, name, uri, size, signed_time(mtime_ns), digest.hex())
 
 
 def local_endpoint():
@@ -59,6 +71,38 @@ def load_keys(server_key, key):
     if not server_key or not key:
         raise ValueError("server_key and key belong together")
     return zmq.auth.load_certificate(server_key)[0], *zmq.auth.load_certificate(os.fspath(key) + "_secret")
+
+
+class Changes:
+    """An iterator over the change feed.  After an error, you can go on iterating.
+
+    cursor   where to go on after the change that you have got last.  Save it once you have handled that change.
+    """
+
+    def __init__(self, client, uri, cursor, follow):
+        self.cursor, self._client, self._uri, self._follow = cursor, client, uri, follow
+        self._page, self._next_cursor, self._has_more = collections.deque(), cursor, True
+        self._fetch(0)  # so that "now" is the time of this call
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        while not self._page:
+            if not self._has_more and not self._follow:
+                self._has_more = True  # the next loop gets the later changes
+                raise StopIteration
+            self._fetch(POLL_MS if self._follow else 0)
+        if len(self._page) == 1:
+            self.cursor = self._next_cursor
+        return self._page.popleft()
+
+    def _fetch(self, wait_ms):
+        fields, body = self._client._page("CHANGES", self._uri, self._next_cursor, wait_ms)
+        self._page.extend(change_of(*entry) for entry in unpack(body))
+        self._has_more, self._next_cursor = fields[2:4]
+        if not self._page:
+            self.cursor = self._next_cursor
 
 
 class Client:
@@ -184,6 +228,14 @@ class Client:
             more, after = fields[2:4]
             entries += entries_of(body)
         return entries
+
+    def changes(self, name="", cursor=None, *, follow=False):
+        """Return an iterator with a Change for each path below a directory that has changed since the cursor.
+
+        Without a cursor, it begins with all files; with "now", it begins with none.  It ends when it has caught up, unless
+        `follow` makes it wait for further changes.  In "s3://BUCKET", each name is a key.  May raise CursorExpired.
+        """
+        return Changes(self, uri_of(name), cursor or "", follow)
 
     def rm(self, name, *, recursive=False, **options):
         """Remove a file or a directory.  A missing file is no error."""

@@ -27,7 +27,7 @@ CAUSES = {
     "not_found": errno.ENOENT, "already_exists": errno.EEXIST, "permission_denied": errno.EACCES,
     "not_a_directory": errno.ENOTDIR, "is_a_directory": errno.EISDIR, "directory_not_empty": errno.ENOTEMPTY,
     "invalid_path": errno.EINVAL, "invalid_argument": errno.EINVAL, "no_space": errno.ENOSPC,
-    "too_large": errno.EFBIG, "timeout": errno.ETIMEDOUT, "conflict": errno.ESTALE,
+    "too_large": errno.EFBIG, "timeout": errno.ETIMEDOUT, "conflict": errno.ESTALE, "cursor_expired": errno.ESTALE,
 }
 
 Answer = collections.namedtuple("Answer", "id outcome cause reason seq size hash required acked count is_busy",
@@ -43,6 +43,10 @@ class Error(OSError):
     """
 
 
+class CursorExpired(Error):
+    """The server cannot tell what has changed since this cursor.  Forget your list of files, and begin without a cursor."""
+
+
 class NotReceived(ConnectionError):
     """The request had no effect.  A new connection can safely repeat the request."""
 
@@ -53,7 +57,8 @@ CLASSES = {kind: type(kind.__name__, (Error, kind), {}) for kind in (
 
 def refusal(cause, reason, retry=False, seq=0):
     number = CAUSES.get(cause, errno.EIO)
-    error = CLASSES.get(type(OSError(number, "")), Error)(number, reason)
+    kind = CursorExpired if cause == "cursor_expired" else CLASSES.get(type(OSError(number, "")), Error)
+    error = kind(number, reason)
     error.cause, error.retry, error.seq = cause, retry, seq
     return error
 

@@ -1,0 +1,66 @@
+"""The change feed in a cluster: a cursor goes on at the next leader, and expires if the cluster has lost its past."""
+
+import contextlib
+import io
+import shutil
+import signal
+from concurrent.futures import ThreadPoolExecutor, wait
+
+from support import content_if_there, until
+from support.cluster import NAMES, in_cluster, restart_etcd
+from support.follower import Follower
+
+
+def follower_of(rig):
+    return Follower(lambda: rig.client(rig.leader()), "dir")
+
+
+def change(rig, number):
+    leader = rig.write("dir/%d" % number, b"x")
+    rig.client(leader).mv("dir/%d" % number, "dir/moved")
+
+
+@in_cluster()
+def test_a_cursor_goes_on_after_a_failover_and_a_switch_but_not_after_a_loss_of_etcd(rig):
+    follower = follower_of(rig)
+    rig.write("dir/1", b"old")
+    leader = rig.await_complete()
+    follower.check()
+    change(rig, 1)
+    rig.stop(leader)
+    change(rig, 2)
+    rig.start_node(leader)
+    rig.await_complete()
+    rig.knarr("cluster", "switch", leader)  # each leader's first checkpoint could drop the tombstones
+    change(rig, 3)
+    follower.check()
+
+    restart_etcd(rig, shutil.rmtree)
+    until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
+    rig.knarr("cluster", "switch")
+    rig.await_complete()
+    follower.check(expiries=1)
+
+
+@in_cluster()
+def test_a_follower_never_relies_on_a_change_that_only_the_leader_has(rig):
+    def ignoring_errors(function, *arguments):
+        with contextlib.suppress(OSError):
+            function(*arguments)
+
+    rig.write("dir/a", b"old")
+    leader = rig.await_complete()
+    follower = Follower(lambda: rig.client(leader), "dir")
+    with ThreadPoolExecutor() as pool:
+        for name in rig.others(leader):
+            rig.signal(name, signal.SIGSTOP)
+        pool.submit(ignoring_errors, rig.client(leader).put, io.BytesIO(b"never answered"), "dir/a")
+        until(lambda: content_if_there(rig.file(leader, "dir/a")) != b"old", "the leader has the change")
+        wait([pool.submit(ignoring_errors, follower.catch_up)], timeout=1)
+        for name in NAMES:
+            rig.stop(name)
+    for name in rig.others(leader):
+        rig.start_node(name)
+    leader = rig.write("other", b"")
+    assert rig.read(leader, "dir/a") == b"old"
+    follower.check()
