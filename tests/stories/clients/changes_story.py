@@ -174,14 +174,14 @@ def test_a_follower_hears_of_what_verify_adopts_but_not_of_damage(site):
     damage.edit(damage.at(site, "data/viking", "a"), b"edited by another program")
     with open(damage.at(site, "data/viking", "dir/foreign"), "w") as file:
         file.write("new")
+    os.utime(damage.at(site, "data/viking", ".hidden"), (1e9, 1e9))
     site.knarr("verify", code=1)
     same(follower.catch_up(), [])
     site.knarr("verify", "--adopt")
-    assert {("file", "a"), ("file", "dir/foreign")} <= set(follower.check())
+    assert {("file", "a"), ("file", "dir/foreign"), ("file", ".hidden")} <= set(follower.check())
 
     damage.rot(damage.at(site, "data/viking", "dir/b"))
     os.remove(damage.at(site, "data/viking", "dir/deep/c"))
-    os.utime(damage.at(site, "data/viking", ".hidden"), (1e9, 1e9))
     site.knarr("verify", "--content", "--repair")
     follower.check()
 
