@@ -117,7 +117,7 @@ serve(const struct options *options)
         fprintf(stderr, "knarr-gateway: only the server uses --excerpt\n");
         return EXIT_USAGE;
     }
-    heap_share();
+    heap_share_among(HTTP_THREADS);
     block_signals(&ends);
     /* An attacker in here could ignore SIGTERM, and be an operator to the next server. */
     if (options->server && !program_end_with(options->server, SIGKILL))

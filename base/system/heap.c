@@ -11,12 +11,21 @@
 enum {
     LOAD_CPU_MS = 50, /* so much work is worth a trim */
     QUIET_MS = 2000,  /* a load has ended after this long with less work than that */
+    KEPT_BYTES = 4 << 20,
 };
 
 void
 heap_share(void)
 {
     mallopt(M_ARENA_MAX, 1);
+}
+
+void
+heap_share_among(int threads)
+{
+    mallopt(M_ARENA_MAX, 1 + threads);
+    mallopt(M_MMAP_THRESHOLD, KEPT_BYTES);
+    mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
 }
 
 /* False: the system cannot sleep on that clock. */

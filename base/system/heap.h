@@ -16,6 +16,11 @@
  * end of only the first.  Call before any thread starts.
  */
 void heap_share(void);
+/*
+ * The same for a process whose busiest threads would wait for each other at a single heap.  There is a
+ * further heap for each of them, and each heap keeps only a few MiB at its end.
+ */
+void heap_share_among(int threads);
 
 /* Start the thread, which ends with the process. */
 void heap_trim_after_loads(void);

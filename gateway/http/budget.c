@@ -2,12 +2,10 @@
 
 #include "gateway/http/jobs.h"
 
-#include <malloc.h>
 #include <sys/param.h>
 
 enum {
     TIGHT_DIVISOR = 8,
-    LARGE_BYTES = 4 << 20,
     THREADS_MIN = 2,
     THREADS_MAX = 64,
     CONNECTIONS_PER_THREAD = 16, /* a thread's session needs descriptors, too */
@@ -28,21 +26,11 @@ budgets_init(struct budget *readers, struct budget *guests, size_t connections_m
         .max = { connections_max / 4, READERS_BYTES / 2 } };
 }
 
-/* After a large answer, glibc would keep up to 64 MiB of freed memory. */
-static void
-return_large_blocks(void)
-{
-    mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
-    mallopt(M_TRIM_THRESHOLD, 4 * LARGE_BYTES); /* as after memory_keep_freed() */
-}
-
 bool
 budget_take(struct budget *self, enum resource resource, size_t amount)
 {
     if (!self)
         return true;
-    if (amount > LARGE_BYTES)
-        return_large_blocks();
     if (atomic_fetch_add(&self->used[resource], amount) + amount <= self->max[resource] &&
         budget_take(self->parent, resource, amount))
         return true;

@@ -464,7 +464,6 @@ make_room(struct upload *upload, size_t bytes, size_t max)
     if (buffer->length + bytes <= MAX(buffer->capacity, LARGE_BODY_BYTES) ||
         whole <= buffer->length)
         return;
-    memory_keep_freed(whole);
     bytes_more(buffer, whole - buffer->length);
 }
 
