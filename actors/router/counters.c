@@ -15,8 +15,8 @@ static const char *const outcome_names[] = {
 };
 
 /*
- * Count an answer and its duration. A WAIT_SYNC that times out has the same cause as a missed
- * quorum, but changes nothing.
+ * Count an answer and its duration. A request that only waits can fail with the same cause as a
+ * missed quorum, but changes nothing.
  */
 void
 counters_note(const struct request *r, const struct message *answer)
@@ -25,7 +25,7 @@ counters_note(const struct request *r, const struct message *answer)
 
     r->router->answered[r->tag][is_answer ? answer->answer.outcome : DONE]++;
     durations_add(&r->router->answer_times[r->tag], clock_ns() - r->began_ns);
-    if (is_answer && answer->answer.cause == CAUSE_QUORUM && r->tag != WAIT_SYNC)
+    if (is_answer && answer->answer.cause == CAUSE_QUORUM && !request_only_waits(r))
         r->router->quorum_missed++;
 }
 

@@ -208,8 +208,7 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 void
 request_abandon(struct request *request)
 {
-    bool waits = request->tag == WAIT_SYNC || request->tag == CHANGES ||
-        (request->is_committed && !request->has_lock);
+    bool waits = request_only_waits(request) || (request->is_committed && !request->has_lock);
 
     if (request->is_upload || (request->from && !request->has_lock && !request->is_committed))
         request_free(request);

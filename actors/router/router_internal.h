@@ -271,6 +271,12 @@ void request_end(struct request *, const struct message *, struct body *take_bod
 void request_abandon(struct request *);
 void request_free(struct request *);
 
+static inline bool
+request_only_waits(const struct request *request)
+{
+    return request->tag == WAIT_SYNC || request->tag == CHANGES;
+}
+
 /* commits.c */
 void change_commit(struct request *, enum change_kind);
 /* Commit a change whose body is the whole file. */

@@ -81,6 +81,7 @@ catch_up(struct follower *self, uint64_t wait_ms, struct knarr_result *result)
                 result) != KNARR_DONE)
             return result->outcome;
         wait_ms = 0;
+        fflush(stdout); /* the next page may have to wait for a hash */
     } while (self->cursor.has_more);
     if (self->has_changes || self->printed_ms == 0 || clock_ms() >= self->printed_ms + REFRESH_MS)
         print_cursor(self);
@@ -94,7 +95,7 @@ follow(struct follower *self)
     struct knarr_result result;
     bool is_down = false;
 
-    while (fflush(stdout) == 0) {
+    while (fflush(stdout) == 0 && !ferror(stdout)) {
         if (catch_up(self, is_down ? 0 : WAIT_MS, &result) == KNARR_REFUSED)
             return call_end(&result);
         if (result.outcome == KNARR_RETRY && !is_down)

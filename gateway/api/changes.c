@@ -72,6 +72,15 @@ ask(struct poll *self, uint64_t wait_ms)
     return false;
 }
 
+static bool
+may_go_on(const struct request *request)
+{
+    struct report ignored;
+
+    return !request->gateway->is_draining && !wait_has_hung_up(request, 0) &&
+        credential_check(request, &ignored) == DONE;
+}
+
 /* Wait for a change, in slices. A server that stops ends its slice early, and so ends our wait. */
 static void
 await_change(struct poll *self, uint64_t deadline_ms)
@@ -79,7 +88,7 @@ await_change(struct poll *self, uint64_t deadline_ms)
     for (uint64_t now_ms = clock_ms(); now_ms < deadline_ms; now_ms = clock_ms()) {
         const uint64_t slice_ms = MIN(deadline_ms - now_ms, WAIT_SLICE_MS);
 
-        if (self->request->gateway->is_draining || wait_has_hung_up(self->request, 0))
+        if (!may_go_on(self->request))
             return;
         if (!ask(self, slice_ms) || !is_empty(self) || clock_ms() < now_ms + slice_ms)
             return;
@@ -103,6 +112,8 @@ read_page(struct poll *self, uint64_t timeout_ms)
     }
     await_change(self, deadline_ms);
     wait_end(self->request);
+    if (json_array_size(self->changes) > 0 && !credential_admits(self->request))
+        self->has_failed = true; /* the key was revoked during the last slice */
 }
 
 void

@@ -24,8 +24,9 @@ def defined_messages():
 def differences():
     defined = defined_messages()
     shown = re.findall(r'(?m)^[→← ] \["(\w+)", (.*)\]$', PAGE)
-    if "the %d messages" % len(shown) not in PAGE:
-        yield "the page shows %d messages, but announces another number" % len(shown)
+    count = len(dict(shown))
+    if "the %d messages" % count not in PAGE:
+        yield "the page shows %d messages, but announces another number" % count
     for tag, text in shown:
         fields, wanted = text.split(", "), defined.get(tag, [])
         left_out = wanted[len(fields):]

@@ -1,5 +1,6 @@
 """The change feed: a follower ends with the server's files, whatever happens, or is told to begin again."""
 
+import contextlib
 import io
 import json
 import os
@@ -145,6 +146,18 @@ def test_a_waiting_client_hears_of_a_change_and_a_stop_ends_its_wait(site):
     connection.call("ANSWER", "PING")
     same(site.stop(), 0)
     same(connection.receive("PAGE")[1][1:], [0, 0, cursor])
+
+
+def test_python_follows_through_a_restart_and_a_crash(site):
+    begin(site)
+    changes = client_of(site).changes("dir", "now", follow=True)
+    with ThreadPoolExecutor() as pool:
+        for name, how in ("stopped", signal.SIGTERM), ("killed", signal.SIGKILL):
+            arrival = pool.submit(next, (change for change in changes if change.name == name))
+            site.stop(how)
+            site.start()
+            put(site, "dir/" + name)
+            same(arrival.result(TIMEOUT_SECONDS).kind, "file")
 
 
 def test_the_feed_is_right_with_encryption(site):
@@ -431,6 +444,21 @@ def test_a_key_sees_only_what_it_could_list(site):
     poll(site, reader, "viking://user/bob").error(403, "PERMISSION_DENIED")
     poll(site, reader, "s3://.uploads").error(403, "PERMISSION_DENIED")
     same(poll(site).status, 401)
+
+
+def test_a_revoked_key_hears_of_no_further_change(site):
+    def names_heard():
+        with contextlib.suppress(OSError):
+            return (poll(site, reader, cursor="now", timeout=3600).json()["result"] or {}).get("changes")
+
+    serve(site, {"root_api_key": "a root key"})
+    reader = user_key(site, "ann", "--read-only")
+    with ThreadPoolExecutor() as pool:
+        heard = pool.submit(names_heard)
+        time.sleep(0.3)  # the story also holds if the poll comes later
+        site.knarr("access", "revoke", "--user", "ann")
+        put(site, "secret")
+        assert not heard.result()
 
 
 def test_waiting_readers_keep_nobody_out(site):
