@@ -1,39 +1,25 @@
 """The change feed: a follower ends with the server's files, whatever happens, or is told to begin again."""
 
 import contextlib
-import io
 import json
 import os
 import select
-import shutil
 import signal
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import knarr
 from knarr.connection import Connection, unpack
 from support import (ROOT, TIMEOUT_SECONDS, LeftOut, clocks, damage, encryption, has, marks, needs_no_worker, promotion,
                      redirects, s3_api, same, until)
 from support.folders import watching
-from support.follower import Follower
+from support.follower import Follower, checkpoint, client_of, put, take_snapshot, work
 from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, serve, user_key
 from support.recovery import lose_primary
 
 HOUR_MS = 3600_000
 NO_BACKUP_KEEPS_TOMBSTONES = {"items": [], "knarr": {"checkpoint_interval_ms": 10}}
-
-
-def client_of(site):
-    return knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS)
-
-
-def put(site, *names, content=None):
-    with client_of(site) as store:
-        for name in names:
-            store.put(io.BytesIO(content or os.urandom(9)), name)
 
 
 def following(site, top=""):
@@ -48,25 +34,6 @@ def begin(site, **more):
     site.configure(**more)
     site.start()
     return following(site)
-
-
-def work(site):
-    """Make one change of each kind, with new names."""
-    top = os.urandom(4).hex()
-    put(site, "a", top + "/one", top + "/sub/two", top + "/gone/three")
-    with client_of(site) as store:
-        store.mv(top + "/sub", top + "/moved")
-        store.mv(top + "/one", top + "/first")
-        store.rm(top + "/gone", recursive=True)
-        store.mkdir(top + "/empty")
-        with store.open(top + "/first", "ab") as file:
-            file.write(b"more")
-
-
-def checkpoint(site):
-    """Return after a checkpoint, at which the catalog drops the tombstones that nobody needs."""
-    same(site.stop(), 0)
-    site.start()
 
 
 def lines(site, *words):
@@ -262,16 +229,12 @@ def test_a_cursor_expires_if_the_disk_is_set_back_behind_it(site):
     everything = begin(site, items=[])
     early = Follower(everything.client)
     early.check()
-    with site.frozen():
-        subprocess.run(["cp", "-a", site.path("data"), site.path("snapshot")], check=True)
+    set_back = take_snapshot(site)
     site.knarr("mv", "dir/b", "b")
     everything.check()
     late = Follower(everything.client, "dir")
     late.check()
-    site.stop(signal.SIGKILL)
-    shutil.rmtree(site.path("data"))
-    os.rename(site.path("snapshot"), site.path("data"))
-    site.start()
+    set_back()
     for _ in range(3):  # more changes than were lost
         work(site)
     early.check()

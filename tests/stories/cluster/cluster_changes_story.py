@@ -2,12 +2,11 @@
 
 import contextlib
 import io
-import shutil
 import signal
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from support import content_if_there, until
-from support.cluster import NAMES, in_cluster, restart_etcd
+from support.cluster import NAMES, in_cluster, lose_etcd
 from support.follower import Follower
 
 
@@ -35,10 +34,7 @@ def test_a_cursor_goes_on_after_a_failover_and_a_switch_but_not_after_a_loss_of_
     change(rig, 3)
     follower.check()
 
-    restart_etcd(rig, shutil.rmtree)
-    until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
-    rig.knarr("cluster", "switch")
-    rig.await_complete()
+    lose_etcd(rig)
     follower.check(expiries=1)
 
 

@@ -390,6 +390,14 @@ def restart_etcd(rig, between):
         rig.start_etcd(name)
 
 
+def lose_etcd(rig):
+    """etcd loses its data, and the operator lets a node lead again."""
+    restart_etcd(rig, shutil.rmtree)
+    until(lambda: [node["role"] for node in rig.state()["nodes"]] == ["standby"] * 3, "all nodes are known")
+    rig.knarr("cluster", "switch")
+    rig.await_complete()
+
+
 @contextlib.contextmanager
 def kill(rig, name):
     rig.stop(name)

@@ -1,9 +1,14 @@
-"""follower - a client of the change feed, which keeps a list of the server's files."""
+"""follower - a client of the change feed, which keeps a list of the server's files, and things that happen to it."""
 
 import hashlib
+import io
+import os
+import shutil
+import signal
+import subprocess
 
 import knarr
-from support import same
+from support import TIMEOUT_SECONDS, same
 
 
 class Follower:
@@ -51,3 +56,45 @@ class Follower:
         same(sorted(self.files.values()), self.served())
         same(self.expiries, expiries, "the number of expired cursors")
         return seen
+
+
+def client_of(site):
+    return knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS)
+
+
+def put(site, *names, content=None):
+    with client_of(site) as store:
+        for name in names:
+            store.put(io.BytesIO(content or os.urandom(9)), name)
+
+
+def work(site):
+    """Make one change of each kind, with new names."""
+    top = os.urandom(4).hex()
+    put(site, "a", top + "/one", top + "/sub/two", top + "/gone/three")
+    with client_of(site) as store:
+        store.mv(top + "/sub", top + "/moved")
+        store.mv(top + "/one", top + "/first")
+        store.rm(top + "/gone", recursive=True)
+        store.mkdir(top + "/empty")
+        with store.open(top + "/first", "ab") as file:
+            file.write(b"more")
+
+
+def checkpoint(site):
+    """Return after a checkpoint, at which the catalog drops the tombstones that nobody needs."""
+    same(site.stop(), 0)
+    site.start()
+
+
+def take_snapshot(site):
+    """Copy the workspace of the running server. Return a function that sets the server back to that copy."""
+    def set_back():
+        site.stop(signal.SIGKILL)
+        shutil.rmtree(site.path("data"))
+        os.rename(site.path("snapshot"), site.path("data"))
+        site.start()
+
+    with site.frozen():
+        subprocess.run(["cp", "-a", site.path("data"), site.path("snapshot")], check=True)
+    return set_back
