@@ -1,6 +1,6 @@
 #!/usr/bin/ruby
 # A small knarr client that follows docs/reference/zeromq-client.md.
-# It sends one request at a time, and leaves retries to its caller.
+# It sends one request at a time, and only `follow` repeats one that has failed.
 #
 #     apt install ruby ruby-ffi-rzmq ruby-msgpack
 
@@ -15,8 +15,10 @@ class Knarr
   PING_SECONDS = 2
   SILENCE_SECONDS = 30
   SEARCH_SECONDS = 8
+  WAIT_MS = 60_000 # for the next change
 
   class Error < StandardError; end
+  class CursorExpired < Error; end
 
   # Ask the knarr command where the local server listens.
   def self.default_endpoint
@@ -35,15 +37,8 @@ class Knarr
 
   # Connect to a single server, or to the leader among the nodes of a cluster.
   def initialize(endpoints, socket_options = {})
-    @last_id = 0
-    deadline = Time.now + SEARCH_SECONDS
-    endpoints.cycle do |endpoint|
-      break connect(endpoint, socket_options)
-    rescue Error
-      close
-      raise if Time.now > deadline
-      sleep 0.1
-    end
+    @endpoints, @socket_options, @last_id = endpoints, socket_options, 0
+    find_server(deadline: Time.now + SEARCH_SECONDS)
   end
 
   def close
@@ -97,13 +92,48 @@ class Knarr
     reply_to(request("DELETE", uri, 0, AS_CONFIGURED, 0, 0))
   end
 
+  # Keep `files` equal to the files below `uri`, as the SHA-256 for each name.
+  # Yield the cursor whenever they have caught up.
+  def follow(uri, files, cursor)
+    wait_ms = 0
+    loop do
+      header, body = reply_to(request("CHANGES", uri, cursor, wait_ms))
+      _, _, _, more, cursor = header
+      MessagePack::Unpacker.new.feed_each(body) do |_, _, is_directory, _, _, _, name, _, _, hash, _, is_removed|
+        files.delete(name) # a directory may have taken the place of a file
+        files[name] = hash.to_s.unpack1("H*") unless is_removed == 1 || is_directory == 1
+      end
+      yield cursor if more == 0
+      wait_ms = more == 0 ? WAIT_MS : 0
+    rescue CursorExpired => error
+      warn error.message
+      files.clear
+      cursor, wait_ms = "", 0
+    rescue Error => error
+      warn error.message
+      close
+      sleep 1
+      find_server
+    end
+  end
+
   private
 
-  def connect(endpoint, socket_options)
+  def find_server(deadline: nil)
+    @endpoints.cycle do |endpoint|
+      break connect(endpoint)
+    rescue Error
+      close
+      raise if deadline && Time.now > deadline
+      sleep 0.1
+    end
+  end
+
+  def connect(endpoint)
     @socket = CONTEXT.socket(ZMQ::DEALER)
     @socket.setsockopt(ZMQ::LINGER, 0)
     @socket.setsockopt(ZMQ::RCVTIMEO, PING_SECONDS * 1000)
-    socket_options.each { |option, value| @socket.setsockopt(option, value) }
+    @socket_options.each { |option, value| @socket.setsockopt(option, value) }
     raise Error, "#{endpoint} is not an endpoint" if @socket.connect(endpoint) < 0
     transmit(["GREET", 1, "knarr_client.rb", "", ""])
     header, = receive
@@ -151,12 +181,13 @@ class Knarr
   def check(header)
     name, _, outcome, cause, reason = header
     raise Error, "the server is stopping" if name == "LEAVING"
-    raise Error, "#{reason} (#{cause})" if name == "ANSWER" && outcome != 0
+    return unless name == "ANSWER" && outcome != 0
+    raise cause == "cursor_expired" ? CursorExpired : Error, "#{reason} (#{cause})"
   end
 end
 
 if $PROGRAM_NAME == __FILE__
-  parser = OptionParser.new("usage: knarr_client.rb [OPTIONS] put FILE URI | get URI FILE | ls URI | rm URI")
+  parser = OptionParser.new("usage: knarr_client.rb [OPTIONS] put FILE URI | get URI FILE | ls URI | rm URI | follow URI FILE")
   parser.on("--endpoint LIST", Array, "the server, or all nodes of a cluster with commas between them")
   parser.on("--server-key FILE", "the server's public key, for CURVE")
   parser.on("--client-key FILE", "your public key, with FILE_secret beside it")
@@ -175,6 +206,14 @@ if $PROGRAM_NAME == __FILE__
       knarr.list(uri) { |name, is_directory, size| puts "%12d  %s%s" % [size, name, is_directory ? "/" : ""] }
     in ["rm", uri]
       knarr.delete(uri)
+    in ["follow", uri, path] # the file keeps the list and its cursor for the next run
+      files, saved_cursor = File.exist?(path) ? MessagePack.unpack(File.binread(path)) : [{}, ""]
+      knarr.follow(uri, files, saved_cursor) do |cursor|
+        File.binwrite("#{path}.new", [files, cursor].to_msgpack)
+        File.rename("#{path}.new", path)
+        puts "#{files.size} files"
+        $stdout.flush
+      end
     else
       abort parser.help
     end
