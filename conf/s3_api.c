@@ -132,8 +132,6 @@ char *
 conf_s3_url(const struct conf_s3 *self)
 {
     const char *scheme = conf_listener_scheme(&self->listener);
-    const bool is_any = strcmp(self->host, HOST_ANY) == 0 || strcmp(self->host, "0.0.0.0") == 0 ||
-        strcmp(self->host, "::") == 0;
     char machine[256] = "", *address, *url;
 
     if (self->public_url) {
@@ -143,7 +141,7 @@ conf_s3_url(const struct conf_s3 *self)
     }
     if (self->port == 0)
         return NULL;
-    if (is_any && gethostname(machine, sizeof machine - 1) == 0)
+    if (host_is_any(self->host) && gethostname(machine, sizeof machine - 1) == 0)
         return memory_print("%s://%s:%u", scheme, machine, (unsigned) self->port);
     address = host_with_port(view_of(self->host), (unsigned) self->port);
     url = memory_print("%s://%s", scheme, address);

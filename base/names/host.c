@@ -44,6 +44,12 @@ parse_ipv6(struct view host, struct in6_addr *address)
 }
 
 bool
+host_is_any(const char *host)
+{
+    return strcmp(host, HOST_ANY) == 0 || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+}
+
+bool
 host_is_ipv6(struct view host)
 {
     struct in6_addr address;

@@ -22,6 +22,7 @@ char *host_with_port(struct view host, unsigned port);
 /* Return the host at which this machine reaches its own listener: HOST_ANY becomes 127.0.0.1. */
 const char *host_to_reach(const char *host);
 
+bool host_is_any(const char *host); /* HOST_ANY, 0.0.0.0 or :: */
 bool host_is_ipv6(struct view host);
 bool host_is_loopback_address(const char *host); /* 127.0.0.0/8 or ::1 */
 bool host_is_loopback(const char *host);         /* such an address, or "localhost" */

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/hex.h"
+#include "base/names/host.h"
 #include "base/names/moment.h"
 #include "base/names/object.h"
 #include "base/system/listener.h"
@@ -207,8 +208,9 @@ insert_key(struct access_command *self, json_t *list)
     return EXIT_DONE;
 }
 
+/* `url` is the address of the S3 API, or NULL. */
 static void
-print_secret(const char *name, const char *secret)
+print_secret(const char *name, const char *secret, const char *url)
 {
     struct json json = { stdout, false };
 
@@ -216,10 +218,14 @@ print_secret(const char *name, const char *secret)
         json_open(&json, NULL, '{');
         json_text(&json, "name", name);
         json_text(&json, "secret", secret);
+        if (url)
+            json_text(&json, "endpoint_url", url);
         json_close(&json, '}');
         json_end(&json);
     } else if (buckets) {
         printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", name, secret);
+        if (url)
+            printf("AWS_ENDPOINT_URL=%s\n", url);
     } else {
         puts(secret);
     }
@@ -245,9 +251,28 @@ add_for_http(struct access_command *self, const struct listed_key *key)
     if (change_list(self, insert_key) != EXIT_DONE)
         return EXIT_FAILED;
     text = listed_key_for_http(key, http->root_key);
-    print_secret(self->name, text);
+    print_secret(self->name, text, NULL);
     free(text);
     return EXIT_DONE;
+}
+
+/*
+ * Print an S3 key with the address for its clients.  For a wildcard we can only guess: the name of
+ * a container means nothing outside it, and a certificate may be for another name.
+ */
+static void
+print_s3_key(const struct conf_s3 *s3, const char *name, const char *secret)
+{
+    char *url = conf_s3_url(s3);
+
+    print_secret(name, secret, url);
+    if (!url)
+        call_notice("the key comes without AWS_ENDPOINT_URL, because s3_api.listen has the port 0");
+    else if (!s3->public_url && host_is_any(s3->host))
+        call_notice("if clients do not reach this machine as %s, correct AWS_ENDPOINT_URL, and set "
+                    "s3_api.public_url for later keys",
+            url);
+    free(url);
 }
 
 static enum exit_code
@@ -269,7 +294,7 @@ add_for_s3(struct access_command *self, const struct listed_key *key)
     free(parent_secret);
     if (change_list(self, insert_key) != EXIT_DONE)
         return EXIT_FAILED;
-    print_secret(self->name, secret);
+    print_s3_key(s3, self->name, secret);
     return EXIT_DONE;
 }
 

@@ -12,7 +12,9 @@ import urllib.parse
 
 import pytest
 
+from services import free_ports
 from support import TIMEOUT_SECONDS, backup, content_of, document, gateway, has, needs_root, replace, tree, until
+from support.addresses import needs_ipv6
 from support.gateway import ask
 from support.s3_api import ALL, Client, after, configure, md5, md5_header
 
@@ -96,6 +98,49 @@ def test_an_http_key_has_its_user_and_role_until_it_is_revoked(site):
     site.knarr("access", "revoke", "ann")
     assert [status(site, key, connection=connection) for key in (ann, phone)] == [401, 200]
     assert [status(site, key) for key in (http_key(site, "ann"), ann)] == [200, 401]
+
+
+def add_s3_key(site):
+    """Return the address and the key that the command prints, and its notices."""
+    done = site.run("access", "add", "app", "--bucket", "photos")
+    variables = dict(line.split("=") for line in done.stdout.decode().splitlines())
+    key = {"access_key": variables["AWS_ACCESS_KEY_ID"], "secret_key": variables["AWS_SECRET_ACCESS_KEY"]}
+    return variables.get("AWS_ENDPOINT_URL"), key, done.stderr.decode()
+
+
+@pytest.mark.parametrize("host, has_tls, origin", [
+    ("127.0.0.1", False, "http://127.0.0.1"), ("127.0.0.1", True, "https://127.0.0.1"), ("[::1]", False, "http://[::1]"),
+    ("*", False, "http://MACHINE"), ("0.0.0.0", False, "http://MACHINE"), ("[::]", True, "https://MACHINE")])
+def test_an_s3_key_comes_with_an_address_for_its_clients(site, host, has_tls, origin):
+    if ":" in host:
+        needs_ipv6()
+    if has_tls:
+        gateway.certify(site, 2)
+    port, = free_ports(1)
+    tls = {"tls_certificate_file": site.path("crt"), "tls_key_file": site.path("key")} if has_tls else {}
+    configure(site, {"listen": "%s:%d" % (host, port), **tls})
+    after(site, site.start)
+    url, key, notices = add_s3_key(site)
+    assert url == "%s:%d" % (origin.replace("MACHINE", socket.gethostname()), port)
+    assert ("set s3_api.public_url" in notices) == ("MACHINE" in origin)
+    Client(url.replace("//" + socket.gethostname(), "//127.0.0.1"), key).do("PUT", "/photos")  # the name may not resolve
+
+
+@pytest.mark.parametrize("s3_api, url, notice", [
+    ({"listen": "*:0", "public_url": "https://s3.example.com/"}, "https://s3.example.com", ""),
+    ({}, None, "knarr: the key comes without AWS_ENDPOINT_URL, because s3_api.listen has the port 0\n")])
+def test_with_the_port_0_an_s3_key_has_only_a_public_url(site, s3_api, url, notice):
+    serve(site, s3_api)
+    assert add_s3_key(site)[::2] == (url, notice)
+    assert re.fullmatch(r"[^=\s]+\n", site.knarr("access", "add", "ann")), "an HTTP key is printed alone"
+
+
+def test_the_first_s3_key_has_the_address_at_which_it_turns_the_api_on(site):
+    site.configure()
+    site.start()
+    url, key, notices = add_s3_key(site)
+    has(notices, "the S3 API is now on at " + url.removeprefix("http://"))
+    Client(url, key).do("PUT", "/photos")
 
 
 def test_a_read_only_http_key_changes_nothing_through_any_route(site):

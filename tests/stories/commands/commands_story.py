@@ -193,7 +193,7 @@ def test_a_command_with_json_prints_one_json_value(site):
     assert [report("get -r . got")["fetched"] for _ in range(2)] == [1, 0]
     assert [report("put -r got again")["sent"] for _ in range(2)] == [1, 0]
     has(report("share " + A)["url"], "X-Amz-Signature")
-    assert sorted(report("access add app --bucket photos --for 1d")) == ["name", "secret"]
+    assert sorted(report("access add app --bucket photos --for 1d")) == ["endpoint_url", "name", "secret"]
     site.knarr("access", "revoke", "--user", "ann")
     assert [(key["state"], key.get("buckets"), "expires" in key) for key in report("access list")] == \
         [("ov.conf", ["*"], False), ("active", ["photos"], True), ("revoked", None, False)]
