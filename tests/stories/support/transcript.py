@@ -7,11 +7,12 @@ To run the commands in some shell, and write their output into the document:
 The shell may be on a new machine with knarr, as in `ssh ann@machine bash`.  The commands change that machine.
 documents_story.py runs the same commands in a temporary directory, and compares the output.
 
-A document has three kinds of steps:
+A document has four kinds of steps:
 
     $ COMMAND                  in a `console` block.  The lines below are the output, with "[exit status N]" unless N is 0
     <!-- run: COMMAND -->      an event that the reader does not type, such as a disk that dies; must succeed
     <!-- until: COMMAND -->    is repeated until the command succeeds
+    <!-- file: PATH -->        saves the block on the next lines, as the text tells the reader to do
 
 After `knarrd ... &`, the next step begins when the server is ready.
 
@@ -45,11 +46,13 @@ ANY_LINES = r"(?:(?!\[exit status).*\n)*"
 END = "\x1e"  # follows the output of a command, with the exit status
 
 Step = collections.namedtuple("Step", "kind command output span")  # span: of the output, in the text
-STEP = re.compile(r"^<!-- (run|until): (.*) -->$|^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.M)
+STEP = re.compile(r"^<!-- (run|until): (.*) -->$|^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)"
+                  r"|^<!-- file: (?P<path>.*) -->\n```.*\n(?P<content>(?:(?!```).*\n)*)", re.M)
 
 
 def steps_of(text):
-    return [Step(m[1] or "shown", m[2] or m[3], m[4], m.span(4)) for m in STEP.finditer(text)]
+    return [Step("run", "cat >%s <<'END'\n%sEND" % m.group("path", "content"), None, None) if m["path"]
+            else Step(m[1] or "shown", m[2] or m[3], m[4], m.span(4)) for m in STEP.finditer(text)]
 
 
 def is_equal(expected, found):
