@@ -69,7 +69,7 @@ MISUSED = {"cluster join LINE": "the line is damaged"}
 
 @pytest.fixture(scope="module")
 def machine(build):
-    with machine_of(build, "sudo curl rclone rsync") as machine:
+    with machine_of(build, "sudo curl rclone rsync python3-venv python3-zmq python3-msgpack") as machine:
         until(machine.has_booted, "the boot")
         machine.shell(USERS)
         machine.share_network()
@@ -206,6 +206,12 @@ def test_a_paused_disk_can_be_ejected(shell):
     shell.compare(beginning)
     run_ok(shell, "knarr backup pause disk && sudo umount /mnt/usb && plug usb && knarr backup resume disk")
     run_ok(shell, "knarr write a --content a && knarr wait")
+
+
+def test_a_virtual_environment_sees_the_packages_python_client(shell):
+    run_ok(shell, re.search(r"`(/usr/bin/python3 -m venv .*?)`", document("docs/users/application.md"))[1])
+    run_ok(shell, "knarr write a --content a")
+    assert run_ok(shell, ".venv/bin/python -c 'import knarr; print(next(knarr.Client().changes()).name)'") == "a\n"
 
 
 def serves_photos(shell):

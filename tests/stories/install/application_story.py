@@ -1,0 +1,101 @@
+"""docs/users/application.md, as an ordinary user follows it: with Docker, Compose, and boto3 from PyPI.
+
+The image has the programs of this build, in the last stage of docker/Dockerfile. docker/rig tests the stages that compile them.
+"""
+
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from services import free_ports
+from support import LeftOut, document, project_path, registries, replace, until
+from support.transcript import Shell
+
+sys.path.append(project_path("docker/harness"))
+import engine  # noqa: E402
+
+PAGE = document("docs/users/application.md")
+NAME = "knarr-story-application"  # of the image and of the Compose project
+PYTHON_SOURCES = "pyproject.toml", "client/python", "docs/reference/python.md"
+NOBODY = 65534
+
+
+@contextlib.contextmanager
+def docker_with_image(site):
+    is_private = shutil.which("docker") and not engine.answers()
+    stage = re.search(r"(?s)FROM scratch AS program\n.*?\n\n", document("docker/Dockerfile"))[0]
+    with contextlib.ExitStack() as stack:
+        try:
+            stack.enter_context(engine.engine())
+        except engine.Unable as reason:
+            raise LeftOut(str(reason)) from None
+        if is_private:
+            os.chmod(os.path.dirname(docker_socket()), 0o711)
+        engine.must(project_path("docker/collect"), site.programs, site.path("context/image"))
+        replace(site.path("context/Dockerfile"), stage.replace("--from=build /image", "image"))
+        engine.must("docker", "build", "-t", NAME, site.path("context"), env={"DOCKER_BUILDKIT": "0", **os.environ})
+        stack.callback(engine.run, "docker", "image", "rm", NAME)
+        yield
+
+
+def docker_socket():
+    return os.environ.get("DOCKER_HOST", "/var/run/docker.sock").removeprefix("unix://")
+
+
+def shell_of_ann(site):
+    """She is in Docker's group, and has a copy of the sources, because pip builds there."""
+    for directory in "ann/application", "ann/knarr", "ann/usb":
+        os.makedirs(site.path(directory))
+    subprocess.run(["cp", "-r", "--parents", *PYTHON_SOURCES, site.path("ann/knarr")], cwd=project_path(), check=True)
+    user = {}
+    if os.geteuid() == 0:
+        subprocess.run(["chown", "-R", "%d:%d" % (NOBODY, NOBODY), site.path("ann")], check=True)
+        user = {"user": NOBODY, "group": NOBODY, "extra_groups": [os.stat(docker_socket()).st_gid]}
+    stand_ins = {"image: knarr": "image: " + NAME, "/mnt/usb": site.path("ann/usb"), "sudo install": "install",
+                 "127.0.0.1:9000": "127.0.0.1:%d" % free_ports(1)[0]}
+    if engine.run("docker", "compose", "version").returncode != 0:
+        stand_ins["docker compose"] = "docker-compose"
+    environment = {**os.environ, "HOME": site.path("ann"), "PATH": "/usr/bin:/bin:/usr/local/bin", "COMPOSE_PROJECT_NAME": NAME}
+    return Shell(["bash"], stand_ins, cwd=site.path("ann/application"), env=environment, umask=0o022, **user)
+
+
+@pytest.fixture
+def shell(site):
+    if not registries.boto3(site.directory):
+        raise LeftOut("needs PyPI")
+    with docker_with_image(site), shell_of_ann(site) as shell:
+        try:
+            yield shell
+        finally:
+            print(shell.run("docker compose logs --tail 30; cat changes.log; docker compose down")[1])
+
+
+def test_the_page_leads_from_a_compose_file_to_a_follower_and_through_a_recovery(shell):
+    def await_log(*lines):
+        until(lambda: shell.run("cat changes.log")[1].splitlines()[-len(lines):] == list(lines), "the follower prints %s" % (lines,))
+
+    def follow():
+        shell.run(".venv/bin/python follow.py >changes.log &")
+
+    def upload():
+        until(lambda: shell.run(".venv/bin/python upload.py") == (0, "b'hello\\n'\n"), "the application's key works")
+
+    shell.compare(PAGE)
+    upload()
+    follow()
+    await_log("file 2026/welcome.txt", "file 2026/hello.txt")  # it has begun again
+
+    shell.run("kill %%; wait; docker compose exec -T knarr knarr rm s3://photos/2026/welcome.txt; docker compose restart")
+    follow()
+    await_log("removed 2026/welcome.txt")
+
+    health = "docker inspect --format '{{.State.Health.Status}}' $(docker compose ps -q)"
+    until(lambda: shell.run(health)[1] == "healthy\n", "Docker calls the server healthy")
+    assert shell.run("stat -c %a .env app.env run")[1].split() == ["600", "600", "700"]
+    shell.run("docker compose stop; mv /mnt/usb/knarr /mnt/usb/unplugged; docker compose start")
+    until(lambda: "UNHEALTHY" in shell.run("docker compose exec -T knarr knarr status --check --max-lag 1h")[1], "the check fails")
