@@ -5,10 +5,13 @@ Each story begins with a new installation.  --record writes the output into the 
 
 import contextlib
 import re
+import subprocess
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support import document, has, project_path, replace, until
+from support import MIB, TIMEOUT_SECONDS, document, has, project_path, replace, until
 from support.documents import beginning, recipes, services_for, title_of
 from support.machine import machine_of
 from support.transcript import Shell
@@ -69,7 +72,7 @@ MISUSED = {"cluster join LINE": "the line is damaged"}
 
 @pytest.fixture(scope="module")
 def machine(build):
-    with machine_of(build, "sudo curl rclone rsync python3-venv python3-zmq python3-msgpack") as machine:
+    with machine_of(build, "sudo curl rclone rsync nginx-light python3-venv python3-zmq python3-msgpack") as machine:
         until(machine.has_booted, "the boot")
         machine.shell(USERS)
         machine.share_network()
@@ -212,6 +215,43 @@ def test_a_virtual_environment_sees_the_packages_python_client(shell):
     run_ok(shell, re.search(r"`(/usr/bin/python3 -m venv .*?)`", document("docs/users/application.md"))[1])
     run_ok(shell, "knarr write a --content a")
     assert run_ok(shell, ".venv/bin/python -c 'import knarr; print(next(knarr.Client().changes()).name)'") == "a\n"
+
+
+def test_a_web_server_beside_a_worker_serves_whole_files_and_nothing_else(machine, shell):
+    def status_of(path):
+        return run_ok(shell, "curl -s --path-as-is -o /dev/null -w '%%{http_code}' 'http://localhost:8080/%s'" % path).strip()
+
+    def download():
+        with urllib.request.urlopen("http://127.0.0.1:8080/busy", timeout=TIMEOUT_SECONDS) as answer:
+            return answer.read()
+
+    shell.compare(beginning + next(recipe for recipe in recipes if recipe.startswith("Serve files in a region")))
+    run_ok(shell, "sudo systemctl restart knarr-worker@eu")  # it leaves the directory's group and mode alone
+
+    # Two versions have the same size and the same beginning, so that the worker pulls only some blocks.
+    versions = [b"a" * 3000, b"b" * 2000, b"c" * 3 * MIB, b"c" * MIB + b"d" * MIB + b"e" * MIB, b"f" * 2 * MIB]
+    for number, content in enumerate(versions):
+        subprocess.run(machine.inside("tee", "/home/ann/version%d" % number, user="ann"), input=content, stdout=subprocess.DEVNULL, check=True)
+    run_ok(shell, "knarr put version0 photos/busy --wait")
+    seen = set()
+    with ThreadPoolExecutor() as pool:
+        writes = pool.submit(run_ok, shell, "(for n in $(seq 100); do knarr put version$((n % 5)) photos/busy --wait || exit; done)")
+        while not writes.done():
+            content = download()
+            assert content in versions, "a torn read of %d bytes" % len(content)
+            seen.add(versions.index(content))
+        writes.result()
+    assert len(seen) > 1
+
+    run_ok(shell, "knarr write private.txt --content private; knarr chmod 600 photos/2.jpg; knarr rm photos/3.jpg; knarr wait")
+    run_ok(shell, "sudo -u knarr sh -c 'cd /srv/eu/default/resources/photos && touch .knarr~1 && ln -s ../private.txt link'")
+    kit, version = (machine.shell("cd /srv/eu; find %s -type f" % pattern).split()[0] for pattern in (".knarr-kit-*", ".knarr-prior"))
+    for path in "", "2.jpg", "3.jpg", ".knarr~1", "link", "../private.txt", *(up * 3 + name for up in ("", "../", "%2e%2e/") for name in (kit, version)):
+        assert status_of(path) in ("400", "403", "404"), path
+    machine.output_of("cat", "/srv/eu/" + kit, user="www-data", code=1)
+    machine.output_of("cat", "/srv/eu/default/resources/photos/1.jpg", user="bob", code=1)
+    run_ok(shell, "sudo systemctl stop knarr")
+    assert status_of("1.jpg") == "200"
 
 
 def serves_photos(shell):
