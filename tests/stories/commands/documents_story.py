@@ -149,9 +149,9 @@ def commands_in(text):
     lines = "\n".join(parts[1::2]).splitlines() + re.findall(r"^ {4,}(\S.*)$", prose, re.M)
     lines += [" ".join(span.split()) for span in re.findall(r"`([^`]*)`", prose)]
     for line in lines:
-        for part in re.split(r"   | # | <| 2?>| &$| \S+ is ready ", line.strip().removeprefix("$ "))[0].split(" && "):
+        for part in re.split(r"   | # | \| | <| 2?>| &$| \S+ is ready ", line.strip().removeprefix("$ "))[0].split(" && "):
             if found := re.fullmatch(COMMAND, part.strip()):
-                words = shlex.split(re.sub(r"[][]|\|\w+", "", found[1]))
+                words = shlex.split(re.sub(r"[][]|\|\w+|--follow", "", found[1]))  # with --follow, it would never end
                 yield tuple(STAND_INS.get(word, re.sub(r"^(~|/etc/knarr)?/", "./", word)) for word in words)
 
 
