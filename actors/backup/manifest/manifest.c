@@ -54,27 +54,27 @@ manifest_announce(struct manifest *self, const struct item *item)
 {
     assert(item->row.state == ITEM_ANNOUNCED && !item_is_history(item));
     if (self->has_segments)
-        item_pack(&(struct item){ .row = item->row }, &self->ready);
-    self->is_news.ready = self->has_segments;
+        item_pack(&(struct item){ .row = item->row }, &self->ready.items);
+    self->ready.is_news = self->has_segments;
 }
 
 void
 manifest_want_segment(struct manifest *self)
 {
-    self->is_news.fresh = self->has_segments;
+    self->fresh.is_news = self->has_segments;
 }
 
 void
 manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
-    const size_t begin = self->fresh.length;
+    const size_t begin = self->fresh.items.length;
 
     assert_storable(item, due_ms);
-    item_pack(item, &self->fresh);
-    index_put(self, item, view_after(bytes_view(&self->fresh), begin), due_ms);
+    item_pack(item, &self->fresh.items);
+    index_put(self, item, view_after(bytes_view(&self->fresh.items), begin), due_ms);
     self->fresh_count++;
     if (!self->has_segments)
-        self->fresh.length = 0;
+        self->fresh.items.length = 0;
     manifest_want_segment(self);
 }
 
@@ -102,12 +102,12 @@ manifest_put_again(struct manifest *self, const struct item *item, uint64_t due_
 void
 manifest_put_now(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
-    const size_t begin = self->ready.length;
+    const size_t begin = self->ready.items.length;
 
     assert_storable(item, due_ms);
-    item_pack(item, &self->ready);
-    index_put(self, item, view_after(bytes_view(&self->ready), begin), due_ms);
-    self->is_news.ready = true;
+    item_pack(item, &self->ready.items);
+    index_put(self, item, view_after(bytes_view(&self->ready.items), begin), due_ms);
+    self->ready.is_news = true;
     self->fresh_count++;
 }
 
@@ -129,37 +129,38 @@ manifest_put_copy(struct manifest *self, const char *path, const struct copy *co
 void
 manifest_forget(struct manifest *self, const char *path)
 {
-    const bool was_news = self->is_news.fresh;
+    const bool was_news = self->fresh.is_news;
 
     manifest_put_copy(self, path, NULL);
-    self->is_news.fresh = was_news;
+    self->fresh.is_news = was_news;
+}
+
+static void
+move_stage(struct manifest_stage *source, struct manifest_stage *target)
+{
+    bytes_add(&target->items, bytes_view(&source->items));
+    target->is_news |= source->is_news;
+    source->items.length = 0;
+    source->is_news = false;
 }
 
 void
 manifest_seal(struct manifest *self)
 {
-    self->is_news.sealed |= self->is_news.fresh;
-    self->is_news.fresh = false;
-    bytes_add(&self->sealed, bytes_view(&self->fresh));
-    self->fresh.length = self->fresh_count = 0;
+    move_stage(&self->fresh, &self->sealed);
+    self->fresh_count = 0;
 }
 
 void
 manifest_flushed(struct manifest *self)
 {
-    bytes_add(&self->ready, bytes_view(&self->sealed));
-    self->sealed.length = 0;
-    self->is_news.ready |= self->is_news.sealed;
-    self->is_news.sealed = false;
+    move_stage(&self->sealed, &self->ready);
 }
 
 void
 manifest_logged(struct manifest *self)
 {
-    bytes_add(&self->ready, bytes_view(&self->fresh));
-    self->fresh.length = 0;
-    self->is_news.ready |= self->is_news.fresh;
-    self->is_news.fresh = false;
+    move_stage(&self->fresh, &self->ready);
 }
 
 bool
@@ -171,7 +172,7 @@ manifest_needs_rewrite(const struct manifest *self)
 bool
 manifest_has_news(const struct manifest *self)
 {
-    const bool has_items = self->is_news.ready || self->ready.length > FORGOTTEN_BYTES_MAX;
+    const bool has_items = self->ready.is_news || self->ready.items.length > FORGOTTEN_BYTES_MAX;
 
     return has_items || self->sweep.first > 0 || manifest_needs_rewrite(self) ||
         manifest_wants_save(self);
@@ -204,7 +205,7 @@ void
 manifest_sweep(struct manifest *self, bool is_idle)
 {
     struct sweep *sweep = &self->sweep;
-    const size_t begin = self->fresh.length;
+    const size_t begin = self->fresh.items.length;
     const size_t limit = is_idle ? SWEEP_IDLE_ITEMS : SWEEP_ITEMS + 2 * self->fresh_count;
     struct message last;
     struct view rest;
@@ -214,8 +215,8 @@ manifest_sweep(struct manifest *self, bool is_idle)
         return;
     has_more = catalog_items(self->index,
                    &(struct item_search){ ITEMS_BELOW, "/", sweep->after, .limit = limit },
-                   &self->fresh) == limit;
-    rest = view_after(bytes_view(&self->fresh), begin);
+                   &self->fresh.items) == limit;
+    rest = view_after(bytes_view(&self->fresh.items), begin);
     sweep->bytes += rest.length;
     while (rest.length > 0 && message_next(&rest, &last))
         ;
@@ -252,10 +253,10 @@ drop_ready(struct manifest *self, size_t length)
 {
     struct bytes rest = { NULL, 0, 0 };
 
-    if (length < self->ready.length)
-        bytes_add(&rest, view_after(bytes_view(&self->ready), length));
-    bytes_free(&self->ready);
-    self->ready = rest;
+    if (length < self->ready.items.length)
+        bytes_add(&rest, view_after(bytes_view(&self->ready.items), length));
+    bytes_free(&self->ready.items);
+    self->ready.items = rest;
 }
 
 static enum outcome
@@ -276,7 +277,7 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     struct report *report)
 {
     const bool ends_sweep = is_sweep_complete(self);
-    const size_t written = self->ready.length; /* jobs may add items during the PUT */
+    const size_t written = self->ready.items.length; /* jobs may add items during the PUT */
     struct message head = { .tag = SEGMENT, .segment = self->head };
     uint8_t checksum[CONTENT_HASH_BYTES];
     struct bytes file = { NULL, 0, 0 };
@@ -293,7 +294,7 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     else if (self->has_gap)
         head.segment.series = head.segment.recovery_ns = 0;
     message_append(&head, &file);
-    bytes_add(&file, bytes_view(&self->ready));
+    bytes_add(&file, bytes_view(&self->ready.items));
     content_hash_of(bytes_view(&file), checksum);
     bytes_add(&file, (struct view){ (const char *) checksum, sizeof checksum });
     outcome = put_segment(place, segment_path(head.segment.number, path), &file, seq, report);
@@ -307,13 +308,13 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     }
     if (outcome == DONE) {
         note_written(self, &head.segment, bytes_view(&file));
-    } else if (self->ready.length > UNWRITTEN_BYTES_MAX) {
+    } else if (self->ready.items.length > UNWRITTEN_BYTES_MAX) {
         self->has_gap = true;
         end_sweep(self);
     }
-    if (outcome == DONE || self->ready.length > UNWRITTEN_BYTES_MAX)
+    if (outcome == DONE || self->ready.items.length > UNWRITTEN_BYTES_MAX)
         drop_ready(self, written);
-    self->is_news.ready = outcome != DONE || self->ready.length > 0;
+    self->ready.is_news = outcome != DONE || self->ready.items.length > 0;
     bytes_free(&file);
     return outcome;
 }
@@ -637,7 +638,7 @@ replay_redone(struct manifest *self, struct view items)
     if (!intake_read_head(&self->head, &items, &logged))
         return;
     items.length = index_replay(self, items);
-    bytes_add(&self->ready, items);
+    bytes_add(&self->ready.items, items);
 }
 
 enum outcome
@@ -780,9 +781,9 @@ manifest_close(struct manifest *self)
 {
     file_watch_stop(&self->first_watch);
     catalog_close(&self->index);
-    bytes_free(&self->fresh);
-    bytes_free(&self->sealed);
-    bytes_free(&self->ready);
+    bytes_free(&self->fresh.items);
+    bytes_free(&self->sealed.items);
+    bytes_free(&self->ready.items);
     free(self->sweep.after);
     *self = (struct manifest){ .index = NULL };
 }

@@ -35,6 +35,12 @@ cause_withholds(enum cause cause)
 
 struct intake;
 
+/* Items on their way into a segment. */
+struct manifest_stage {
+    struct bytes items; /* packed */
+    bool is_news;       /* they need a segment */
+};
+
 struct manifest {
     struct catalog *index; /* NULL: closed */
     /* The last segment's head. The owner sets the series, the cursor and the recovery point. */
@@ -50,11 +56,8 @@ struct manifest {
     struct report refusal;  /* the place has denied the last check; or an empty text */
 
     /* Private. */
-    uint8_t checksum[CONTENT_HASH_BYTES]; /* of the last segment */
-    struct bytes fresh, sealed, ready;    /* packed items, in the order of the drawing */
-    struct {
-        bool fresh, sealed, ready;
-    } is_news;                     /* these items need a segment */
+    uint8_t checksum[CONTENT_HASH_BYTES];       /* of the last segment */
+    struct manifest_stage fresh, sealed, ready; /* in the order of the drawing */
     struct message_segment newest; /* with omits_history: the head at which the replay will end */
     uint64_t fresh_count;
     uint64_t oldest, obsolete;     /* the segments from `oldest` up to `obsolete` may go */

@@ -131,7 +131,7 @@ segment_due_ms(const struct backup *self)
         self->point.saved.recovery_ns == 0 && self->manifest.head.recovery_ns > 0;
     const struct rounds *rounds = &self->rounds;
 
-    if (!has_news(self) && !self->manifest.is_news.fresh)
+    if (!has_news(self) && !self->manifest.fresh.is_news)
         return UINT64_MAX;
     if (rounds->is_full)
         return rounds->written_ms + RESULTS_MS;
@@ -218,7 +218,7 @@ needs_segment(const struct backup *self)
         needs_announcement(self))
         return true;
     if (rounds->is_urgent)
-        return has_news(self) || self->manifest.ready.length > 0;
+        return has_news(self) || self->manifest.ready.items.length > 0;
     return is_due && has_news(self);
 }
 
@@ -291,7 +291,7 @@ save_index(struct backup *self, struct fiber *fiber, struct report *report)
     enum outcome outcome;
 
     self->rounds.is_saving = true;
-    outcome = self->manifest.fresh.length > 0 ? run_round(self, fiber, report) : DONE;
+    outcome = self->manifest.fresh.items.length > 0 ? run_round(self, fiber, report) : DONE;
     if (outcome == DONE)
         outcome = run_round(self, fiber, report);
     self->rounds.is_saving = false;
@@ -393,7 +393,7 @@ may_log_versions(const struct backup *self)
 static enum outcome
 log_versions(struct backup *self, struct report *report)
 {
-    const size_t begin = self->manifest.ready.length;
+    const size_t begin = self->manifest.ready.items.length;
     enum outcome outcome = DONE;
     struct message old;
 
@@ -407,7 +407,7 @@ log_versions(struct backup *self, struct report *report)
         if (content.length > 0 && message_next(&content, &old))
             outcome = intake_add(self->intake, &old.item, content, report);
     }
-    for (struct view rest = view_after(bytes_view(&self->manifest.ready), begin);
+    for (struct view rest = view_after(bytes_view(&self->manifest.ready.items), begin);
          outcome == DONE && rest.length > 0 && message_next(&rest, &old);)
         outcome = intake_add(self->intake, &old.item, view_of(""), report);
     return outcome;
@@ -429,7 +429,7 @@ may_log(struct backup *self)
 {
     const bool needs_round = self->rounds.is_urgent || self->rounds.is_full ||
         claim_precedes_segments(self->claim) || self->rounds.results.length > 0 ||
-        self->manifest.ready.length > LOGGED_ITEMS_BYTES_MAX;
+        self->manifest.ready.items.length > LOGGED_ITEMS_BYTES_MAX;
     size_t bytes = 0, rows = 0, unawaited = 0;
 
     if (!self->intake || !self->jobs.unannounced || !intake_accepts_changes(self->intake) ||

@@ -436,7 +436,7 @@ write_redone(uint64_t file, uint64_t position)
     message_append(&(struct message){ .tag = SEGMENT, .segment.number = manifest.head.number },
         &redone);
     note(file, position, ITEM_APPLIED);
-    bytes_add(&redone, bytes_view(&manifest.fresh));
+    bytes_add(&redone, bytes_view(&manifest.fresh.items));
     put.size = redone.length;
     check(blocking_change(place, &put, redone.at, &report) == DONE);
     bytes_free(&redone);

@@ -213,7 +213,7 @@ __wrap_manifest_write(struct manifest *manifest, struct blocking place, struct i
     points_check_head((unsigned) (self - ledgers), &manifest->head);
     if (manifest->head.keep_days > 0 || sim_traces) {
         note_head(self, &manifest->head);
-        for (struct view rest = bytes_view(&manifest->ready); item_next(&rest, &item);)
+        for (struct view rest = bytes_view(&manifest->ready.items); item_next(&rest, &item);)
             note_item(self, &item);
     }
     return __real_manifest_write(manifest, place, log, seq, report);
