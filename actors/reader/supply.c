@@ -477,7 +477,7 @@ supply_file(struct supply *self, struct bytes *read, struct report *report)
 static enum outcome
 supply_run(struct supply *self, struct bytes *read, struct bytes *hashes, struct report *report)
 {
-    struct reading reading = { .shows_damage = true };
+    struct reading reading = { .shows_damage = false }; /* so a backup may stand in */
 
     while (self->offset < self->end && !self->is_cancelled) {
         const enum outcome outcome = read_next(self, &reading, read, report);

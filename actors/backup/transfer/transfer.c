@@ -294,14 +294,25 @@ write_again(struct transfer *self, struct change change, struct report *report)
     return write_file(self, change, report);
 }
 
-/* Return true if the use of the old copy may have caused the failure. */
+static bool
+primary_has_content(const struct transfer *self)
+{
+    return pull_ask(self->pulls, self->place.fiber, self->item, PULL_VERIFICATION,
+               &(struct report){ CAUSE_NONE, "" }) == DONE;
+}
+
+/*
+ * Return true if the use of the old copy may have caused the failure. Changed blocks give a wrong
+ * result if two different blocks have the same hash. Far more often, a client has edited the file
+ * again, and then the whole file would travel in vain.
+ */
 static bool
 may_blame_base(const struct transfer *self, enum outcome outcome, const struct report *report)
 {
     if (fiber_is_cancelled(self->place.fiber))
         return false;
-    if (self->has_source_failed) /* two different blocks may have had the same hash */
-        return self->base_bytes > 0 && outcome == REFUSED;
+    if (self->has_source_failed)
+        return self->base_bytes > 0 && outcome == REFUSED && primary_has_content(self);
     return self->is_shared && report->cause == CAUSE_IO;
 }
 

@@ -10,7 +10,7 @@ import signal
 import socket
 import threading
 
-from support import MIB, ROOT, backup, content_of, has, until
+from support import MIB, ROOT, backup, content_if_there, content_of, has, until
 from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure, damage, key_of
@@ -294,23 +294,30 @@ def test_a_worker_pulls_only_the_changed_blocks(site):
         sends(region, content, needed + BLOCK // 2)
 
 
-def test_a_worker_asks_ahead_and_for_many_blocks_at_once(site):
-    """So a long round trip is paid neither for each 16 MiB nor for each edit."""
-    region, content = with_old_copy(site, 33 * MIB)
+@contextlib.contextmanager
+def pieces_held(link):
+    """Hold back the server's first PIECE and all that follows it. Yields the list of these bytes."""
     held = []
 
-    def hold_pieces(data):
+    def hold(data):
         if not held and b"PIECE" not in data:
             return data
         held.append(data)
         return b""
 
+    link.alter = hold
+    yield held
+    link.alter = lambda data: b"".join(held.pop(0) for _ in range(len(held))) + data
+
+
+def test_a_worker_asks_ahead_and_for_many_blocks_at_once(site):
+    """So a long round trip is paid neither for each 16 MiB nor for each edit."""
+    region, content = with_old_copy(site, 33 * MIB)
     content = edited(content, *range(0, 33 * MIB, MIB))
     region.link.heard.clear()
-    region.link.alter = hold_pieces
-    region.put(content)
-    until(lambda: region.link.heard.count(b"PULL") == 3, "the worker asks for all hashes")
-    region.link.alter = lambda data: b"".join(held.pop(0) for _ in range(len(held))) + data
+    with pieces_held(region.link):
+        region.put(content)
+        until(lambda: region.link.heard.count(b"PULL") == 3, "the worker asks for all hashes")
     region.finish(region.link.sent + 34 * BLOCK)
     assert region.copy() == content
     assert region.link.heard.count(b"\xff" * 32) == 3 and region.link.heard.count(b"\x01\x00" * 16) == 2
@@ -335,6 +342,35 @@ def test_a_wrong_result_makes_the_worker_pull_the_whole_file_once(site):
     site.in_sync()
     assert region.copy() == content
     assert 0 < region.link.sent - before - 2 * MIB - SIZE < LOSS
+
+
+def test_a_second_edit_during_a_transfer_costs_the_worker_no_whole_file(site):
+    """The file grows, as a database does. So the server takes its head for the wanted version, and the result is wrong."""
+    region, content = with_old_copy(site)
+    before = region.link.sent
+    with pieces_held(region.link) as held:
+        region.put(edited(content, 0))
+        until(lambda: held, "the server has sent the hashes")
+        content = region.put(edited(content, 0) + os.urandom(BLOCK))
+    region.finish(before + 4 * BLOCK)
+    assert region.copy() == content
+
+
+def test_a_worker_gets_a_block_from_another_backup_if_the_primary_is_damaged(site):
+    def with_second_backup(site, content):
+        site.configure([FAR, backup("near", site.path("near"))])
+        return Region(site, content)
+
+    region, content = with_old_copy(site, prepare=with_second_backup)
+    region.worker.stop()
+    content, before = region.put(edited(content, 3 * MIB)), region.link.sent
+    until(lambda: content_of(site.path("near/default/resources/large")) == content and site.status("near")["state"] == "idle",
+          "the other backup has the edit")
+    rot(site.path("data/viking/default/resources/large"), 3 * MIB)
+    region.worker.start()
+    until(lambda: content_if_there(site.path("data/viking/default/resources/large")) == content, "the primary is repaired")
+    region.finish(before + 4 * BLOCK)
+    assert region.copy() == content
 
 
 def test_a_worker_pulls_whole_files_from_a_server_of_1_0(site):
