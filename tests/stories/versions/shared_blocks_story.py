@@ -1,14 +1,18 @@
 """On XFS and btrfs, the versions of a large file share their equal blocks. So they also share a bad sector."""
 
 import glob
+import itertools
 import json
 import os
+import pathlib
+import signal
 import subprocess
 
 import pytest
 
-from support import MIB, ROOT, backup, content_of, has, same
+from support import DISK, MIB, LeftOut, backup, content_of, has, needs_private_mounts, same, until
 from support.damage import at, put, sync_and_restart
+from support.image import LOG_DROPPED, LOG_FLUSHED, cut
 from support.versions import moment
 from support.workers import FAR, Worker
 
@@ -27,7 +31,7 @@ def begin_at_worker(site, file_system="xfs", **more):
     site.disk(file_system, site.path("disk"))
     site.configure([FAR])
     site.start()
-    Worker(site, backup=backup("far", site.path("disk/b"), keep_days=7), **more)
+    return Worker(site, backup=backup("far", site.path("disk/b"), keep_days=7), **more)
 
 
 def used_bytes(site):
@@ -154,3 +158,48 @@ def test_after_an_error_of_the_disk_the_file_is_written_without_a_clone(site):
     put(site, "image", content)
     assert used_bytes(site) - before > SIZE - MIB
     assert content_of(at(site, "disk/b", "image")) == content
+
+
+def cut_power(site, how):
+    try:
+        cut(site.path("disk"), how)
+    except OSError as error:
+        raise LeftOut("this kernel cannot shut the file system down: %s" % error)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [LOG_DROPPED, LOG_FLUSHED], ids=["log dropped", "log flushed"])
+@pytest.mark.parametrize("file_system", ["xfs", "btrfs"])
+@pytest.mark.parametrize("start", [begin, begin_at_worker])
+def test_a_power_cut_at_any_step_after_a_clone_costs_no_version(site, start, file_system, how):
+    """The backup's process dies at each step in turn, and then its disk loses the power. The last cut follows the acknowledgement."""
+    needs_private_mounts()
+    worker = start(site, file_system)
+    owner, environment = (worker, worker.environment) if worker else (site, site.server_environment)
+    content, earlier = first_version(site), {}
+    for step in itertools.count(1):
+        earlier[moment(site)] = old = content
+        content = edited(old, step * 300000 % (SIZE - 4096))
+        owner.stop()
+        environment["KNARR_FAULT"] = "after=point:shared_run when=%d do=kill" % step
+        owner.start()
+        del environment["KNARR_FAULT"]
+        process = worker.process if worker else site.servers[-1]
+        pathlib.Path(site.path("edited")).write_bytes(content)
+        client = site.start_client("put", site.path("edited"), "image", "--wait")
+        until(lambda: client.poll() is not None or process.poll() is not None, "the backup dies or acknowledges")
+        is_acknowledged = client.poll() == 0
+        client.kill()
+        cut_power(site, how)
+        owner.stop(signal.SIGKILL)
+        until(lambda: subprocess.run([DISK, "again", site.path("disk")], capture_output=True).returncode == 0, "the disk is back")
+        assert content_of(at(site, "disk/b", "image")) in ([content] if is_acknowledged else [old, content]), step
+        owner.start()
+        site.in_sync()
+        assert content_of(at(site, "disk/b", "image")) == content, step
+        if is_acknowledged:
+            break
+    assert step > 10, "the copy has shared no blocks"
+    for time, expected in earlier.items():
+        assert site.run("cat", "image", "--at", time).stdout == expected, time
+    has(site.knarr("verify", "--content"), "no findings")
