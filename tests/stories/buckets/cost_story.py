@@ -1,13 +1,16 @@
 """A backup in a bucket needs few requests. bench/peers/cost prints the same counts."""
 
+import contextlib
 import os
 import signal
+import threading
 import time
 
 from services import Ceph
-from support import Site, has, until
+from support import MIB, TIMEOUT_SECONDS, Site, has, until
 from support.buckets import VERSIONING, content, objects, set_up, store
 from support.costs import WRITES, Knarr, Meter, each_second, make_files, metered, set_time
+from support.recovery import lose_primary
 from support.s3_endpoint import Endpoint
 
 
@@ -139,23 +142,52 @@ def test_the_scan_of_a_primary_looks_up_no_unchanged_object_but_sees_a_new_time(
             has(site.knarr("verify", code=1), "moved/d0/f0")
 
 
-def test_an_overwrite_costs_four_writes_a_removal_two_and_a_rename_no_download(site):
-    """A second server is the bucket, so the quick tier needs no other service."""
+@contextlib.contextmanager
+def with_second_server(site):
+    """A second server is the bucket, so the story needs no other service."""
     os.mkdir(site.path("bucket"))
-    other = Site(site.programs, site.path("bucket"))
-    try:
-        with Meter(Endpoint(other)) as meter:
-            assert meter.target.ask("PUT", "/" + meter.bucket)[0] == 200
-            knarr = Knarr(site, meter)
-            knarr.start()
-            knarr.write()
-            knarr.put_large()
-            site.in_sync()
-            for act, writes in (knarr.write, 2), (knarr.put_large, 1), (knarr.rename, 1), (knarr.remove, 0):
-                bill = meter.bill(lambda act=act: (act(), site.in_sync()), 0.5)
-                at_most(bill.about("file").of(*WRITES), writes, act.__name__)
-                assert bill.about("file", "segment").downloaded() == 0, act.__name__
-                if act != knarr.rename:  # the two rows of a rename may end far apart on a busy machine
-                    at_most(bill.about("segment"), 2, act.__name__)
-    finally:
-        other.close()
+    with contextlib.closing(Site(site.programs, site.path("bucket"))) as other, Meter(Endpoint(other)) as meter:
+        assert meter.target.ask("PUT", "/" + meter.bucket)[0] == 200
+        knarr = Knarr(site, meter)
+        knarr.start()
+        yield knarr, meter
+
+
+def test_an_overwrite_costs_four_writes_a_removal_two_and_a_rename_no_download(site):
+    with with_second_server(site) as (knarr, meter):
+        knarr.write()
+        knarr.put_large()
+        site.in_sync()
+        for act, writes in (knarr.write, 2), (knarr.put_large, 1), (knarr.rename, 1), (knarr.remove, 0):
+            bill = meter.bill(lambda act=act: (act(), site.in_sync()), 0.5)
+            at_most(bill.about("file").of(*WRITES), writes, act.__name__)
+            assert bill.about("file", "segment").downloaded() == 0, act.__name__
+            if act != knarr.rename:  # the two rows of a rename may end far apart on a busy machine
+                at_most(bill.about("segment"), 2, act.__name__)
+
+
+def test_a_recovery_reads_only_16_large_files_at_once(site):
+    """More would share the memory for reading ahead, and ask for smaller ranges. The bucket holds back all but the first pieces."""
+    begun, continued, may_continue = set(), set(), threading.Event()
+
+    def answer(method, path, ask):
+        if method == "GET" and "/large" in path:
+            (continued if path in begun else begun).add(path)
+            if path in continued:
+                may_continue.wait(TIMEOUT_SECONDS)
+        return ask()
+
+    with with_second_server(site) as (knarr, meter):
+        for number in range(17):
+            site.knarr("put", "-", "large%d" % number, stdin=bytes([number + 1]) * (8 * MIB + 1))
+        site.in_sync()
+        knarr.stop()
+        lose_primary(site)
+        meter.choose_fault = lambda method, path: lambda ask: answer(method, path, ask)
+        recovery = site.start_client("recover")
+        until(lambda: len(begun) == 17 and len(continued) >= 16, "all files have begun")
+        time.sleep(2)  # for a request that must not come
+        at_once = len(continued)
+        may_continue.set()
+        assert at_once == 16
+        assert recovery.wait(TIMEOUT_SECONDS) == 0
