@@ -438,6 +438,10 @@ advance(struct journal *self, struct poll *poll)
     }
     if (has_news)
         fill_page(self, poll);
+    if (catalog_is_broken(self->catalog, &report)) { /* a failed read looks like a missing row */
+        refuse(self, poll, RETRY, &report);
+        return UINT64_MAX;
+    }
     due_ms = poll->deadline_ms + (poll->stop == AWAITS_HASH ? HASH_WAIT_MS : 0);
     poll->is_complete = poll->count > 0 || poll->stop == IS_FULL || clock_ms() >= due_ms;
     return poll->is_complete ? deliver(self, poll) : due_ms;

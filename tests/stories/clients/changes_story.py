@@ -11,8 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from knarr.connection import Connection, unpack
-from support import (ROOT, TIMEOUT_SECONDS, LeftOut, clocks, damage, encryption, has, marks, needs_no_worker, promotion,
-                     redirects, s3_api, same, until)
+from support import (ROOT, TIMEOUT_SECONDS, LeftOut, clocks, damage, encryption, flaky, has, marks, needs_no_worker,
+                     needs_root, promotion, redirects, rows, s3_api, same, until)
+from support.catalog import create
 from support.folders import watching
 from support.follower import Follower, checkpoint, client_of, put, take_snapshot, work
 from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, serve, user_key
@@ -164,6 +165,26 @@ def test_a_follower_hears_of_what_verify_adopts_but_not_of_damage(site):
     os.remove(damage.at(site, "data/viking", "dir/deep/c"))
     site.knarr("verify", "--content", "--repair")
     follower.check()
+
+
+def test_a_catalog_that_cannot_be_read_gives_an_error_and_no_page(site):
+    for number in range(600):
+        create(damage.at(site, "data/viking", "many/%d" % number), b"")
+    site.configure(items=[])
+    site.start()
+    Follower(lambda: client_of(site)).catch_up()
+    same(site.stop(), 0)
+    with open(site.path("data/.knarr/catalog.db"), "r+b") as catalog:
+        content = catalog.read()
+        page_bytes = int.from_bytes(content[16:18], "big")
+        for start in range(0, len(content), page_bytes):
+            if content[start] == 10 and b"/many/300" in content[start:start + page_bytes]:  # a leaf
+                os.pwrite(catalog.fileno(), bytes(page_bytes), start)
+    site.start()
+    with client_of(site) as store, pytest.raises(knarr.Error) as failure:
+        store.changes()
+    has(str(failure.value), "catalog.db")
+    site.stop(signal.SIGKILL)
 
 
 # ---- how long a cursor lasts ---------------------------------------------------------------------

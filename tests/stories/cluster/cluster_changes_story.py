@@ -3,10 +3,11 @@
 import contextlib
 import io
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
 from support import content_if_there, until
-from support.cluster import NAMES, in_cluster, lose_etcd
+from support.cluster import NAMES, in_cluster, lose_etcd, take_snapshots
 from support.follower import Follower
 
 
