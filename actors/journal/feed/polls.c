@@ -1,6 +1,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/core/terms.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/feed/polls.h"
 #include "actors/journal/rows/rows.h"
@@ -17,11 +18,11 @@
 #define DAY_BEGAN_S POLL_NUMBERS "day_began"       /* at the first poll after the last day's end */
 #define DAY_POSITION POLL_NUMBERS "day"            /* the end of the catalog at that time */
 #define EARLIER_DAY_POSITION POLL_NUMBERS "before" /* the same for the day before */
-#define CURSOR_FORMAT(x) "%" x "-%" x "-%" x "-%" x "-%" x
+#define CURSOR_FORMAT(x) "%" x "-%" x "-%" x "-%" x "-%" x "-%" x
 
 enum {
     DAY_S = 86400,
-    CURSOR_BYTES = 96,
+    CURSOR_BYTES = 112,
     PAGE_ENTRIES = 1000,
     PAGE_BYTES = 256 << 10,
     VISITS_MAX = 10000, /* rows for one page, wanted or not */
@@ -34,6 +35,7 @@ enum {
 struct cursor {
     uint64_t lineage;
     uint64_t run, seq; /* the server's run and its newest change, when it wrote this cursor */
+    uint64_t term;     /* in a cluster, if that change is of the present term; else 0 */
     uint64_t since; /* the end of the catalog when the client began; it needs no older tombstone */
     uint64_t position; /* the client has the rows up to here */
 };
@@ -58,8 +60,8 @@ struct poll {
 static const char *
 cursor_print(const struct cursor *c, char text[CURSOR_BYTES])
 {
-    snprintf(text, CURSOR_BYTES, CURSOR_FORMAT(PRIx64), c->lineage, c->run, c->seq, c->since,
-        c->position);
+    snprintf(text, CURSOR_BYTES, CURSOR_FORMAT(PRIx64), c->lineage, c->run, c->seq, c->term,
+        c->since, c->position);
     return text;
 }
 
@@ -69,8 +71,8 @@ cursor_parse(struct cursor *c, struct view given)
     char text[CURSOR_BYTES];
 
     snprintf(text, sizeof text, "%.*s", VIEW(given));
-    return sscanf(text, CURSOR_FORMAT(SCNx64), &c->lineage, &c->run, &c->seq, &c->since,
-               &c->position) == 5 &&
+    return sscanf(text, CURSOR_FORMAT(SCNx64), &c->lineage, &c->run, &c->seq, &c->term, &c->since,
+               &c->position) == 6 &&
         view_is(given, cursor_print(c, text));
 }
 
@@ -89,9 +91,14 @@ cursor_date(struct journal *self, struct cursor *c)
 
     c->run = run ? run->id : 0;
     c->seq = self->newest_seq;
+    c->term = terms_has_changes(self) ? catalog_number(self->catalog, TERM) : 0;
 }
 
-/* Return true if we still have every change that the server had when it wrote the cursor. */
+/*
+ * Return true if we still have every change that the server had when it wrote the cursor. A new
+ * leader skips all seqs that the last one may have used, so in a cluster only the terms tell how far
+ * an earlier run has got.
+ */
 static bool
 is_of_our_past(struct journal *self, const struct cursor *c)
 {
@@ -99,6 +106,8 @@ is_of_our_past(struct journal *self, const struct cursor *c)
 
     if (c->lineage != catalog_number(self->catalog, LINEAGE) ||
         MAX(c->position, c->since) > catalog_counter(self->catalog))
+        return false;
+    if (c->term != 0 && terms_lack(self, (struct message_acknowledged){ c->term, c->seq }))
         return false;
     if (!self->marker || self->marker->run_count == 0)
         return true; /* a primary in memory begins a new lineage with each run */

@@ -12,7 +12,7 @@
  *     a restart, a planned promotion                goes on
  *     a crash, a failover                           goes on; a replayed row comes a second time
  *     a recovery, an import, a forced leader        expires, because the lineage is new
- *     the disk was set back                         expires, because the marker lacks its past
+ *     the disk was set back                         expires, because a run or a term lacks its past
  *     the catalog has dropped a missed tombstone    expires
  *
  * While clients follow, the catalog keeps its tombstones for at least a day, and at most for two.

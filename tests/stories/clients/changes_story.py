@@ -400,7 +400,7 @@ def test_a_long_poll_ends_with_a_change_with_its_timeout_or_with_a_restart(site)
     same((names(page), page["changes"][0]["size"], page["changes"][0]["hash"][:8], page["has_more"]), (["a"], 5, "2cf24dba", False))
     same(poll(site, cursor=page["cursor"], timeout=0.05).result(), {**page, "changes": []})
     poll(site, cursor="nonsense").error(400, "INVALID_ARGUMENT")
-    poll(site, cursor="1-1-1-1-1").error(410, "CURSOR_EXPIRED")
+    poll(site, cursor="1-1-1-1-1-1").error(410, "CURSOR_EXPIRED")
 
     with ThreadPoolExecutor() as pool:
         answer = waiting(page["cursor"])

@@ -61,3 +61,22 @@ def test_a_follower_never_relies_on_a_change_that_only_the_leader_has(rig):
     leader = rig.write("other", b"")
     assert rig.read(leader, "dir/a") == b"old"
     follower.check()
+
+
+@in_cluster()
+def test_a_cursor_expires_if_all_nodes_are_set_back_behind_it(rig):
+    rig.write("dir/old", b"x")
+    rig.await_complete()
+    early, late = follower_of(rig), follower_of(rig)
+    early.check()
+    set_back = take_snapshots(rig, NAMES)
+    rig.write("dir/lost", b"x")
+    late.check()
+    for name in NAMES:
+        rig.stop(name)
+    set_back()
+    for name in NAMES:
+        rig.start_node(name)
+    rig.await_complete()
+    early.check()
+    late.check(expiries=1)
