@@ -223,18 +223,30 @@ add_entry(struct poll *poll, const struct catalog_row *row, struct view name)
 }
 
 /*
+ * Return true if the client cannot know a file at this directory's path. We rely on `previous_seq`
+ * only in our own run, because a standby that catches up has not seen what a row has replaced.
+ */
+static bool
+is_new_directory(const struct poll *poll, const struct catalog_row *row)
+{
+    const struct marker *marker = poll->journal->marker;
+    const struct server_run *run = marker ? marker_last_run(marker) : NULL;
+    const bool is_first_row = row->previous_seq == 0 && (!run || row->seq > run->since);
+
+    return row->kind == MKDIR && (is_first_row || row->position <= poll->cursor.since);
+}
+
+/*
  * Add the state of the key that belongs to this row. The object "a" moves to another path when
  * "a/b" arrives, so a row that is no file means only that the object is not here.
  */
 static void
 add_object(struct poll *poll, struct catalog_row row)
 {
-    const bool is_new_directory =
-        row.kind == MKDIR && (row.previous_seq == 0 || row.position <= poll->cursor.since);
     char *other_path = object_other_path(view_of(row.path));
     struct bytes key = { NULL, 0, 0 };
 
-    if (!is_new_directory && object_add_key(&key, view_of(row.path))) {
+    if (!is_new_directory(poll, &row) && object_add_key(&key, view_of(row.path))) {
         const struct catalog_row other = shown_row(poll->journal, other_path);
         const bool is_shadowed = strlen(other_path) < strlen(row.path);
 

@@ -80,3 +80,21 @@ def test_a_cursor_expires_if_all_nodes_are_set_back_behind_it(rig):
     rig.await_complete()
     early.check()
     late.check(expiries=1)
+
+
+@in_cluster()
+def test_a_new_node_tells_of_an_object_that_became_a_directory_before_it_came(rig):
+    rig.write("s3://photos/a", b"x")
+    leader = rig.await_complete()
+    follower = Follower(lambda: rig.client(rig.leader()), "s3://photos")
+    follower.catch_up()
+    new = rig.others(leader)[0]
+    rig.stop(new)
+    rig.replace_disk(new)
+    rig.client(rig.await_complete()).rm("s3://photos/a")
+    rig.write("s3://photos/a/b", b"x")
+    rig.start_node(new)
+    rig.await_complete()
+    rig.knarr("cluster", "switch", new)
+    follower.catch_up()
+    assert (list(follower.files), follower.expiries) == (["a/b"], 0)
