@@ -141,6 +141,7 @@ void
 shared_take(struct journal *self, const struct message_shared *m, struct view facts)
 {
     const uint64_t cluster = catalog_number(self->catalog, CLUSTER_ID);
+    const uint64_t horizon = polls_horizon(self);
     struct message message;
 
     self->node->left = m->left;
@@ -157,6 +158,8 @@ shared_take(struct journal *self, const struct message_shared *m, struct view fa
         catalog_set_counter(self->catalog, m->counter);
     if (m->passed <= catalog_number(self->catalog, NODE_BASE))
         catalog_forget_passed(self->catalog, m->passed);
+    if (polls_horizon(self) < horizon) /* a crash must not make us forget that a client follows */
+        journal_commit_soon(self);
     rows_load(self);
     journal_touch(self);
 }

@@ -82,6 +82,32 @@ def test_a_cursor_expires_if_all_nodes_are_set_back_behind_it(rig):
     late.check(expiries=1)
 
 
+def with_rare_checkpoints(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"]["checkpoint_interval_ms"] = 3600_000
+
+
+@in_cluster(with_rare_checkpoints)
+def test_a_standby_remembers_through_a_crash_that_somebody_follows(rig):
+    rig.write("dir/1", b"x")
+    leader = rig.await_complete()
+    follower = follower_of(rig)
+    follower.check()
+    change(rig, 1)
+    time.sleep(1)  # nothing tells of a standby's checkpoint, and a crash before it may expire the cursor
+    for name in NAMES:
+        rig.signal(name, signal.SIGSTOP)
+    for name in NAMES:
+        rig.stop(name)
+    for name in rig.others(leader):
+        rig.start_node(name)
+    rig.await_complete()
+    rig.start_node(leader)
+    for name in rig.others(rig.await_complete()):  # a leader drops the tombstones that both standbys have saved
+        rig.knarr("cluster", "switch", name)
+        rig.await_complete()
+    follower.check()
+
+
 @in_cluster()
 def test_a_new_node_tells_of_an_object_that_became_a_directory_before_it_came(rig):
     rig.write("s3://photos/a", b"x")
