@@ -25,7 +25,6 @@ struct feeds {
     uint64_t checkpoint_position; /* the end of the catalog when the newest checkpoint began */
     struct wait *waits;
     struct poll *polls;
-    uint64_t polls_held_until_ms; /* at most, for the commit of a new day */
     struct limit_request *limit_requests;
     bool has_new_limits;        /* since the last checkpoint */
     struct bytes early_changes; /* macs.c */

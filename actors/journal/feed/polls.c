@@ -51,8 +51,8 @@ struct poll {
     struct bytes entries;
     uint64_t count, visits;
     enum { AT_END, IS_FULL, AWAITS_HASH } stop; /* why the last search for rows has ended */
-    uint64_t head; /* the end of the catalog at that search; UINT64_MAX before the first */
-    bool is_complete;
+    uint64_t head;         /* the end of the catalog at that search; UINT64_MAX before the first */
+    uint64_t completed_ms; /* 0: the page is still open */
 };
 
 /* ---- cursors ------------------------------------------------------------------------------- */
@@ -177,7 +177,6 @@ note_follower(struct journal *self)
     catalog_note_number(catalog, DAY_POSITION, catalog_head(catalog));
     catalog_note_number(catalog, DAY_BEGAN_S, clock_wall_ns() / 1000000000);
     journal_commit_soon(self);
-    self->feeds->polls_held_until_ms = clock_ms() + COMMIT_WAIT_MS;
 }
 
 uint64_t
@@ -428,8 +427,8 @@ deliver(struct journal *self, struct poll *poll)
 {
     struct report report;
 
-    if (self->awaits_commit && clock_ms() < self->feeds->polls_held_until_ms)
-        return self->feeds->polls_held_until_ms;
+    if (self->awaits_commit && clock_ms() < poll->completed_ms + COMMIT_WAIT_MS)
+        return poll->completed_ms + COMMIT_WAIT_MS;
     if (!self->leader || leader_stable(self) >= poll->head) {
         send_page(self, poll);
         return UINT64_MAX;
@@ -451,7 +450,7 @@ advance(struct journal *self, struct poll *poll)
     struct report report;
     uint64_t due_ms;
 
-    if (poll->is_complete)
+    if (poll->completed_ms > 0)
         return deliver(self, poll);
     if (has_news && cursor_check(self, &poll->cursor, &report) != DONE) {
         refuse(self, poll, REFUSED, &report);
@@ -464,8 +463,10 @@ advance(struct journal *self, struct poll *poll)
         return UINT64_MAX;
     }
     due_ms = poll->deadline_ms + (poll->stop == AWAITS_HASH ? HASH_WAIT_MS : 0);
-    poll->is_complete = poll->count > 0 || poll->stop == IS_FULL || clock_ms() >= due_ms;
-    return poll->is_complete ? deliver(self, poll) : due_ms;
+    if (poll->count == 0 && poll->stop != IS_FULL && clock_ms() < due_ms)
+        return due_ms;
+    poll->completed_ms = clock_ms();
+    return deliver(self, poll);
 }
 
 uint64_t

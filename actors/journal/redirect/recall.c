@@ -71,15 +71,18 @@ send_recalled(struct journal *self, uint64_t request, enum outcome outcome, enum
 
 /*
  * Clear the findings of a repaired file, and let the backups try its path again. If a recovery had
- * left the row hidden, the backups have skipped it, so it needs a new position.
+ * left the row hidden, the backups have skipped it, so it needs a new position. No record has that
+ * change, and a crash must not hide the row again after the change feed has shown it.
  */
 static void
 note_repaired(struct journal *self, const char *path)
 {
     struct catalog_row row;
 
-    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position)
+    if (catalog_row_get(self->catalog, path, &row) && row.position <= self->lost_position) {
         rows_renew(self, row);
+        journal_commit_soon(self);
+    }
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
             finding_clear(self, 1 + b, path);

@@ -187,6 +187,34 @@ def test_a_catalog_that_cannot_be_read_gives_an_error_and_no_page(site):
     site.stop(signal.SIGKILL)
 
 
+def test_a_crash_does_not_take_back_a_lost_file_that_a_repair_has_shown(site):
+    """The second repair is slow, so `verify` does not get to its own checkpoint."""
+    needs_no_worker("it moves the copies")
+    site.configure([flaky("b", site.path("b"), site.steer("control", ""))], knarr={"checkpoint_interval_ms": HOUR_MS})
+    site.start()
+    put(site, "kept", "lost", "slow")
+    site.in_sync()
+    same(site.stop(), 0)
+    lose_primary(site)
+    for name in "lost", "slow":
+        os.rename(damage.at(site, "b", name), site.path(name))
+    has(site.knarr("recover", code=1), "missing (2)")
+    for name in "lost", "slow":
+        os.rename(site.path(name), damage.at(site, "b", name))
+    site.start()
+    until(lambda: site.status("b")["missing"] == 2, "the backup has the lost files")
+    site.in_sync()
+    follower = Follower(lambda: client_of(site))
+    same(follower.check(), [("file", "kept")])
+    site.steer("control", "read slow %d path=slow" % HOUR_MS)
+    site.start_client("verify", "--repair")
+    until(lambda: ("file", "lost") in follower.catch_up(), "the file is back")
+    site.stop(signal.SIGKILL)
+    site.steer("control", "")
+    site.start()
+    follower.check()
+
+
 # ---- how long a cursor lasts ---------------------------------------------------------------------
 
 
