@@ -278,7 +278,7 @@ add_change(struct poll *poll, const struct catalog_row *outline)
     const struct catalog_row row = shown_row(poll->journal, outline->path);
     const struct view path = view_of(row.path);
 
-    if (inspection_will_hash(poll->journal, &row)) /* the hash gives it no new position */
+    if (inspection_will_hash(poll->journal, &row)) /* the hash may give it no new position */
         return false;
     if (row.kind == REMOVE && outline->position <= poll->cursor.since)
         return true;

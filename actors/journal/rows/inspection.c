@@ -38,8 +38,9 @@ struct inspection {
     bool is_asked;
     uint64_t asked_seq; /* the primary had all changes up to this seq at the INSPECT */
     uint64_t begun_position,
-        tried_position; /* the last row before this pass; before the last pass */
-    uint64_t refusals;  /* the ticket: a refusal outdates the answer */
+        tried_position;          /* the last row before this pass; before the last pass */
+    uint64_t inherited_position; /* the last row of the earlier runs */
+    uint64_t refusals;           /* the ticket: a refusal outdates the answer */
     uint64_t due_ms, backoff_ms;
     uint64_t hashed, logged_ms; /* for the log */
 };
@@ -54,6 +55,7 @@ void
 inspection_open(struct journal *self)
 {
     self->inspection = memory_new(sizeof *self->inspection);
+    self->inspection->inherited_position = catalog_head(self->catalog);
 }
 
 void
@@ -186,6 +188,17 @@ count_hashed(struct inspection *self)
 }
 
 /*
+ * Return true if a client of the change feed may have got the row as it is. It waits for a hash only
+ * until one pass has failed to read the file, and we do not know what an earlier run has tried.
+ */
+static bool
+may_have_been_told(const struct journal *self, const struct catalog_row *row)
+{
+    return row->position > self->lost_position &&
+        (!inspection_will_hash(self, row) || row->position <= self->inspection->inherited_position);
+}
+
+/*
  * Make the row equal to the file that the reader has found. A file that has vanished before its
  * hash keeps its row: a backup may have the last copy.
  */
@@ -218,6 +231,8 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
     }
     if (is_other || row->mtime_ns != version.mtime_ns || !is_file)
         finding_clear(self, 0, row->path);
+    if (is_file && (is_other || row->mtime_ns != version.mtime_ns) && may_have_been_told(self, row))
+        row->position = 0;
     if (action == INSPECTION_NEW_VERSION) {
         row->seq = self->inspection->asked_seq;
         row->position = 0;

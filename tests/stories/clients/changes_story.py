@@ -167,6 +167,29 @@ def test_a_follower_hears_of_what_verify_adopts_but_not_of_damage(site):
     follower.check()
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_file_that_could_not_be_read_comes_again_with_its_hash(site, restarts):
+    needs_root()
+    site.configure(items=[])
+    file = damage.at(site, "data/viking", "a")
+    create(file, b"")  # an import looks into the other files, and would refuse to start
+    subprocess.run(["chown", "-R", "65534:65534", site.path("data")], check=True)
+    os.chown(file, 0, 0)
+    os.chmod(file, 0o600)
+    site.run_as_nobody()
+    site.start()
+    follower = Follower(lambda: client_of(site))
+    follower.catch_up()
+    same(follower.files["a"][3], "")
+    if restarts:
+        same(site.stop(), 0)
+    os.chown(file, 65534, 65534)
+    if restarts:
+        site.start()
+    until(lambda: rows.recorded(site.endpoint(), lambda: True)["/default/resources/a"].sha256, "the file has its hash")
+    follower.check()
+
+
 def test_a_catalog_that_cannot_be_read_gives_an_error_and_no_page(site):
     for number in range(600):
         create(damage.at(site, "data/viking", "many/%d" % number), b"")
