@@ -30,6 +30,7 @@ class Life:
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.missing = {}  # the contents that each path with a hidden row may have; see past.py
         self.is_reconfigured = False  # backups or rules have changed since all backups were last complete
+        self.feed = None  # a client that follows the changes; see feed.py
         self.needs_plan = False  # existing files await `config apply`
 
     def available(self):

@@ -48,6 +48,12 @@ TOUR_OF_RETURNS = """
     drop_primary a all promote 1.txt; return_primary; burn_after_move o
 """
 
+# The other fixed lives have no follower, because the catalog would keep its tombstones for her.
+TOUR_OF_A_FOLLOWER = """
+    begin ab plain follower; write mail/1.txt 300; move mail home; kill_server racing; remove home; restart; promote a racing;
+    write work/3.zip 70000; recover files lagging; move work old; restart
+"""
+
 # Short lives that have failed before.
 REGRESSIONS = {
     "a change keeps its time through a crash": "begin ab plain; pause a; pause b; write 1.txt 10; mark_at_once; kill_server",
@@ -174,6 +180,7 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
         backups = backups.replace("z", "b")  # a folder needs versions
     script, later, files, saved = [], [], Files(), Files()
     extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
+    extras += ["follower"] * (seed % 4 in (0, 3))  # half of the lives with a watched folder, and half of the others
     add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))
     for _ in range(FIRST_WRITES):
         add("write {path} {size}".format(**draw_values(chance, backups, files, saved)))

@@ -23,6 +23,7 @@ import folder
 import past
 import healing
 import user
+from feed import Feed
 from installation import CACHE, NO_VERSIONS, poll
 from model import RULES, Files, Mark, is_within
 from race import Race, Write
@@ -50,12 +51,14 @@ def require(condition):
 
 
 def begin(life, names, form, *extras):
-    """The extras are "images" for real file systems instead of directories, and "s3" for the S3 API."""
+    """The extras are "images" for real file systems instead of directories, "s3" for the S3 API, and a "follower" of the changes."""
     life.model.backups = set(names)
     life.model.is_encrypted = form == "encrypted"
     life.real.create(names, life.model.is_encrypted, "images" in extras and life.allows_images, "s3" in extras)
     write(life, "note", "5")
     heal(life)
+    if "follower" in extras:
+        life.feed = Feed(life)
 
 
 def end(life):
@@ -66,6 +69,8 @@ def end(life):
         checks.backups_restore_the_model(life)
     checks.verify_finds_nothing(life)
     checks.copies_follow_the_rules(life)
+    if life.feed:
+        life.feed.check()
     for earlier in life.marks[-CHECKED_MARKS:]:
         past.download(life, earlier)
     if life.marks:
