@@ -1,4 +1,4 @@
-"""Random faults under load lose no acknowledged change, and tear no move.
+"""Random faults under load lose no acknowledged change, tear no move, and hide nothing from a follower of the changes.
 
 KNARR_FAULTS is the number of faults, and KNARR_SEED chooses them. In the first two stories, the backup is at a worker.
 In the other two, the backup is a bucket of Ceph, large files are redirected, and the leader's requests come late.
@@ -15,6 +15,7 @@ import pytest
 
 from support import has
 from support.cluster import NAMES, Load, cut_links, freeze, in_cluster, kill, partition, with_bucket, with_encryption, with_worker
+from support.follower import Follower
 
 FAULTS = int(os.environ.get("KNARR_FAULTS", 4))
 SEED = int(os.environ.get("KNARR_SEED", 1))
@@ -57,6 +58,7 @@ def inject_faults(rig, load, chance, leader):
 
 def survive_faults(rig, chance):
     count = changes = 0
+    follower = Follower(None, "load")
     rig.start_worker()
     leader = rig.await_complete()
     rig.knarr("wait")
@@ -67,7 +69,7 @@ def survive_faults(rig, chance):
         rig.await_complete()
     while count < FAULTS:
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))  # so the standbys differ
-        load = Load(rig, chance.random())
+        load = Load(rig, chance.random(), follower=follower)
         load.await_changes(60)
         injected = inject_faults(rig, load, chance, leader)
         print("   ", ", then ".join(injected), end=": ", flush=True)
@@ -113,12 +115,12 @@ def hold_requests(proxy, held):
 def survive_faults_and_late_requests(rig, proxies, chance):
     """The late requests may harm the bucket's other copies, so these are repaired. Redirected files have no other copy."""
     count = changes = 0
-    late = collections.Counter()
+    late, follower = collections.Counter(), Follower(None, "load")
     leader = rig.await_complete()
     rig.knarr("wait")
     while count < FAULTS:
         rig.net.link(*chance.sample(NAMES, 2), delay_ms=chance.choice([0, 0, 10]))
-        load, held = Load(rig, chance.random(), pause=0.03, more_sizes=[1100000, 2500000]), []
+        load, held = Load(rig, chance.random(), pause=0.03, more_sizes=[1100000, 2500000], follower=follower), []
         load.await_changes(60)
         counts = hold_requests(proxies[leader], held)
         time.sleep(chance.uniform(0, 0.5))

@@ -279,14 +279,17 @@ def with_bucket(site, *amendments, redirects=False, disks=None, **settings):
 
 class Load:
     """Each client changes a tree of its own. After a change without an answer, two states of that tree are right.
-    The client then leaves the tree, because the change may still happen."""
+    The client then leaves the tree, because the change may still happen.
 
-    def __init__(self, rig, seed, clients=4, pause=0.01, more_sizes=()):
-        self.rig, self.seed, self.pause = rig, seed, pause
+    A `follower` of "load" asks any node for the changes meanwhile. It must end with the leader's files, and keep its cursor."""
+
+    def __init__(self, rig, seed, clients=4, pause=0.01, more_sizes=(), follower=None):
+        self.rig, self.seed, self.pause, self.follower = rig, seed, pause, follower
         self.sizes = [0, 10, 10, 10, 3000, 3000, 70000, 300000, *more_sizes]
         self.trees, self.acknowledged, self.errors = {}, [], []
         self.is_on = True
         self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in range(clients)]
+        self.threads += [threading.Thread(target=self.follow, daemon=True)] if follower else []
         for thread in self.threads:
             thread.start()
 
@@ -335,6 +338,14 @@ class Load:
                 client, top = None, top if len(states) == 1 else None
                 time.sleep(0.05)
 
+    def follow(self):
+        chance = random.Random("%s/follower" % self.seed)
+        self.follower.client = lambda: self.rig.client(chance.choice(NAMES), 0.5)
+        while self.is_on:
+            time.sleep(self.pause)
+            with contextlib.suppress(OSError):
+                self.follower.catch_up()
+
     def await_changes(self, count=20):
         goal = len(self.acknowledged) + count
         until(lambda: len(self.acknowledged) >= goal, "clients get answers")
@@ -360,6 +371,9 @@ class Load:
             assert found in states, "a change was lost or torn: %s" % [
                 sorted({path for path, _ in found.items() ^ state.items()}) for state in states]
         self.rig.await_rest(leader)
+        if self.follower:
+            self.follower.client = lambda: self.rig.client(leader)
+            self.follower.check()
         for name in self.rig.running() + ["far"] * (with_worker in self.rig.amendments):
             different = {path for path, _ in self.rig.files(name).items() ^ self.rig.files(leader).items()}
             assert not different, "%s and the leader %s differ: %s" % (name, leader, sorted(different)[:9])
