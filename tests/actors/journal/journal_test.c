@@ -326,21 +326,21 @@ a_release_is_refused_after_a_reload_has_removed_the_holder(void)
 static void
 a_seq_is_never_used_twice(void)
 {
-    enum { CHANGES = 3 };
+    enum { WRITES = 3 };
     uint64_t last = 0;
 
     journal_begin();
-    commit_mkdirs(CHANGES);
-    for (unsigned i = 0; i < CHANGES; i++)
+    commit_mkdirs(WRITES);
+    for (unsigned i = 0; i < WRITES; i++)
         last = gate_change()->seq;
     journal_stop(); /* without a checkpoint */
     journal_open();
-    for (unsigned i = 0; i < CHANGES; i++)
+    for (unsigned i = 0; i < WRITES; i++)
         applied();
     gate_pass(gate_flush());
     applied(); /* stages are removed */
     check(journal_receive(to_supervisor)->tag == SERVING);
-    check(last >= CHANGES && envelope_message(journal_received)->serving.seq >= last);
+    check(last >= WRITES && envelope_message(journal_received)->serving.seq >= last);
     journal_end();
 }
 
