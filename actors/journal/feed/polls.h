@@ -15,7 +15,7 @@
  *     the disk was set back                         expires, because a run or a term lacks its past
  *     the catalog has dropped a missed tombstone    expires
  *
- * While clients follow, the catalog keeps its tombstones for at least a day, and at most for two.
+ * While clients follow, the catalog keeps its tombstones for at least a day.
  */
 
 #include "actors/journal/core/context.h"

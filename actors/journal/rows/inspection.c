@@ -22,6 +22,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum {
     BATCH_ROWS = 128,
@@ -235,6 +236,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         row->position = 0;
     if (action == INSPECTION_NEW_VERSION) {
         row->seq = self->inspection->asked_seq;
+        self->newest_seq = MAX(self->newest_seq, row->seq);
         row->position = 0;
         row->changed_ns = clock_wall_ns();
         row->kind = (enum change_kind) found->kind;

@@ -314,6 +314,16 @@ def test_a_cursor_expires_if_the_disk_is_set_back_behind_it(site):
     late.check(expiries=1)
 
 
+def test_a_cursor_expires_if_the_disk_is_set_back_behind_an_adoption(site):
+    follower = begin(site, items=[])
+    set_back = take_snapshot(site)
+    damage.edit(damage.at(site, "data/viking", "a"), b"edited by another program")
+    site.knarr("verify", "--adopt")
+    follower.check()
+    set_back()
+    follower.check(expiries=1)
+
+
 def test_removals_stay_for_a_day_while_somebody_follows(site):
     if not clocks.LIBRARIES:
         raise LeftOut("libfaketime is not installed")
