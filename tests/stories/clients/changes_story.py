@@ -5,11 +5,13 @@ import json
 import os
 import select
 import signal
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import knarr
 from knarr.connection import Connection, unpack
 from support import (ROOT, TIMEOUT_SECONDS, LeftOut, clocks, damage, encryption, flaky, has, marks, needs_no_worker,
                      needs_root, promotion, redirects, rows, s3_api, same, until)
