@@ -23,7 +23,18 @@ enum {
     FIRST_ID = 1 << 20, /* above those of operator.c */
 };
 
-enum stage { NONE, CHECKING, SCANNING, REPAIRING, ENDING, ASKING, AWAITING, EDITING, SAVED };
+enum stage {
+    NONE,
+    CHECKING,
+    SCANNING,
+    REPAIRING,
+    ENDING,
+    APPLYING,
+    ASKING,
+    AWAITING,
+    EDITING,
+    SAVED
+};
 
 static struct {
     enum stage stage;
@@ -90,6 +101,12 @@ enter(enum stage stage)
     self->has_work_begun = self->is_waiting = false;
 }
 
+static void
+enter_next(void)
+{
+    enter(self->stage == ENDING ? ASKING : self->stage + 1); /* APPLYING needs a refusal */
+}
+
 static unsigned
 pick_backup(void)
 {
@@ -141,6 +158,8 @@ note_refusal(struct view reason)
     sim_trace("b%u is not promoted: %.*s", self->backup, VIEW(reason));
     snprintf(self->refusal, sizeof self->refusal, "%.*s", VIEW(reason));
     try_again((self->is_at_rest ? 5 : 1) * SECOND_NS);
+    if (self->is_at_rest && self->stage == ASKING && strstr(self->refusal, "knarr config apply"))
+        enter(APPLYING); /* a recovery has found redirected content on a former primary */
 }
 
 /* ---- while the server serves ---------------------------------------------------------------- */
@@ -164,7 +183,9 @@ send_request(void)
         .promote = { ++self->id, view_of(name.text),
             view_of(self->stage == ASKING ? old.text : "") } };
 
-    if (self->stage != CHECKING && self->stage != ASKING)
+    if (self->stage == APPLYING)
+        m = (struct message){ CONFIG_APPLY, .config_apply = { self->id, !self->has_work_begun } };
+    else if (self->stage != CHECKING && self->stage != ASKING)
         m = (struct message){ VERIFY,
             .verify = { self->id, self->began_ns,
                 self->has_work_begun ? VERIFY_REPORT : works[self->stage],
@@ -190,7 +211,7 @@ on_verified(struct view places)
         self->advanced_ns = sim_now_ns();
     }
     if (!is_busy)
-        enter(self->stage + 1);
+        enter_next();
 }
 
 void
@@ -206,7 +227,9 @@ planned_receive(struct envelope *envelope)
     else if (m->answer.outcome != DONE)
         note_refusal(m->answer.reason);
     else if (!m->answer.is_busy)
-        enter(self->stage + 1);
+        enter_next();
+    else if (self->stage == APPLYING)
+        self->has_work_begun = true;
     else if (self->stage == ASKING || sim_now_ns() > self->began_ns + 10 * SECOND_NS)
         note_refusal(view_of("it is still being filled"));
 }
