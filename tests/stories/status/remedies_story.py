@@ -32,7 +32,8 @@ def begin(site, *items, **more):
 
 def shell(site, line, code=0):
     environment = {name: value for name, value in site.environment().items() if name != "OPENVIKING_CONFIG_FILE"}
-    ended = subprocess.run(["bash", "-c", SUDO + line], env=environment, cwd="/", stdin=subprocess.DEVNULL, text=True,
+    os.makedirs(elsewhere := site.path("elsewhere"), exist_ok=True)
+    ended = subprocess.run(["bash", "-c", SUDO + line], env=environment, cwd=elsewhere, stdin=subprocess.DEVNULL, text=True,
                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
     assert code is None or ended.returncode == code, "%s\n%s" % (line, ended.stdout)
     return ended.stdout
