@@ -87,7 +87,7 @@ def failover(rig, *amendments):
     with contextlib.ExitStack() as stack:
         files = {name: stack.enter_context(open_partial(rig, name)) for name in ([quick] if amendments else [quick, slow])}
         end_delays(rig)
-        rig.write("d/large", content)
+        rig.client(leader, 300).put(io.BytesIO(content), "d/large")  # only once, because a second write makes a new file
         assert all(os.path.samestat(os.fstat(file.fileno()), os.stat(rig.file(name, "d/large"))) for name, file in files.items())
     rig.knarr("cluster", "switch", slow)
     assert rig.read(slow, "d/large") == content
