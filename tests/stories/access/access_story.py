@@ -146,8 +146,8 @@ def test_the_first_s3_key_has_the_address_at_which_it_turns_the_api_on(site):
 def test_a_read_only_http_key_changes_nothing_through_any_route(site):
     """Tries every row of routes.def. A new row must refuse the key, unless you add its handler here."""
     only_reads = re.compile("page|health|ready|metrics|content_(read|download|abstract|overview)|search_(glob|grep)|ovpack_export|"
-                            "fs_(ls|tree|stat|attrs|versions?|deleted|deletion|watched)|system_(status|wait)|debug_health|constant_result|observer_.*|"
-                            "webdav_(options|get|propfind)")
+                            "fs_(ls|tree|stat|attrs|versions?|deleted|deletion|watched|changes)|system_(status|wait)|debug_health|"
+                            "constant_result|observer_.*|webdav_(options|get|propfind)")
     table = document("gateway/routes.def")
     rows = re.findall(r'(?m)^ROUTE\("(.*?)", "(.*?)", (\w+),', table)
     serve(site)
