@@ -18,7 +18,7 @@ enum {
 };
 
 struct follower {
-    struct knarr *knarr;
+    struct call *call;
     const char *uri;
     struct knarr_cursor cursor;
     bool has_changes;    /* since the last cursor that we have printed */
@@ -73,30 +73,36 @@ print_cursor(struct follower *self)
 }
 
 /* Print the changes up to now, and then the cursor. With `wait_ms`, first wait for a change. */
-static enum knarr_outcome
+static void
 catch_up(struct follower *self, uint64_t wait_ms, struct knarr_result *result)
 {
+    if (self->printed_ms == 0)
+        call_notice_if_missing(self->call, self->uri);
     do {
-        if (knarr_changes(self->knarr, self->uri, &self->cursor, wait_ms, print_change, self,
+        if (knarr_changes(self->call->knarr, self->uri, &self->cursor, wait_ms, print_change, self,
                 result) != KNARR_DONE)
-            return result->outcome;
+            return;
         wait_ms = 0;
         fflush(stdout); /* the next page may have to wait for a hash */
     } while (self->cursor.has_more);
     if (self->has_changes || self->printed_ms == 0 || clock_ms() >= self->printed_ms + REFRESH_MS)
         print_cursor(self);
-    return KNARR_DONE;
 }
 
-/* Go on until the server refuses us, also while it is down. */
+/* Go on until the server refuses us, also while it is down or has not started yet. */
 static enum exit_code
 follow(struct follower *self)
 {
+    struct call *call = self->call;
     struct knarr_result result;
     bool is_down = false;
 
     while (fflush(stdout) == 0 && !ferror(stdout)) {
-        if (catch_up(self, is_down ? 0 : WAIT_MS, &result) == KNARR_REFUSED)
+        if (!call->knarr && !call_open(call, &result))
+            return call->status;
+        if (call->knarr)
+            catch_up(self, is_down || self->printed_ms == 0 ? 0 : WAIT_MS, &result);
+        if (result.outcome == KNARR_REFUSED)
             return call_end(&result);
         if (result.outcome == KNARR_RETRY && !is_down)
             call_notice("waiting for the server: %s", result.reason);
@@ -111,18 +117,17 @@ follow(struct follower *self)
 enum exit_code
 run_changes(struct call *call)
 {
-    struct follower self = { .uri = call->count > 0 ? call->arguments[0] : URI_TOP };
+    struct follower self = { call, .uri = call->count > 0 ? call->arguments[0] : URI_TOP };
     struct knarr_result result;
 
     /* A text that is cut off here is no cursor either, and the server says so. */
     snprintf(self.cursor.text, sizeof self.cursor.text, "%s", options.cursor ? options.cursor : "");
+    if (options.follow)
+        return follow(&self);
     if (!call_connect(call))
         return call->status;
-    self.knarr = call->knarr;
-    call_notice_if_missing(call, self.uri);
-    if (catch_up(&self, 0, &result) != KNARR_DONE || !options.follow)
-        return call_end(&result);
-    return follow(&self);
+    catch_up(&self, 0, &result);
+    return call_end(&result);
 }
 
 const struct poptOption changes_options[] = {

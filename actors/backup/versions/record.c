@@ -107,6 +107,17 @@ is_same_version(const struct message_item *old, const struct message_item *new)
         old->excluded == new->excluded;
 }
 
+/* Return true if the row is the old one with another time, as after `touch` on the primary. */
+static bool
+is_touched(const struct message_item *old, const struct message_item *new)
+{
+    struct message_item touched = *old;
+
+    touched.mtime_ns = new->mtime_ns;
+    return old->seq == new->seq &&
+        old->changed_ns == new->changed_ns &&is_same_version(&touched, new);
+}
+
 static void
 inherit(struct message_item *new, const struct message_item *old)
 {
@@ -131,7 +142,8 @@ previous_seq_of(const struct job *job, const struct message_item *old)
     if (is_forgotten && new->seq > old->seq && old->end_arrival > 0 &&
         old->end_arrival <= head->point_arrival)
         return old->seq + 1;
-    if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new))
+    if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new) &&
+        !is_touched(old, new))
         return UNKNOWN_SEQ;
     return MAX(new->previous_seq, old->seq);
 }

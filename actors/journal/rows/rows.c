@@ -246,7 +246,7 @@ rows_note(struct journal *self, const struct op *op)
 
 /*
  * Give the row the new time of a file whose content is verified. `touch`, or a copy of the
- * workspace, changes times and no content.
+ * workspace, changes times and no content. The new position tells the backups and the change feed.
  */
 void
 rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t mtime_ns)
@@ -255,7 +255,7 @@ rows_note_touched(struct journal *self, const char *path, uint64_t seq, uint64_t
 
     if (catalog_row_get(self->catalog, path, &row) && row.seq == seq) {
         row.mtime_ns = mtime_ns;
-        row.position = self->config_apply_phase == CONFIG_APPLY_RUNS ? 0 : row.position;
+        row.position = 0;
         catalog_row_put(self->catalog, &row);
     }
     journal_touch(self);

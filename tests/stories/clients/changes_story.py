@@ -13,8 +13,8 @@ import pytest
 
 import knarr
 from knarr.connection import Connection, unpack
-from support import (ROOT, TIMEOUT_SECONDS, LeftOut, clocks, damage, encryption, flaky, has, marks, needs_no_worker,
-                     needs_root, promotion, redirects, rows, s3_api, same, until)
+from support import (ROOT, TIMEOUT_SECONDS, LeftOut, backup, clocks, damage, encryption, flaky, has, marks,
+                     needs_no_worker, needs_root, promotion, redirects, rows, s3_api, same, until)
 from support.catalog import create
 from support.folders import watching
 from support.follower import Follower, checkpoint, client_of, put, take_snapshot, work
@@ -167,6 +167,16 @@ def test_a_follower_hears_of_what_verify_adopts_but_not_of_damage(site):
     os.remove(damage.at(site, "data/viking", "dir/deep/c"))
     site.knarr("verify", "--content", "--repair")
     follower.check()
+
+
+def test_a_repair_passes_a_new_time_on_and_no_backup_calls_it_a_missed_change(site):
+    follower = begin(site, items=[backup("b1", site.path("b1"), keep_days=7)])
+    damage.sync_and_restart(site)
+    os.utime(damage.at(site, "data/viking", "a"), (1e9, 1e9))
+    site.knarr("verify", "--repair")
+    same(follower.check(), [("file", "a")])
+    site.in_sync()
+    same([version["missed_next"] for version in json.loads(site.knarr("versions", "a", "--json"))], [False, False])
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -406,7 +416,7 @@ def test_the_command_prints_the_changes_and_a_cursor(site):
     has(site.run("changes", "tpyo").stderr.decode(), "there is no file or directory")
 
 
-def test_the_command_follows_through_a_restart_and_a_crash_until_its_cursor_expires(site):
+def test_the_command_awaits_the_server_and_follows_through_restarts_until_its_cursor_expires(site):
     def await_line(pipe, text):
         seen, end = b"", time.monotonic() + TIMEOUT_SECONDS
         while text.encode() not in seen:
@@ -415,7 +425,10 @@ def test_the_command_follows_through_a_restart_and_a_crash_until_its_cursor_expi
             assert more, seen
 
     begin(site)
+    same(site.stop(), 0)
     command = site.start_client("changes", "dir", "--cursor", "now", "--follow")
+    await_line(command.stderr, "waiting for the server")
+    site.start()
     await_line(command.stdout, "cursor")
     for name, how in ("stopped", signal.SIGTERM), ("killed", signal.SIGKILL):
         site.stop(how)
