@@ -41,7 +41,7 @@ packages_tsan="g++ dpkg-dev libsodium-dev"
 packages_static_tools="make autoconf automake libtool bison libtasn1-bin git xz-utils python3-pytest"
 packages_static_libraries="libsodium-dev nettle-dev libtasn1-6-dev libzstd-dev" # Debian 13's OpenSSL needs zstd
 packages_static="g++ $packages_static_tools $packages_static_libraries $packages_deb"
-packages_release="$packages_static python3-pip python3-setuptools python3-wheel"
+packages_release="git python3-pip python3-setuptools python3-wheel"
 
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
@@ -145,6 +145,6 @@ packages_unpack()
     packages_sources deb-src >sources.list
     apt="apt-get -qq -o Dir::Etc::sourcelist=$PWD/sources.list -o Dir::Etc::sourceparts=/dev/null"
     apt="$apt -o Dir::State::lists=$PWD/lists -o Dir::Cache=$PWD -o APT::Sandbox::User=root"
-    $apt update
+    $apt --error-on=any update
     $apt source --only-source "$@" >/dev/null
 }

@@ -305,8 +305,8 @@ foreach(release bookworm trixie jammy) # Debian 12 and 13, Ubuntu 22.04
   story(quickstart_${release} quickstart BUSY FILE quickstart OPTIONS -k ${release})
 endforeach()
 story(archive archive BUSY)
-program_test(arm64 arm64 BUSY ${CMAKE_SOURCE_DIR}/cmake/arm64.sh tests/install/arm64.sh tests)
-program_test(arm64_release arm64_dist BUSY ${CMAKE_SOURCE_DIR}/cmake/arm64.sh tests/install/arm64.sh release)
+program_test(arm64 arm64 BUSY ${CMAKE_SOURCE_DIR}/cmake/build-root.sh arm64 tests/install/arm64.sh tests)
+program_test(arm64_release arm64_dist BUSY ${CMAKE_SOURCE_DIR}/cmake/build-root.sh arm64 tests/install/arm64.sh release)
 
 # The stories about backups again, with every backup at a worker (tests/stories/support/site.py).
 foreach(name append catalog clock cursor damage disk encryption file_system idle limits config_apply

@@ -1,5 +1,5 @@
 #!/bin/sh
-# cmake/arm64.sh tests/install/arm64.sh tests|release - knarr on arm64.
+# cmake/build-root.sh arm64 tests/install/arm64.sh tests|release - knarr on arm64.
 #
 #     tests      the unit tests and some stories under qemu-user, and the sandbox in a real kernel
 #     release    the Debian package, and the static archive under qemu-user and in a real kernel

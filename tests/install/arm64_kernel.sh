@@ -1,5 +1,5 @@
 #!/bin/sh
-# arm64_kernel.sh BIN [UNIT_TEST...] - the main job and unit tests in a real arm64 kernel.  Needs cmake/arm64.sh.
+# arm64_kernel.sh BIN [UNIT_TEST...] - the main job and unit tests in a real arm64 kernel.  Needs cmake/build-root.sh.
 #
 # qemu-user has neither seccomp nor Landlock, and has the page size of the host.  This kernel has pages of 16 KiB, as a
 # Raspberry Pi 5 has.  The machine has only busybox, the programs and their libraries, in memory.
