@@ -117,6 +117,11 @@ def purge_keeps_data(machine):
     assert machine.output_of("find", "/etc/systemd", "-name", "knarr*") == ""
 
 
+def masked_server_stays_off(machine):
+    machine.shell("systemctl mask knarr; dpkg --install /knarr.deb")
+    machine.output_of("systemctl", "is-active", "knarr", code=3)
+
+
 STEPS = [
     ("an installed service runs after the boot, and members of the group use it", serves_at_once),
     ("a user outside the group gets the command to join the group", names_the_group),
@@ -131,6 +136,7 @@ STEPS = [
     ("an upgrade restarts the server and its workers, and keeps the configuration", upgrade_restarts),
     ("a removal stops all services and keeps the data for a new installation", removal_keeps_data),
     ("a purge removes the configuration and keeps data", purge_keeps_data),
+    ("the package installs on a machine that has masked the server", masked_server_stays_off),
 ]
 
 
