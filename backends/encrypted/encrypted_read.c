@@ -438,6 +438,20 @@ read_encrypted(struct content *c, struct report *report)
     return read_in_turn(c, report);
 }
 
+/* Read a file that is stored without encryption. */
+static enum outcome
+read_unencrypted(struct content *c, bool has_magic, struct report *report)
+{
+    enum outcome outcome;
+
+    if (!c->place->args.allows_other)
+        return not_encrypted(c->place, c->reading, report);
+    outcome = blocking_read(encrypted_inner(c->place, c->fiber), c->reading, report);
+    /* One of our own files may have a plain size by damage, so the caller must compare the hash. */
+    c->reading->is_unchecked |= has_magic;
+    return outcome;
+}
+
 /* Read plain bytes. The first bytes show the layout, and often contain the whole file. */
 static enum outcome
 read_content(struct content *c, struct report *report)
@@ -457,13 +471,9 @@ read_content(struct content *c, struct report *report)
         return outcome;
     c->scratch.length = got;
     has_magic = cipher_is_encrypted((struct view){ c->scratch.at, got });
-    /* One of our own files may have that size by damage, so the caller must compare the hash. */
-    reading->is_unchecked = has_magic && encrypted_is_known_plain(self, reading, &reading->entry);
-    if (!has_magic || reading->is_unchecked)
-        return self->args.allows_other
-            ? encrypted_read_raw(self, c->fiber, reading, reading->offset, reading->into,
-                  reading->length, &reading->got, &reading->entry, report)
-            : not_encrypted(self, reading, report);
+    reading->is_unchecked = false;
+    if (!has_magic || encrypted_is_known_plain(self, reading, &reading->entry))
+        return read_unencrypted(c, has_magic, report);
     c->stored = reading->entry.size;
     c->version = reading->entry.version;
     outcome = read_encrypted(c, report);

@@ -19,6 +19,7 @@ from support.uploads import PART, Upload, begin, counter, without_a_disk, writte
 from support.zmtp import next_answer
 
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
+LOOKALIKE = b"OVE1 is how this text begins".ljust(PART)
 
 
 def any_order(site):
@@ -252,6 +253,25 @@ def test_a_damaged_part_is_named_and_can_be_sent_again(site):
         upload.complete()
 
 
+def begin_while_decrypting(site):
+    serve(site, None, ENCRYPTED, items=[])
+    assert site.stop() == 0
+    return begin(site, {"encryption": {**ENCRYPTED["encryption"], "enabled": False}}, knarr={"legacy_plaintext": "allow"})
+
+
+def test_a_part_that_has_lost_its_checksums_is_refused_during_a_decryption(site):
+    upload = begin_while_decrypting(site)
+    upload.send(2)
+    with open(upload.slot_file(), "r+b") as file:
+        file.seek(PART + 4321)
+        file.write(b"damage")
+    without_checksums(os.path.join(upload.directory, "00002"))
+    upload.send(1)
+    has(upload.ask_to_complete().fails(400, "InvalidPart"), "Part 2 is damaged")
+    upload.send(2)
+    upload.complete()
+
+
 def hash_of_new_part(site):
     site.knarr("mkdir", "s3://.uploads/other")
     with knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS) as client:
@@ -301,6 +321,21 @@ def test_a_part_that_gets_no_checksums_gets_a_hash(site):
         assert hash_of_new_part(site) == hashlib.sha256(b"x" * PART).hexdigest()
     finally:
         subprocess.run(["umount", "--lazy", site.path("files")], check=True)
+
+
+def test_a_part_that_only_seems_encrypted_survives_the_encryption(site):
+    upload = begin(site)
+    upload.send(1, LOOKALIKE)
+    upload.send(2)
+    upload.s3 = after(site, lambda: site.knarr("key", "encrypt"))
+    upload.complete()
+
+
+def test_a_part_that_only_seems_encrypted_is_accepted_during_a_decryption(site):
+    upload = begin_while_decrypting(site)
+    upload.send(1, LOOKALIKE)
+    upload.send(2)
+    upload.complete()
 
 
 def test_a_part_is_an_ordinary_file_but_stays_in_its_directory(site):
