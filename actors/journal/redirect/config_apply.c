@@ -26,7 +26,7 @@
  *
  * A file that the server has no permission to read does not block the others. We report it to the
  * client, and try again at the next start. A file that another program has edited stays as it is in
- * every place, and the answer says how many there are.
+ * every place, and so does one that is damaged beyond repair. The answer says how many there are.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -61,6 +61,12 @@ enum {
 
 #define ALL_RENEWED UINT64_MAX
 
+/* A file that we have failed to repair or to write again. */
+struct failed_file {
+    UT_hash_handle hh; /* by path */
+    char path[];
+};
+
 /* The progress of the work. Its phase is in struct journal. */
 struct config_apply {
     bool has_read_all_pages;        /* in this pass */
@@ -76,7 +82,8 @@ struct config_apply {
     uint64_t end_position; /* the last row to renew; afterwards, the last that backups must apply */
     uint64_t denied;       /* files that this pass had no permission to read */
     char *denied_last;     /* the last such file, or NULL */
-    uint64_t edited;       /* files that we skipped because another program has edited them */
+    uint64_t skipped; /* files that this pass leaves alone, because they are edited or damaged */
+    struct failed_file *failed; /* since the last request */
 };
 
 /* Only a repeated pass has a backoff. A new request resets it, and so begins a first pass again. */
@@ -84,6 +91,27 @@ static bool
 is_first_pass(const struct config_apply *work)
 {
     return work->backoff_ms == 0;
+}
+
+static struct failed_file *
+find_failed(const struct config_apply *work, const char *path)
+{
+    struct failed_file *file;
+
+    HASH_FIND_STR(work->failed, path, file);
+    return file;
+}
+
+static void
+forget_failed(struct config_apply *work)
+{
+    struct failed_file *file, *next;
+
+    HASH_ITER(hh, work->failed, file, next)
+    {
+        HASH_DEL(work->failed, file);
+        free(file);
+    }
 }
 
 /*
@@ -155,8 +183,10 @@ config_apply_open(struct journal *self)
 void
 config_apply_close(struct journal *self)
 {
-    if (self->config_apply)
-        free(self->config_apply->denied_last);
+    if (!self->config_apply)
+        return;
+    forget_failed(self->config_apply);
+    free(self->config_apply->denied_last);
     free(self->config_apply);
     self->config_apply = NULL;
 }
@@ -179,15 +209,15 @@ send_answer(struct journal *self, uint64_t request)
 {
     const struct config_apply *work = self->config_apply;
     const bool is_partial =
-        self->config_apply_phase == CONFIG_APPLY_IDLE && work->denied + work->edited > 0;
+        self->config_apply_phase == CONFIG_APPLY_IDLE && work->denied + work->skipped > 0;
     struct report report = { .cause = CAUSE_NONE };
     char uri[URI_BYTES_MAX + 1];
 
     if (is_partial && work->denied == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
-            "%" PRIu64 " files stay as they are, because they differ from their recorded versions. "
-            "To find and repair them: " CMD "knarr verify --repair" CMD_END,
-            work->edited);
+            "%" PRIu64 " files stay as they are, because they cannot be read or differ from their "
+            "recorded versions. To find and repair them: " CMD "knarr verify --repair" CMD_END,
+            work->skipped);
     else if (is_partial)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "%" PRIu64 " files and copies were moved to follow the rules, but the server has no "
@@ -221,6 +251,7 @@ on_config_apply_request(void *arg, struct envelope *envelope)
         self->config_apply->is_clean = false;
         self->config_apply->renewed = self->config_apply->backoff_ms = 0;
         self->config_apply->due_ms = 0;
+        forget_failed(self->config_apply);
     }
     send_answer(self, m->id);
 }
@@ -319,7 +350,7 @@ config_apply_verified(struct journal *self, const struct offload_task *task,
         self->config_apply->is_clean = false;
         return;
     }
-    self->config_apply->edited++;
+    self->config_apply->skipped++;
     LOG(WARN, "config_not_applied", "path=%s reason=edited", log_quote(task->path));
 }
 
@@ -352,6 +383,50 @@ config_apply_checked(struct journal *self, const struct offload_task *task,
         self->config_apply->is_clean = false;
     else if (m->outcome == REFUSED)
         write_again(self, task->path);
+}
+
+/* ---- one file: damage ---------------------------------------------------------------------- */
+
+/* Return true if another attempt would fail, too. A bucket's error may pass, but not a bad sector. */
+static bool
+is_lasting(const struct journal *self, enum outcome outcome, enum cause cause)
+{
+    return outcome == REFUSED ||
+        (outcome == RETRY && cause == CAUSE_IO && (self->primary_kind->traits & HAS_NO_NETWORK));
+}
+
+/*
+ * Remember a file whose repair or rewrite has failed for good. Otherwise each pass would try it again,
+ * and none would ever be clean. The file's finding cannot tell us this, because a file also has one
+ * while its repair is under way, or before anybody has tried.
+ */
+void
+config_apply_rewritten(struct journal *self, const char *path, const struct message_result *m)
+{
+    struct config_apply *work = self->config_apply;
+    const bool was_right = m->cause == CAUSE_ALREADY_EXISTS; /* see step_repair() */
+    struct failed_file *file;
+
+    if (self->config_apply_phase != CONFIG_APPLY_RUNS || was_right ||
+        !is_lasting(self, m->outcome, m->cause) || find_failed(work, path))
+        return;
+    file = memory_new(sizeof *file + strlen(path) + 1);
+    strcpy(file->path, path);
+    HASH_ADD_STR(work->failed, path, file);
+    LOG(WARN, "config_not_applied", "path=%s reason=%s", log_quote(path), cause_name(m->cause));
+}
+
+/* Handle a file that we could not examine. A repair may help, unless one has failed already. */
+static void
+check_unreadable(struct journal *self, const struct step *step)
+{
+    if (find_failed(self->config_apply, step->path)) {
+        self->config_apply->skipped++;
+        return;
+    }
+    self->config_apply->is_clean = false;
+    if (is_lasting(self, step->outcome, step->report.cause))
+        journal_repair_primary(self, step->path);
 }
 
 /* ---- the whole tree ------------------------------------------------------------------------ */
@@ -423,6 +498,8 @@ check_stored(struct journal *self, const char *path, const struct entry *entry, 
         redirect(self, path, entry);
     else if (catalog_redirected_get(self->catalog, path, &(struct catalog_redirected){ 0 }))
         self->config_apply->is_clean = false; /* the row still names its former holders */
+    else if (is_outdated && find_failed(self->config_apply, path))
+        self->config_apply->skipped++;
     else if (is_outdated)
         renew_key(self, path);
 }
@@ -467,7 +544,7 @@ on_examined(struct journal *self, struct step *step)
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
         note_denied(self->config_apply, step->path);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
-        self->config_apply->is_clean = false;
+        check_unreadable(self, step);
 }
 
 static void
@@ -511,7 +588,7 @@ end_pass(struct journal *self)
     }
     work->has_read_all_pages = work->is_done = false;
     work->is_clean = true;
-    work->denied = work->edited = 0;
+    work->denied = work->skipped = 0;
     work->pass_seq = self->next_seq - 1;
     work->backoff_ms = work->backoff_ms ? 2 * work->backoff_ms : BACKOFF_MIN_MS;
     if (work->backoff_ms > BACKOFF_MAX_MS)

@@ -432,6 +432,48 @@ def test_the_root_key_may_be_in_vault(site):
     is_encrypted(site, "b1")
 
 
+# ---- damaged files ---------------------------------------------------------------------------
+
+def rot(site, directory, name):
+    path = site.path(directory, "default/resources", name)
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        file.seek(1000)
+        file.write(b"damage")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+def test_the_command_repairs_a_damaged_file_and_ends_at_one_without_a_good_copy(site):
+    site.configure()
+    fill(site)
+    site.knarr("put", "-", "lost", "--wait", stdin=os.urandom(3 << 20))
+    assert site.stop() == 0
+    for directory, name in ("data/viking", "d/large"), ("data/viking", "lost"), ("b1", "lost"):
+        rot(site, directory, name)
+    site.start()
+    output = site.refused("key", "encrypt")
+    has(output, "1 files stay as they are", "knarr verify --repair", "run again: knarr key encrypt")
+    assert "all files are encrypted" not in output
+    has(site.refused("verify", "--repair"), "knarr rm viking://resources/lost")
+    site.knarr("rm", "lost")
+    has(site.knarr("key", "encrypt"), DONE)
+
+
+def test_the_command_ends_although_the_disk_cannot_read_a_file(site):
+    site.configure()
+    site.start()
+    site.write("unread", SECRET, "--wait")
+    assert site.stop() == 0
+    site.server_environment = {"KNARR_FAULT": "call=read path=viking/default/resources/unread do=EIO"}
+    site.start()
+    has(site.refused("key", "encrypt"), "1 files stay as they are", "knarr verify --repair")
+    has(site.knarr("verify", "--repair", code=1), "/unread", "fix the permissions or the disk")
+    assert site.stop() == 0
+    site.server_environment = {}
+    site.start()
+    has(site.knarr("key", "encrypt"), DONE)
+
+
 # ---- plain files that begin like encrypted ones ----------------------------------------------
 
 FOREIGN = envelope.encrypt_v1(bytes(32), "/default/a", b"from another workspace")
