@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from support import backup, content_of, encryption, has, replace, until
+from support import MIB, backup, content_of, encryption, has, replace, until
 from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
@@ -94,6 +94,24 @@ def test_the_way_back_to_the_old_disk_keeps_its_last_writes(site, is_encrypted):
     site.knarr("promote", "home", "--yes")
     assert site.knarr("cat", "edited") == "replicated"
     is_healthy(site)
+
+
+def test_a_change_that_builds_on_the_older_version_hides_no_write(site):
+    names = ["dir/moved", "rotated", "appended"]
+    begin(site, *names)
+    site.knarr("backup", "resume", "b")
+    site.knarr("put", "-", "appended", "--acks", "1", stdin=bytes(4 * MIB))
+    site.knarr("backup", "pause", "b")
+    for name in names:
+        site.write(name, "late")
+    recover(site)
+    site.knarr("backup", "pause", "c")  # keeps the tombstones
+    site.knarr("mv", "dir", "renamed")
+    site.knarr("mv", "rotated", "rotated.1")
+    site.write("rotated", "after the loss")
+    site.write("appended", "more", "--append")
+    bring_back(site)
+    assert rescue(site, 3) == dict.fromkeys(names, "late")
 
 
 @pytest.mark.slow
