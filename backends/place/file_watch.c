@@ -7,11 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Open the file without access to its content, and describe the file. Returns the fd, or -1. */
+enum {
+    TO_HOLD = O_PATH,
+    TO_CHECK = O_RDONLY | O_NONBLOCK | O_NOCTTY, /* O_PATH also succeeds on a dead file system */
+};
+
+/* Open the file, and describe it. Returns the fd, or -1. */
 static int
-open_and_stat(int directory, const char *path, struct stat *found)
+open_and_stat(int directory, const char *path, int flags, struct stat *found)
 {
-    const int fd = disk->openat(directory, path + 1, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
+    const int fd = disk->openat(directory, path + 1, flags | O_NOFOLLOW | O_CLOEXEC, 0);
 
     if (fd < 0 || disk->stat(fd, found) == 0)
         return fd;
@@ -22,7 +27,7 @@ open_and_stat(int directory, const char *path, struct stat *found)
 bool
 file_watch_start(struct file_watch *self, int directory, const char *path)
 {
-    const int fd = directory < 0 ? -1 : open_and_stat(directory, path, &self->known);
+    const int fd = directory < 0 ? -1 : open_and_stat(directory, path, TO_HOLD, &self->known);
 
     file_watch_stop(self); /* only now: the same file must stay in the cache */
     if (fd < 0)
@@ -57,7 +62,7 @@ file_watch_state(const struct file_watch *self)
 
     if (!self->path)
         return FILE_UNWATCHED;
-    fd = open_and_stat(self->directory, self->path, &found);
+    fd = open_and_stat(self->directory, self->path, TO_CHECK, &found);
     if (fd < 0)
         return FILE_CHANGED;
     disk->close(fd);

@@ -7,6 +7,7 @@
  * A read would write the time of access. Even a stat reads the disk, after the kernel has dropped
  * the name from its cache. So the watch holds a descriptor: the kernel then keeps the inode and all
  * names on the way, and answers from memory. Unlike inotify, this also works on a network share.
+ * A file that can no longer be opened for reading counts as changed.
  *
  * Start with zeros. Stop the watch before you replace the file: NFS renames a file that is in use.
  */

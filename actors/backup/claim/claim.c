@@ -618,13 +618,17 @@ renew_fence(struct fence *fence, struct fiber *fiber, struct report *report)
 }
 
 /*
- * Return true if an idle bucket has not answered for two minutes. No change would end its session,
- * so it would count as healthy until the next scan.
+ * Return true if an idle disk has an I/O error, or an idle bucket has not answered for two minutes.
+ * No change would end its session, so it would count as healthy until the next scan.
  */
 static bool
-is_unreachable(const struct backup *self)
+is_unreachable(const struct backup *self, const struct report *failure)
 {
-    return backup_is_bucket(self) && !self->jobs.all && !self->claim->refusal.text[0] &&
+    if (self->jobs.all)
+        return false;
+    if (!backup_is_bucket(self))
+        return failure->cause == CAUSE_IO;
+    return !self->claim->refusal.text[0] &&
         clock_boot_ms() + FENCE_MS >= self->claim->fence.until_ms + 2 * WATCH_MS;
 }
 
@@ -635,7 +639,7 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
     self->claim->written_ms = clock_ms();
     watch_marker(self);
     if (check_marker(self, place, report) != DONE) {
-        if (is_unreachable(self))
+        if (is_unreachable(self, report))
             backup_fail(self, report);
         return RETRY;
     }

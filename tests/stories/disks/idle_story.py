@@ -11,6 +11,7 @@ from support import ROOT, LeftOut, backup, content_of, has, needs_private_mounts
 from support.clocks import LIBRARIES, fake_clock_environment, set_clock
 from support.encryption import configure as configure_encrypted
 from support.gateway import ask, await_gateway
+from support.image import LOG_FLUSHED, cut
 
 SETTLE_SECONDS = 14  # the end of the intake log after 5 s, the marker, and the first check of the idle place after 5 s more
 IDLE_SECONDS = 65  # longer than the timers of a minute
@@ -132,6 +133,17 @@ def test_an_idle_disk_that_is_emptied_is_down(site):
     start_idle(site)
     with emptied(site):
         await_state(site, "down")
+
+
+def test_an_idle_disk_that_has_died_is_down_although_it_stays_mounted(site):
+    needs_private_mounts()
+    disk = Disk(site, "b1")
+    start_idle(site)
+    cut(disk.path, LOG_FLUSHED)
+    await_state(site, "down")
+    until(lambda: subprocess.run(["umount", disk.path]).returncode == 0, "the disk is free")
+    run("mount", "-o", "loop", disk.path + ".image", disk.path)
+    await_state(site, "idle")
 
 
 def test_an_emptied_disk_gets_no_write(site):
