@@ -382,7 +382,7 @@ ask_recorded(struct job *job, struct read_source *source)
     if (cause == CAUSE_DAMAGED || cause == CAUSE_CONFLICT)
         host_post(job->all->host, "journal",
             &(struct message){ .tag = BAD_COPY,
-                .bad_copy = { source->conf->serial, view_of(job->reading->path), false } },
+                .bad_copy = { source->conf->serial, view_of(job->reading->path), cause } },
             NULL);
     return result;
 }

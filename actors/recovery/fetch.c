@@ -265,7 +265,7 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
         host_post(run->host, "journal",
             &(struct message){ .tag = BAD_COPY,
                 .bad_copy = { self->source->backup->serial, view_of(self->reading.path),
-                    cause_is_absent(report->cause) } },
+                    report->cause } },
             NULL);
 }
 

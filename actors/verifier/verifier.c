@@ -40,6 +40,7 @@ struct backup_handle {
     struct form form;
     const struct backend_kind *kind;
     struct backend *backend;
+    bool is_bucket; /* false for a worker, whatever its place is */
     struct fibers jobs, verifications, browses;
     size_t questions;
     struct verified_copies verified;
@@ -81,6 +82,15 @@ send_answer(struct backup_handle *self, const struct backup_read *read,
         backup_response->reason = view_of(report->text);
     }
     host_post(self->route.host, read->is_for_reader ? "reader" : "router", &message, take_body);
+}
+
+static void
+send_bad_copy(const struct backup_handle *self, const char *path, enum cause cause)
+{
+    host_post(self->route.host, "journal",
+        &(struct message){ .tag = BAD_COPY,
+            .bad_copy = { self->route.backup, view_of(path), cause } },
+        NULL);
 }
 
 /*
@@ -143,11 +153,7 @@ read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct back
 
     if (read->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
-        host_post(self->route.host, "journal",
-            &(struct message){ .tag = BAD_COPY,
-                .bad_copy = { self->route.backup, view_of(reading->path),
-                    is_absent(outcome, report) } },
-            NULL);
+        send_bad_copy(self, reading->path, report->cause);
     if (outcome != REFUSED || paths.length == 0)
         return outcome;
     for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1)
@@ -157,6 +163,29 @@ read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct back
     if (reads_from(self, fiber, read, reading, prior_path(version.hash, prior)))
         return DONE;
     return !read->content_id && reads_from(self, fiber, read, reading, read->path) ? DONE : outcome;
+}
+
+/*
+ * Report redirected content that cannot be read, although its place works. Only a scan of the
+ * content ends that finding, so the read must fail both before and after a good read of the marker.
+ * Otherwise a disk that was unplugged for a second would leave a lasting alarm. A bucket's I/O error
+ * says nothing about the object, because it may only mean that the service is overloaded.
+ */
+static void
+report_if_unreadable(struct backup_handle *self, struct fiber *fiber,
+    const struct backup_read *read, struct reading *reading, enum cause cause)
+{
+    const struct blocking place = { &proxy_kind, self->route.handle, fiber };
+    struct reading marker = { .path = PLACE_MARKER, .into = &(char){ 0 }, .length = 1 };
+    const bool may_concern_file =
+        cause == CAUSE_PERMISSION_DENIED || (cause == CAUSE_IO && !self->is_bucket);
+    struct report again;
+
+    if (!may_concern_file || blocking_read(place, &marker, &again) != DONE)
+        return;
+    reading->got = 0;
+    if (read_copy(self, fiber, read, reading, &again) != DONE && again.cause == cause)
+        send_bad_copy(self, reading->path, cause);
 }
 
 static enum outcome
@@ -186,6 +215,8 @@ read_job(struct fiber *fiber, void *handle, void *arg, struct report *report)
     else if (fiber_is_cancelled(fiber))
         *report = replaced;
     send_answer(self, read, &reading, outcome, report, &body);
+    if (outcome != DONE && read->content_id)
+        report_if_unreadable(self, fiber, read, &reading, report->cause);
     free(self->spare);
     self->spare = reading.into;
     body_clear(&read->other_paths);
@@ -288,6 +319,7 @@ handle_new(struct verifier *verifier, unsigned b)
     self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
+    self->is_bucket = backup->bucket != NULL;
     self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
     self->route.is_far = !self->verified.is_near;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };

@@ -193,7 +193,15 @@ feed_note_bad_copy(struct journal *self, unsigned b, const char *path, enum find
         finding_note(self, 1 + b, path, kind, row.size);
 }
 
-/* Record that a read has met a damaged or missing copy, and have the backup check that copy. */
+static enum finding_kind
+finding_of(enum cause cause)
+{
+    if (cause == CAUSE_IO || cause == CAUSE_PERMISSION_DENIED)
+        return FINDING_UNREAD;
+    return cause_is_absent(cause) ? FINDING_MISSING : FINDING_DAMAGED;
+}
+
+/* Record that a read has met a bad copy, and have the backup check that copy. */
 void
 on_bad_copy(void *arg, struct envelope *envelope)
 {
@@ -203,7 +211,7 @@ on_bad_copy(void *arg, struct envelope *envelope)
     char *path = view_dup(m->path);
 
     if (backup < self->backup_count && self->feeds->at[backup].session.is_open)
-        feed_note_bad_copy(self, backup, path, m->absent ? FINDING_MISSING : FINDING_DAMAGED);
+        feed_note_bad_copy(self, backup, path, finding_of(m->cause));
     if (backup < self->backup_count && !path_is_internal(m->path) &&
         HASH_COUNT(self->feeds->at[backup].suspects) < SUSPECTS_MAX)
         feed_suspect(self, backup, path);

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, until
+from support.health import ends_ok, expect, follow, problems
 from support.marks import with_each_primary
 from support.redirects import (ZIP, await_both_hold, await_read_order, await_released, clients_see, configure, content_count,
                                extensions, files, has_only, over_size, put, redirecting, rule)
@@ -110,6 +111,23 @@ def test_a_dead_target_makes_one_file_unreadable_and_no_listing_wrong(site):
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
     site.steer("one.control", "")
     until(lambda: site.run("read", ROOT + "b.zip").stdout == b"xxx", "the file can be read again")
+
+
+@pytest.mark.parametrize("failure", ["retry io", "refused permission_denied"])
+def test_a_read_reports_unreadable_content_but_not_a_short_outage(site, failure):
+    redirecting(site, rule(extensions("zip"), "one"))
+    put(site, "a.zip", 3)
+    await_released(site, "a.zip")
+    site.steer("one.control", "read fail " + failure)
+    site.refused("read", ROOT + "a.zip")
+    site.steer("one.control", "")
+    until(lambda: site.run("read", ROOT + "a.zip").stdout == b"xxx" and not problems(site), "the outage is forgotten")
+    site.steer("one.control", "\n".join("read fail %s path=%s" % (failure, path) for path in (".knarr-kept", "a.zip")))
+    site.refused("read", ROOT + "a.zip")
+    remedy = expect(site, "files_unreadable", "one")
+    site.steer("one.control", "")
+    follow(site, remedy, "knarr verify --content")
+    ends_ok(site)
 
 
 def test_a_failed_read_names_a_holder_that_is_no_longer_configured(site):
