@@ -10,6 +10,7 @@
 #include "cli/output/json.h"
 #include "cli/output/progress.h"
 #include "cli/output/text.h"
+#include "client/folder.h"
 #include "client/pages.h"
 
 #include <inttypes.h>
@@ -28,9 +29,8 @@ struct verify {
     struct json json;
     const char *place, *prefix; /* of the faults that are being printed */
     uint64_t faults;
-    struct bytes
-        removals;     /* a command for each file that the primary cannot deliver, with its NUL */
-    bool reads_files; /* so archived files are named */
+    struct bytes lost; /* the URI of each file that the primary cannot deliver, with its NUL */
+    bool reads_files;  /* so archived files are named */
 };
 
 static int reads_content, repairs, adopts;
@@ -112,15 +112,6 @@ is_in_tree(const struct verify *self, const struct knarr_finding *finding)
             path_overlaps(view_of(is_internal ? path : finding->path), view_of(self->tree)));
 }
 
-static void
-offer_removal(struct verify *self, const char *uri)
-{
-    char *command = memory_print(CMD "knarr rm %s" CMD_END, shell_word(uri).text);
-
-    bytes_add(&self->removals, (struct view){ command, strlen(command) + 1 });
-    free(command);
-}
-
 static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
@@ -135,7 +126,7 @@ print_fault(void *context, const struct knarr_finding *finding)
     if (*self->prefix && (is_redirected || strcmp(self->place, "primary") == 0) &&
         *finding->uri != '/' &&
         (strcmp(finding->kind, "missing") == 0 || strcmp(finding->kind, "damaged") == 0))
-        offer_removal(self, finding->uri);
+        bytes_add(&self->lost, (struct view){ finding->uri, strlen(finding->uri) + 1 });
     if (!options.json) {
         text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
             finding->uri, is_redirected ? "  (its redirected content)" : "");
@@ -277,14 +268,40 @@ print_places(struct verify *self)
 
 /* ---- the commands -------------------------------------------------------------------------- */
 
-static void
-print_removals(const struct bytes *commands)
+static bool
+is_in_watched_folder(struct knarr *knarr, const char *uri)
 {
-    if (commands->length > 0)
+    struct folders folders = { NULL, 0 };
+    struct knarr_result result;
+    bool is_found;
+
+    folders_ask(knarr, uri, FOLDER_LIST, &folders, &result);
+    is_found = folders.count > 0;
+    folders_fini(&folders);
+    knarr_result_clear(&result);
+    return is_found;
+}
+
+/* The server refuses to remove the copy of a watched file, and asks its watcher for it instead. */
+static void
+advise_on_lost_files(const struct verify *self)
+{
+    struct bytes removals = { NULL, 0, 0 };
+
+    for (size_t at = 0; at < self->lost.length; at += strlen(self->lost.at + at) + 1) {
+        const char *uri = self->lost.at + at;
+
+        if (is_in_watched_folder(self->call->knarr, uri))
+            call_notice("%s comes back from its watched folder, if the watcher runs", uri);
+        else
+            bytes_add(&removals, (struct view){ uri, strlen(uri) + 1 });
+    }
+    if (removals.length > 0)
         call_notice("if no backup has a good copy of a file, write the file again, or give the "
                     "file up:");
-    for (size_t at = 0; at < commands->length; at += strlen(commands->at + at) + 1)
-        text_advice(stderr, "    %s", commands->at + at);
+    for (size_t at = 0; at < removals.length; at += strlen(removals.at + at) + 1)
+        text_advice(stderr, "    " CMD "knarr rm %s" CMD_END, shell_word(removals.at + at).text);
+    bytes_free(&removals);
 }
 
 static bool
@@ -299,8 +316,8 @@ await_remedy(struct verify *self, enum verify_work remedy)
             found > self->faults ? found - self->faults : 0,
             remedy == VERIFY_REPAIR ? "repaired" : "adopted", self->faults);
     if (!options.json && remedy == VERIFY_REPAIR)
-        print_removals(&self->removals);
-    bytes_free(&self->removals);
+        advise_on_lost_files(self);
+    bytes_free(&self->lost);
     return true;
 }
 

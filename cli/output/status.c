@@ -49,10 +49,11 @@ print_versions(const struct knarr_backup_status *status)
     if (status->set_keep_days < status->keep_days)
         text_advice(stdout,
             "    keep_days was lowered, but versions are still kept for the longer time. To "
-            "shorten it%s: " CMD "%s%s%s --versions-before %" PRIu64 "d --yes" CMD_END,
+            "shorten it%s: " CMD "%s%s%s --versions-before %" PRIu64 "d --yes" CMD_END "%s",
             is_worker ? ", run at the worker" : "",
             is_worker ? "sudo knarr-worker --config /etc/knarr/" : "knarr backup prune ",
-            status->backup, is_worker ? ".conf" : "", status->set_keep_days);
+            status->backup, is_worker ? ".conf" : "", status->set_keep_days,
+            is_worker ? " (if its configuration is elsewhere, name that file)" : "");
 }
 
 static void

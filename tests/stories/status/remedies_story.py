@@ -14,11 +14,11 @@ import msgpack
 import zmq
 
 from support import TIMEOUT_SECONDS, backup, content_of, has, needs_root
-from support.folders import folder, keeping
+from support.folders import folder, keeping, mirrored, start_watcher
 from support.gateway import ask, serve
 from support.health import ends_ok, expect
 from support.site import has_marks
-from support.trees import URI, make
+from support.trees import URI, make, on
 
 COMMAND = re.compile(r"(?:^ +|: |[Rr]un |[Tt]hen )((?:sudo )?knarrd?(?: .*)?)$", re.M)  # ends with its line
 SUDO = 'sudo() { env -u OPENVIKING_CONFIG_FILE SUDO_UID=1000 "$@"; }; '
@@ -165,6 +165,24 @@ def test_a_repair_names_the_files_that_it_cannot_bring_back_and_no_name_becomes_
     assert site.knarr("ls", "viking://resources").split() == ["fine"]
     site.knarr("wait")
     site.knarr("verify")
+
+
+def test_a_repair_leaves_the_copy_of_a_watched_file_to_its_watcher(site):
+    make(site, {"a": b"good"})
+    site.configure([keeping(site)], knarr=folder(site, external=True))
+    site.start()
+    watcher = start_watcher(site)
+    mirrored(site)
+    site.in_sync()
+    watcher.terminate()
+    watcher.wait()
+    for place in "primary", "b1":
+        os.remove(on(site, place, "a"))
+    said = site.refused("verify", "--repair")
+    assert "knarr rm" not in said
+    has(said, "/a comes back from its watched folder")
+    start_watcher(site)
+    mirrored(site)
 
 
 def test_a_backup_that_is_ahead_has_a_remedy_of_its_own(site):

@@ -78,6 +78,16 @@ def test_a_worker_keeps_versions(site):
         assert len(versions(site, "seen/a")) == left
 
 
+def test_the_status_admits_that_it_guesses_the_file_of_a_worker(site):
+    site.configure([FAR])
+    site.start()
+    worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+    site.write("a", "a", "--wait")
+    worker.stop()
+    Worker(site, backup=backup("far", site.path("far"), keep_days=2))
+    until(lambda: "--versions-before 2d --yes\n      (if its configuration is elsewhere" in site.knarr("status"), "the advice")
+
+
 def test_a_prune_does_not_guess_whether_m_means_minutes_or_months(site):
     needs_no_worker("the story has a disk and a worker of its own")
     site.configure([keeping(site), FAR])
