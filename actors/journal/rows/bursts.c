@@ -2,7 +2,8 @@
 
 #include <sys/param.h>
 
-static const uint64_t pause_ns = UINT64_C(60) * 1000000000;         /* ends a burst */
+static const uint64_t breath_ns = UINT64_C(3) * 1000000000; /* between two steps of a person */
+static const uint64_t pause_ns = UINT64_C(60) * 1000000000; /* ends a burst */
 static const uint64_t same_attack_ns = UINT64_C(3600) * 1000000000; /* between two large bursts */
 
 enum { FEW_PART = 10 };     /* see is_few() */
@@ -39,16 +40,21 @@ goes_on(const struct bursts *self, uint64_t at_ns)
 }
 
 /*
- * Return true if this is the first removal of an old file, and the burst so far was ordinary work. If
- * a log has grown since, an undo from before that work would lack the last lines.
+ * Return true if this removal begins an accident, and the burst so far was ordinary work. An undo from
+ * before that work would bring the deleted files back without it: without the thesis that was saved a
+ * moment ago, or without the last lines of a log. A program that attacks takes no such breath.
  */
 static bool
-begins_after_growth(const struct bursts *self, const struct damage *damage)
+begins_after_work(const struct bursts *self, const struct damage *damage)
 {
     const struct burst *latest = &self->latest;
-
-    return self->has_grown && !damage->is_overwrite && !damage->is_young &&
+    const bool is_work =
         latest->lost <= latest->overwritten && latest->removed + latest->overwritten <= EDITS_MAX;
+    const bool follows_breath =
+        latest->overwritten > 0 && damage->at_ns >= latest->end_ns + breath_ns;
+
+    return is_work && !damage->is_overwrite &&
+        (follows_breath || (self->has_grown && !damage->is_young));
 }
 
 static bool
@@ -103,23 +109,24 @@ extend_latest(struct bursts *self, const struct burst *more)
  * Ransomware that renames a file and then overwrites it has in effect removed the file, and has done
  * so at the time of the rename.
  */
-void
+bool
 bursts_note_damage(struct bursts *self, struct damage damage)
 {
     const bool was_renamed = damage.is_overwrite && damage.at_ns <= damage.renamed_ns + pause_ns;
     const uint64_t start_ns = was_renamed ? damage.renamed_ns : damage.at_ns;
     const bool overwrites = damage.is_overwrite && !was_renamed;
+    const bool loses_young = damage.is_overwrite && damage.is_young;
 
-    if (!goes_on(self, damage.at_ns) || begins_after_growth(self, &damage))
+    if (!goes_on(self, damage.at_ns) || begins_after_work(self, &damage))
         self->latest = (struct burst){ .start_ns = start_ns };
     else if (damage.written_ns >= self->latest.start_ns && !was_renamed)
-        return;
+        return false;
     self->created = self->has_grown = 0;
-    self->vacated += was_renamed;
     extend_latest(self,
         &(struct burst){ start_ns, damage.at_ns, .removed = !overwrites, .overwritten = overwrites,
-            .young = self->latest.young + (damage.is_overwrite && damage.is_young),
+            .young = self->latest.young + loses_young,
             .young_ns = MIN(start_ns, self->latest.start_ns) - 1 });
+    return loses_young;
 }
 
 /* If the burst has removed the path's earlier file, the undo must now overwrite this one. */
@@ -157,18 +164,8 @@ bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
 }
 
 void
-bursts_note_departure(struct bursts *self, uint64_t overwritten_ns)
+bursts_note_young_back(struct bursts *self)
 {
-    self->vacated += bursts_worst_covers(self, overwritten_ns);
-}
-
-/* Without a vacated path, a new file with an old time is only an import. */
-void
-bursts_note_young_back(struct bursts *self, bool is_new_path)
-{
-    if (is_new_path && self->vacated == 0)
-        return;
-    self->vacated -= is_new_path;
     if (worst_includes_latest(self))
         subtract(&self->latest.young, 1);
     subtract(&self->worst.young, 1);
@@ -178,7 +175,7 @@ void
 bursts_note_any_back(struct bursts *self)
 {
     if (self->worst.young > 0)
-        bursts_note_young_back(self, false);
+        bursts_note_young_back(self);
     else if (self->lost > 0)
         bursts_count(self, self->lost - 1, false);
 }
@@ -254,5 +251,5 @@ bursts_end_alarm(struct bursts *self)
 {
     self->worst = (struct burst){ .start_ns = self->worst.start_ns, .end_ns = self->worst.end_ns };
     self->latest = (struct burst){ 0 };
-    self->is_dated = self->vacated = 0;
+    self->is_dated = 0;
 }

@@ -17,7 +17,8 @@
  * the undo goes back to before the day's first loss.
  *
  * A file is *young* if the census lacks its content. Removing it is no loss, because files come and
- * go all day. But the young files that a burst has overwritten count, until they are put back.
+ * go all day. But the young files that a burst has overwritten count, until their content is back
+ * (overwritten.h).
  *
  * All of this is a handful of numbers for each folder. No function here does any I/O.
  */
@@ -42,7 +43,6 @@ struct bursts {
     uint64_t lost,
         removed; /* files of the census: all that are lost, and those not by overwriting */
     uint64_t before_loss_ns; /* 0 while none is lost */
-    uint64_t vacated;        /* paths that `worst` has overwritten, and that have no file now */
     uint64_t has_grown;      /* a file of the census, since the last change of `latest` */
     uint64_t created;        /* new files since the last change of `latest` */
 };
@@ -61,15 +61,14 @@ struct undo {
     bool overwrites;
 };
 
-void bursts_note_damage(struct bursts *, struct damage);
+/* Return true if the change counts as the loss of a young file. */
+bool bursts_note_damage(struct bursts *, struct damage);
 /* `removed_ns`: when the path has lost an earlier file; or 0. */
 void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
 /* Take the census's count of lost files, after the damage that has changed it. */
 void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
-/* A file goes or gets another name. It has replaced an earlier one at that time. */
-void bursts_note_departure(struct bursts *, uint64_t overwritten_ns);
-/* A write seems to bring an overwritten young file back. */
-void bursts_note_young_back(struct bursts *, bool is_new_path);
+/* A write brings back a young file that the worst burst has overwritten. */
+void bursts_note_young_back(struct bursts *);
 /* The same for any file of the loss, if there is no census that could tell which. */
 void bursts_note_any_back(struct bursts *);
 bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);

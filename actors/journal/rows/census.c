@@ -9,6 +9,7 @@
 #include "actors/journal/rows/census.h"
 
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/overwritten.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/rows/tallies.h"
 #include "base/clock.h"
@@ -26,6 +27,7 @@
  * the census. So a node that leads again sees that its own census is outdated.
  */
 #define SAVED "census:"
+#define OVERWRITTEN "census-overwritten:"
 #define TAKEN "folder:census:"
 
 static const struct {
@@ -35,7 +37,6 @@ static const struct {
     { "folder:before-loss:", offsetof(struct bursts, before_loss_ns) },
     { "folder:day-lost:", offsetof(struct bursts, lost) },
     { "folder:day-removed:", offsetof(struct bursts, removed) },
-    { "folder:day-vacated:", offsetof(struct bursts, vacated) },
     { "folder:dated:", offsetof(struct bursts, is_dated) },
     { "folder:latest-has-grown:", offsetof(struct bursts, has_grown) },
     { "folder:latest-start:", offsetof(struct bursts, latest.start_ns) },
@@ -55,6 +56,7 @@ static const struct {
 
 enum { LARGE_FROM_PART = 4, ALL_FROM_FILES = 5 };
 enum { UNSAVED_PART = 100 }; /* of the files may have grown before we write the census again */
+enum { OVERWRITTEN_PER_FILE = 4 };
 enum { SLICE_ROWS = 512 };
 static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
 
@@ -79,6 +81,7 @@ struct census {
     uint64_t unsaved_growths;
     bool may_miss_copies; /* a file has grown since the last scan; see follow() */
     struct bursts bursts, saved_bursts;
+    struct overwritten overwritten;
 
     struct census_scan {
         bool runs, renews, is_provisional;
@@ -116,12 +119,36 @@ number_in(struct bursts *bursts, size_t index)
 }
 
 static void
+save_overwritten(struct journal *journal, struct census *self)
+{
+    char *name = memory_print(OVERWRITTEN "%s", self->path);
+    struct bytes saved = overwritten_save(&self->overwritten, &self->bursts);
+
+    catalog_note_secret(journal->catalog, name, bytes_view(&saved));
+    bytes_free(&saved);
+    free(name);
+}
+
+static void
+load_overwritten(struct journal *journal, struct census *self)
+{
+    char *name = memory_print(OVERWRITTEN "%s", self->path);
+    struct bytes saved = catalog_secret(journal->catalog, name);
+
+    overwritten_load(&self->overwritten, bytes_view(&saved));
+    bytes_free(&saved);
+    free(name);
+}
+
+static void
 save_bursts(struct journal *journal, struct census *self)
 {
     for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
         if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
             note_number(journal, self, saved_numbers[i].prefix, *number_in(&self->bursts, i));
     self->saved_bursts = self->bursts;
+    if (self->overwritten.is_unsaved)
+        save_overwritten(journal, self);
 }
 
 static void
@@ -152,6 +179,7 @@ save(struct journal *journal, struct census *self)
     bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     note_number(journal, self, TAKEN, self->head.taken_ns);
+    save_overwritten(journal, self);
     save_bursts(journal, self);
     bytes_free(&saved);
     free(name);
@@ -199,6 +227,7 @@ load(struct journal *journal, struct census *self)
 
     parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
     load_bursts(journal, self);
+    load_overwritten(journal, self);
     self->is_loaded = true;
     bytes_free(&saved);
     free(name);
@@ -236,6 +265,7 @@ clear(struct census *self)
 {
     tallies_fini(&self->taken);
     tallies_fini(&self->scan.found);
+    overwritten_fini(&self->overwritten);
     free(self->present);
     *self = (struct census){ self->next, self->path, .excludes = self->excludes,
         .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
@@ -411,6 +441,8 @@ end_scan(struct journal *journal, struct census *self)
             tallies_count(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
+        if (overwritten_count(&self->overwritten) == 0) /* an earlier leader has counted them */
+            self->bursts.latest.young = 0;
         bursts_begin_day(&self->bursts, self->head.taken_ns);
         save(journal, self);
         journal_commit_soon(journal);
@@ -559,12 +591,12 @@ is_ordinary(const struct burst *burst)
 }
 
 /*
- * Return true if a write seems to undo the loss of a file whose content we do not know: it puts a
- * file with an earlier modification time in the place of one that has changed since the loss.
- * `row` is NULL if the path has no file.
+ * Return true if a write seems to be part of an undo, and so is no further damage: it puts a file with
+ * an earlier modification time in the place of one that has changed since the loss. `row` is NULL if
+ * the path has no file.
  *
  * Ransomware may keep a file's time, and so does its undo. Such a write undoes only a large burst.
- * Otherwise an attack on the files of the day's ordinary edits would count as their undo.
+ * Otherwise an attack on the files of the day's ordinary edits would count as no damage.
  */
 static bool
 seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
@@ -582,6 +614,14 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
         (alarm > 0 ? row->changed_ns >= since_ns : bursts_worst_covers(bursts, row->changed_ns));
 }
 
+/* Return true if we can remember another young file. A program may overwrite its files all day. */
+static bool
+has_room(const struct census *self)
+{
+    return !self->present ||
+        overwritten_count(&self->overwritten) < OVERWRITTEN_PER_FILE * self->present_files;
+}
+
 /* Note that a change removes or overwrites a file. */
 static void
 note_damage(const struct change_walk *walk, const struct catalog_row *row, bool is_overwrite)
@@ -589,18 +629,20 @@ note_damage(const struct change_walk *walk, const struct catalog_row *row, bool 
     struct census *self = walk->census;
     const struct tally *taken = tallies_find(&self->taken, digest_of(row->hash));
     const bool is_last_copy = taken && present_of(self, taken) <= 1;
+    const struct damage damage = { walk->at_ns,
+        is_last_copy || row->kind == CHMOD ? 0 : row->changed_ns,
+        .renamed_ns = row->kind == RENAME && walk->op->kind == PUT ? row->changed_ns : 0,
+        .is_overwrite = is_overwrite, .is_young = !taken && (!is_overwrite || has_room(self)) };
 
     if (self->head.taken_ns == 0 || !counted_part(self, row->path) ||
         (row->size == 0 && !is_last_copy))
         return;
-    bursts_note_damage(&self->bursts,
-        (struct damage){ walk->at_ns, is_last_copy || row->kind == CHMOD ? 0 : row->changed_ns,
-            .renamed_ns = row->kind == RENAME && walk->op->kind == PUT ? row->changed_ns : 0,
-            .is_overwrite = is_overwrite, .is_young = !taken });
+    if (bursts_note_damage(&self->bursts, damage))
+        overwritten_add(&self->overwritten, digest_of(row->hash), walk->at_ns);
 }
 
 /*
- * Return true if the change puts content of the census back. It need not be lost. Otherwise:
+ * Return true if the change puts earlier content back. That of the census need not be lost. Otherwise:
  *
  *     1. Ransomware overwrites the photos, and the album that has copies of them.
  *     2. The undo brings the album back, so no content is lost any more.
@@ -613,10 +655,10 @@ puts_back(const struct change_walk *walk, const struct catalog_row *row, uint64_
     const struct tally *taken = tallies_find(&self->taken, new_digest);
     const bool replaces_young = !tallies_find(&self->taken, digest_of(row->hash));
 
-    if (is_lost(self, new_digest))
-        return true;
-    return taken && replaces_young &&
-        (present_of(self, taken) < taken->files || seems_to_undo(walk, row));
+    if (!taken)
+        return seems_to_undo(walk, row);
+    return is_lost(self, new_digest) ||
+        (replaces_young && (present_of(self, taken) < taken->files || seems_to_undo(walk, row)));
 }
 
 /* Note that the change puts other content in the place of a file. */
@@ -628,8 +670,8 @@ note_replaced(const struct change_walk *walk, const struct catalog_row *row, uin
 
     if (!row_is_file(row) || !counted_part(self, row->path))
         return;
-    if (has_new_content && !tallies_find(&self->taken, new_digest) && seems_to_undo(walk, row))
-        bursts_note_young_back(&self->bursts, false);
+    if (has_new_content && overwritten_take(&self->overwritten, new_digest, &self->bursts))
+        bursts_note_young_back(&self->bursts);
     else if (walk->op->has_grown)
         note_growth(self, digest_of(row->hash), new_digest);
     else if (has_new_content && !puts_back(walk, row, new_digest))
@@ -647,8 +689,6 @@ note_departure(void *context, const struct catalog_row *row)
 
     if (!row_is_file(row))
         return;
-    if (row->previous_seq != 0)
-        bursts_note_departure(&self->bursts, row->changed_ns);
     if (!walk->op->to)
         note_damage(walk, row, false);
     note_file(self, row->path, row->hash, -1);
@@ -662,10 +702,12 @@ note_departure(void *context, const struct catalog_row *row)
 static void
 note_new_file(const struct change_walk *walk, const struct catalog_row *tombstone)
 {
-    if (seems_to_undo(walk, NULL))
-        bursts_note_young_back(&walk->census->bursts, true);
-    else
-        bursts_note_new_file(&walk->census->bursts, walk->at_ns, tombstone->changed_ns);
+    struct census *self = walk->census;
+
+    if (overwritten_take(&self->overwritten, digest_of(walk->op->hash), &self->bursts))
+        bursts_note_young_back(&self->bursts);
+    else if (!seems_to_undo(walk, NULL))
+        bursts_note_new_file(&self->bursts, walk->at_ns, tombstone->changed_ns);
 }
 
 /* Note the file that the change writes or renames, and the one that it replaces. */

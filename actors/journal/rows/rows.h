@@ -9,6 +9,7 @@
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
  *     census.c       the files that each watched folder has lost; see census.h
+ *     bursts.c       its series of removals and overwrites; overwritten.c has their contents
  */
 
 #include "actors/journal/core/context.h"
