@@ -13,6 +13,7 @@
  */
 #include "cli/commands/restore/restore.h"
 
+#include "actors/backup/manifest/thinning.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/hex.h"
@@ -77,7 +78,7 @@ is_on_this_machine(const struct folder *folder)
 static bool
 may_write(struct restore *self, const struct folder *folder)
 {
-    char *arguments = restore_arguments(self, self->top, options.at);
+    char *arguments = restore_arguments(self, self->top, options.at, self->rollback.overwrites);
     const char *uri = self->writer->arguments[0];
     const bool is_here = is_on_this_machine(folder);
     const bool is_trusted = watched_path_is_trusted(folder) || has_unit_here(folder);
@@ -308,6 +309,47 @@ seems_unchanged(const struct job *self)
         local_mtime_ns(found) == self->wanted->mtime_ns;
 }
 
+struct recent_versions {
+    uint64_t since_ns;     /* we count those that have ended after this time */
+    uint64_t successor_ns; /* when the change that we have seen last has begun; or 0 */
+    unsigned count;
+};
+
+/* The changes of the path arrive from the newest one on. */
+static bool
+count_recent(void *context, const struct earlier_entry *found)
+{
+    struct recent_versions *self = context;
+
+    self->count += found->exists && self->successor_ns > 0;
+    self->successor_ns = found->since_ns;
+    return found->since_ns > self->since_ns && self->count < DAILY_VERSIONS;
+}
+
+/*
+ * Return true if a backup has this content as the path's newest version, and will keep it for its whole
+ * term. A backup is sure to keep only the first few versions that end on a day. One of these places may
+ * have gone to an older version, if the backup was lagging. Without this count:
+ *
+ *     1. The user saves a thesis several times, and then restores it. We call her last chapter a version.
+ *     2. She goes on working, and saves a few more times.
+ *     3. An hour later, the backup thins the chapter out.
+ */
+static bool
+stays_as_version(const struct job *self, const uint8_t hash[CONTENT_HASH_BYTES])
+{
+    struct rollback *rollback = &self->restore->rollback;
+    struct recent_versions recent = { .since_ns = rollback->began_ns - DAY_NS };
+    struct earlier_listing listing = { { .at_ns = rollback->began_ns }, self->path, SCOPE_PATH,
+        count_recent, .context = &recent, .rows = ROWS_ALL };
+    struct knarr_result result;
+    const bool is_counted = earlier_list(rollback->reader, &listing, &result) == KNARR_DONE;
+
+    knarr_result_clear(&result);
+    return is_counted && recent.count + 1 < DAILY_VERSIONS &&
+        rollback_keeps_content(rollback, self->path, content_hash_view(hash));
+}
+
 static bool
 is_kept_by_backup(const struct job *self)
 {
@@ -316,7 +358,7 @@ is_kept_by_backup(const struct job *self)
 
     return self->restore->asks_backups &&
         swap_hash(self->local, (uint64_t) found->st_size, hash).length > 0 &&
-        rollback_keeps_content(&self->restore->rollback, self->path, content_hash_view(hash));
+        stays_as_version(self, hash);
 }
 
 /* The content is right, so only the mode may have to go back. */
@@ -462,7 +504,7 @@ is_only_on_primary(const struct job *self, const struct knarr_entry *present)
         return false;
     for (size_t i = 0; i < sizeof hash && present->hash[0]; i++)
         sscanf(present->hash + 2 * i, "%2" SCNx8, &hash[i]);
-    return !rollback_keeps_content(&self->restore->rollback, self->path, content_hash_view(hash));
+    return !stays_as_version(self, hash);
 }
 
 /*

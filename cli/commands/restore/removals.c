@@ -4,6 +4,10 @@
  *
  * A *run* is a series of removals without a long pause, whose files all existed just before the first
  * one. So one --at gets them all. The files whose removal no backup has heard of yet are one run, too.
+ *
+ * After a restore without --at, we list all files that are still gone. With --at in a watched folder, we
+ * list the work that the undo has missed, because it lies between that time and the accident. The
+ * alarm's time can be too early: it cannot tell the user's last steps from an attacker's first ones.
  */
 #include "cli/commands/restore/restore.h"
 
@@ -31,7 +35,10 @@ struct removal {
 
 struct removals {
     struct restore *restore;
-    struct bytes all;              /* of struct removal */
+    uint64_t until_ns;  /* later changes do not count */
+    struct bytes all;   /* of struct removal */
+    struct removal *at; /* the same, once it is complete */
+    size_t count;
     char path[PATH_BYTES_MAX + 1]; /* whose changes are arriving, the newest first */
     uint64_t removed_ns;           /* of that path; 0: its last version has passed */
 };
@@ -47,6 +54,8 @@ note_change(void *context, const struct earlier_entry *found)
 {
     struct removals *self = context;
 
+    if (found->since_ns > self->until_ns)
+        return true;
     if (strcmp(self->path, found->path) != 0) {
         strcpy(self->path, found->path);
         self->removed_ns = !found->exists || found->is_unsure ? UNHEARD : 0;
@@ -58,7 +67,7 @@ note_change(void *context, const struct earlier_entry *found)
         return true;
     }
     if (!found->entry.is_directory && *found->entry.uri &&
-        !restore_skips(self->restore, found->path) && restore_lacks(self->restore, found->path)) {
+        !restore_skips(self->restore, found->path)) {
         const struct removal removal = { view_dup(view_of(found->path)), found->since_ns,
             self->removed_ns };
 
@@ -107,10 +116,10 @@ common_path(struct run run)
 }
 
 static void
-print_run(struct restore *self, struct run run)
+print_run(struct restore *self, struct run run, bool overwrites)
 {
     char *common = common_path(run), exact[MOMENT_BYTES], uri[URI_BYTES_MAX + 1];
-    char *arguments = restore_arguments(self, common, moment_print(run.at_ns, exact));
+    char *arguments = restore_arguments(self, common, moment_print(run.at_ns, exact), overwrites);
     char time[TEXT_FIELD_BYTES], count[TEXT_FIELD_BYTES];
 
     if (options.json) {
@@ -140,35 +149,116 @@ print_runs(struct restore *self, const struct removal *at, const struct removal 
     for (; at < end; at += latest[count++ % RUNS_MAX].count)
         latest[count % RUNS_MAX] = run_from(at, end);
     for (size_t i = 1; i <= MIN(count, (size_t) RUNS_MAX); i++)
-        print_run(self, latest[(count - i) % RUNS_MAX]);
+        print_run(self, latest[(count - i) % RUNS_MAX], false);
     if (count > RUNS_MAX && !options.json)
         text_advice(stdout, "For the earlier ones, see " CMD "knarr ls --deleted -rl" CMD_END);
 }
 
-bool
-restore_list_removals(struct restore *restore)
+/* ---- the lists ------------------------------------------------------------------------------- */
+
+/* Find the files that were gone at a time, and sort them by the time of their removal. */
+static struct removals
+removals_find(struct restore *restore, uint64_t until_ns)
 {
-    struct removals self = { .restore = restore };
+    struct removals self = { .restore = restore, .until_ns = until_ns };
     struct earlier_listing listing = { { clock_wall_ns(), .backup = options.from }, restore->top,
         SCOPE_TREE, note_change, .context = &self, .rows = ROWS_ALL };
     struct knarr_result result;
-    struct removal *all;
-    size_t count;
 
     past_list(restore->reader.knarr, &listing, &result);
     restore_check(restore, &result);
-    all = (void *) self.all.at;
-    count = self.all.length / sizeof *all;
-    if (options.json)
-        json_open(&restore->json, "removals", '[');
-    if (count > 0) {
-        qsort(all, count, sizeof *all, oldest_first);
-        print_runs(restore, all, all + count);
+    self.at = (void *) self.all.at;
+    self.count = self.all.length / sizeof *self.at;
+    if (self.count > 0)
+        qsort(self.at, self.count, sizeof *self.at, oldest_first);
+    return self;
+}
+
+static void
+removals_fini(struct removals *self)
+{
+    for (size_t i = 0; i < self->count; i++)
+        free(self->at[i].path);
+    bytes_free(&self->all);
+}
+
+/* Move the files that are still gone to the front, in their order, and return their number. */
+static size_t
+gather_lacking(struct restore *self, struct removal *at, size_t count)
+{
+    size_t lacking = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct removal removal = at[i];
+
+        if (!restore_lacks(self, removal.path))
+            continue;
+        at[i] = at[lacking];
+        at[lacking++] = removal;
     }
-    if (options.json)
-        json_close(&restore->json, ']');
-    for (size_t i = 0; i < count; i++)
-        free(all[i].path);
-    bytes_free(&self.all);
-    return count > 0;
+    return lacking;
+}
+
+struct removals_left
+restore_list_removals(struct restore *self)
+{
+    const uint64_t at_ns = self->rollback.time.at_ns;
+    struct removals removals = removals_find(self, UINT64_MAX);
+    struct removals_left left = { .files = gather_lacking(self, removals.at, removals.count) };
+
+    for (const struct removal *one = removals.at; one < removals.at + left.files; one++)
+        left.just_before += one->removed_ns <= at_ns && at_ns - one->removed_ns <= longest_pause_ns;
+    print_runs(self, removals.at, removals.at + left.files);
+    removals_fini(&removals);
+    return left;
+}
+
+/* Return the number of removals from this one on that follow each other without a long pause. */
+static size_t
+series_from(const struct removal *first, const struct removal *end)
+{
+    const struct removal *next = first + 1;
+
+    while (next < end && next->removed_ns - next[-1].removed_ns <= longest_pause_ns)
+        next++;
+    return (size_t) (next - first);
+}
+
+/* Keep the files that were written after the time, and deleted together with a file of that time. */
+static void
+keep_later_work(struct removals *self, uint64_t at_ns)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0, end; i < self->count;) {
+        bool is_undone = false;
+
+        end = i + series_from(self->at + i, self->at + self->count);
+        for (const struct removal *one = self->at + i; one < self->at + end; one++)
+            is_undone |= one->written_ns <= at_ns && at_ns < one->removed_ns;
+        for (; i < end; i++)
+            if (is_undone && self->at[i].written_ns > at_ns && self->at[i].removed_ns != UNHEARD)
+                self->at[kept++] = self->at[i];
+            else
+                free(self->at[i].path);
+    }
+    self->count = kept;
+}
+
+void
+restore_list_later_work(struct restore *self)
+{
+    struct removals removals = removals_find(self, self->rollback.began_ns);
+    size_t lacking;
+
+    keep_later_work(&removals, self->rollback.time.at_ns);
+    lacking = gather_lacking(self, removals.at, removals.count);
+    if (removals.count > 0 && !options.json)
+        puts("Some files were written after that time, and then deleted with the others. To get "
+             "them as they were last:");
+    print_runs(self, removals.at, removals.at + lacking);
+    for (const struct removal *one = removals.at + lacking; one < removals.at + removals.count;
+         one++)
+        print_run(self, (struct run){ one, .count = 1, .at_ns = one->removed_ns - 1 }, true);
+    removals_fini(&removals);
 }

@@ -125,6 +125,7 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
 void
 restore_report_growth(struct restore *self, const char *path)
 {
+    self->grown++;
     print_line(self, path, (struct line){ "grown", "", .after = " has only grown, and stays" });
     restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
 }
@@ -242,11 +243,59 @@ explain_empty_result(const struct restore *self, bool has_removals)
     free(name);
 }
 
+static struct removals_left
+list_removals(struct restore *self)
+{
+    struct removals_left left = { 0, 0 };
+
+    if (options.json)
+        json_open(&self->json, "removals", '[');
+    if (options.at)
+        restore_list_later_work(self);
+    else
+        left = restore_list_removals(self);
+    if (options.json)
+        json_close(&self->json, ']');
+    return left;
+}
+
+/* A write into a directory that is being deleted makes us choose a time when most of it was gone. */
+static bool
+warn_of_late_time(const struct restore *self, struct removals_left left)
+{
+    char count[TEXT_FIELD_BYTES];
+
+    if (self->restored == 0 || left.just_before <= self->restored)
+        return false;
+    call_failed("%s files were deleted just before that time, and are not restored. To get them, "
+                "choose a command above",
+        text_count(left.just_before, count));
+    return true;
+}
+
+/* The server sees a file come back only if the watcher gets to it before it grows again. */
+static void
+explain_lasting_alarm(const struct restore *self)
+{
+    const struct folder *folder = self->folder.settings;
+    const bool is_undo = folder && strcmp(self->top, self->folder.copy) == 0 &&
+        folder->state.before_loss_ns > 0 &&
+        folder->state.before_loss_ns == self->rollback.time.at_ns;
+
+    if (is_undo && self->grown > 0 && self->restored + self->skipped + self->failed == 0 &&
+        !self->is_uncertain && !options.json)
+        text_advice(stdout,
+            "All files of that time are there, but some have grown since. If the alarm stays, end "
+            "it: " CMD "knarr folder accept %s" CMD_END,
+            shell_word(folder->uri).text);
+}
+
 enum exit_code
 restore_end_report(struct restore *self, bool lists_removals)
 {
     const bool is_empty =
         self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0;
+    struct removals_left left = { 0, 0 };
     bool has_removals, has_missed;
 
     progress_end(&self->progress);
@@ -259,15 +308,18 @@ restore_end_report(struct restore *self, bool lists_removals)
              "restore in knarr(1)");
     if (!options.json && !is_empty)
         print_counts(self);
-    has_removals = lists_removals && !self->is_aborted && restore_list_removals(self);
+    if (lists_removals && !self->is_aborted)
+        left = list_removals(self);
+    has_removals = left.files > 0;
     if (options.json)
         end_json(self);
+    explain_lasting_alarm(self);
     fflush(stdout);
     has_missed = is_empty || (has_removals && self->restored + self->failed + self->skipped == 0);
     /* We have not looked at the watched folders below the path, whose commands follow. */
     if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
-    if (warn_of_younger_files(self) || has_missed ||
+    if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed ||
         (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;
     return EXIT_DONE;

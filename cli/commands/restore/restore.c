@@ -82,13 +82,13 @@ add_option(struct bytes *words, const char *option, const char *value)
 }
 
 static char *
-arguments_for(const struct restore *self, const char *name, const char *time)
+arguments_for(const struct restore *self, const char *name, const char *time, bool overwrites)
 {
     struct bytes words = { NULL, 0, 0 };
 
     add_option(&words, "", name);
     add_option(&words, " --at ", time);
-    bytes_add_text(&words, self->rollback.overwrites ? " --overwrite" : "");
+    bytes_add_text(&words, overwrites ? " --overwrite" : "");
     bytes_add_text(&words, options.consistent ? " --consistent" : "");
     bytes_add_text(&words, self->rollback.is_dry ? " --dry-run" : "");
     add_option(&words, " --from ", options.from);
@@ -100,9 +100,9 @@ arguments_for(const struct restore *self, const char *name, const char *time)
 }
 
 char *
-restore_arguments(const struct restore *self, const char *path, const char *time)
+restore_arguments(const struct restore *self, const char *path, const char *time, bool overwrites)
 {
-    char *name = restore_name(self, path), *arguments = arguments_for(self, name, time);
+    char *name = restore_name(self, path), *arguments = arguments_for(self, name, time, overwrites);
 
     free(name);
     return arguments;
@@ -397,7 +397,8 @@ restore_at(struct restore *self, const char *uri, struct period period)
         restore_tree(self, self->top);
     else
         self->is_uncertain |= !visit_backups(self, "/", SCOPE_CHILDREN, visit_account);
-    return restore_end_report(self, false);
+    return restore_end_report(self,
+        self->folder.settings && self->asks_backups && !self->is_file && self->restored > 0);
 }
 
 struct deletion {
@@ -483,7 +484,8 @@ name_skipped_folders(const struct restore *self)
 {
     for (size_t i = 0; i < self->folders.count; i++) {
         const struct folder *folder = &self->folders.at[i];
-        char *arguments = arguments_for(self, folder->directory, options.at);
+        char *arguments =
+            arguments_for(self, folder->directory, options.at, self->rollback.overwrites);
 
         call_failed("%s is not restored, because it follows a watched folder. To restore that "
                     "folder%s: " CMD "knarr restore %s" CMD_END,

@@ -7,7 +7,7 @@
  *     restore.c    chooses the time, and visits the paths of that time
  *     folder.c     puts one path back into a watched folder. All others go to the primary, through
  *                  client/backups/rollback.h
- *     removals.c   without --at: lists when the files of a directory were deleted
+ *     removals.c   lists the deleted files that have not come back, with their commands
  *     report.c     what the user reads
  *
  * No file is removed, and no content is destroyed. After an interruption, the same command either
@@ -45,6 +45,7 @@ struct restore {
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
     bool skipped_access; /* the account with the keys and the bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
+    uint64_t grown;   /* those of the unchanged files that have only grown */
     uint64_t younger; /* files that came after the time, and have changed since */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
@@ -65,7 +66,8 @@ bool restore_older_version(struct restore *, const struct earlier_entry *wanted,
 /* In a watched folder: restore the missing directories above a path. */
 void restore_parents(struct restore *, const char *path);
 /* Return the words after "knarr restore" for a path; `time` may be NULL. The caller frees them. */
-char *restore_arguments(const struct restore *, const char *path, const char *time);
+char *restore_arguments(const struct restore *, const char *path, const char *time,
+    bool overwrites);
 
 /* folder.c */
 bool restore_folder_open(struct restore *,
@@ -79,7 +81,13 @@ void restore_folder_make_parent(struct restore *, const char *path);
 void restore_into_folder(struct restore *, const char *path, const struct earlier_entry *earlier);
 
 /* removals.c */
-bool restore_list_removals(struct restore *); /* false: there are none */
+struct removals_left {
+    uint64_t files;
+    uint64_t just_before; /* those that were deleted in the minute before the restore's time */
+};
+
+struct removals_left restore_list_removals(struct restore *);
+void restore_list_later_work(struct restore *);
 
 /* report.c */
 void restore_begin_report(struct restore *);

@@ -9,6 +9,7 @@ import shlex
 import shutil
 import signal
 import sqlite3
+import time
 
 import pytest
 
@@ -16,7 +17,7 @@ from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, u
 from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt
-from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, watching
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, stopped, watching
 from support.health import ends_ok, expect, problems
 from support.redirects import extensions, rule
 from support.trees import URI, make, serve
@@ -67,6 +68,14 @@ def files(site):
     top = site.path("source")
     return {os.path.relpath(os.path.join(parent, name), top): content_of(os.path.join(parent, name))
             for parent, _, names in os.walk(top) if ".knarr" not in parent for name in names}
+
+
+def write_with_time(site, contents, mtime):
+    for name, content in contents.items():
+        make(site, {"next": content}, top="camera")
+        os.utime(site.path("camera/next"), (mtime, mtime))
+        os.renames(site.path("camera/next"), site.path("source", name))
+    site.in_sync()
 
 
 def encrypt_in_place(site, names):
@@ -144,6 +153,37 @@ def test_the_undo_of_a_removal_keeps_the_work_before_and_after_it(site):
     edit(site, "notes/6", "notes/7", *("notes/%d" % number for number in range(4)))
     assert printed(site) == words
     undo(site, {**before, **files(site)}, overwrites=False)
+
+
+def test_the_undo_of_a_removal_keeps_what_was_saved_a_moment_before(site):
+    morning(site)
+    clocks.set_clock(site, "-20")
+    edit(site, "old/0.jpg", "old/figure")
+    before = files(site)
+    at(site, 0)
+    remove(site, "old")
+    undo(site, before, overwrites=False)
+
+
+@pytest.mark.slow
+def test_an_undo_from_before_an_earlier_removal_names_the_work_in_between(site):
+    junk = {"junk/%d" % number: b"junk %d" % number for number in range(22)}
+    make(site, {**junk, **{"other/%d" % number: b"%d" % number for number in range(60)}})
+    morning(site)
+    at(site, 40)
+    remove(site, "junk")
+    at(site, 30)
+    edit(site, "lock")
+    remove(site, "lock")
+    at(site, 20)
+    edit(site, "old/0.jpg", "old/figure")
+    before = files(site)
+    at(site, 0)
+    remove(site, "old")
+    for command in re.findall(r"knarr (restore .*)", site.knarr(*printed(site))):
+        site.knarr(*shlex.split(command))
+    assert files(site) == {**before, **junk}
+    stays_ok(site)
 
 
 @pytest.mark.parametrize("attack, overwrites", [
@@ -425,6 +465,19 @@ def test_the_removal_of_a_grown_logs_copy_is_no_loss(site):
     stays_ok(site)
 
 
+@pytest.mark.slow
+def test_logs_that_grow_before_the_watcher_sees_them_back_get_a_way_out(site):
+    logs = {"%d.log" % number: b"%d" % number for number in range(30)}
+    watching(site, logs)
+    remove(site, *logs)
+    words = printed(site)
+    with stopped(site):
+        make(site, {name: content + b" and more" for name, content in logs.items()})
+    site.in_sync()
+    site.knarr(*shlex.split(re.search(r"knarr (folder accept .*)", site.knarr(*words))[1]), "--yes")
+    stays_ok(site)
+
+
 def test_longer_files_with_another_start_are_lost(site):
     logs = {"%d.log" % number: os.urandom(100000 * number + 10) for number in range(5)}
     watching(site, logs)
@@ -473,21 +526,40 @@ def test_a_promotion_goes_on_if_another_backup_has_the_versions_and_warns_after_
 @pytest.mark.slow
 def test_an_attack_that_keeps_the_times_of_todays_files_is_not_taken_for_an_undo(site):
     """The pictures have their camera's time, and arrive during the day's only edit."""
-    def write_with_old_time(contents):
-        for name, content in contents.items():
-            make(site, {"next": content}, top="camera")
-            os.utime(site.path("camera/next"), (1e9, 1e9))
-            os.renames(site.path("camera/next"), site.path("source", name))
-        site.in_sync()
-
     morning(site)
     at(site, 500)
     edit(site, "notes/0")
-    write_with_old_time(dict(list(NEW.items())[:3]))
+    write_with_time(site, dict(list(NEW.items())[:3]), 1e9)
     at(site, 0)
     before = files(site)
-    write_with_old_time({name: b"pay for " + name.encode() for name in list(NEW)[:3]})
+    write_with_time(site, {name: b"pay for " + name.encode() for name in list(NEW)[:3]}, 1e9)
     encrypt_in_place(site, OLD)
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_a_second_pass_of_an_attack_that_keeps_the_times_is_no_undo(site, how):
+    morning(site)
+    at(site, 300)
+    write_with_time(site, NEW, 1e9)
+    at(site, 0)
+    before = files(site)
+    for text in b"pay for ", b"pay more for ":
+        write_with_time(site, {name: text + name.encode() for name in NEW}, 1e9)
+        printed(site)
+    restart(site, how)
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_the_alarm_ends_although_the_cameras_clock_is_ahead(site):
+    morning(site)
+    at(site, 60)
+    write_with_time(site, NEW, time.time() + 7200)
+    at(site, 0)
+    before = files(site)
+    encrypt_in_place(site, {**OLD, **NEW})
     undo(site, before, overwrites=True)
 
 

@@ -12,7 +12,7 @@ import pytest
 from support import MIB, ROOT, LeftOut, backup, content_of, has, needs_no_worker, needs_root, same, tree, until
 from support.disks import Mounted
 from support.encryption import configure as encrypt
-from support.folders import MANY, await_finding, await_ok, folder, keeping, mirrored, remove, start_watcher, stopped, watching
+from support.folders import MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, start_watcher, stopped, watching
 from support.redirects import extensions, rule
 from support.trees import URI, attributes, make, serve
 from support.versions import moment, now
@@ -118,6 +118,35 @@ def test_a_directory_that_was_made_again_and_deleted_again_points_to_its_earlier
         site.knarr(*printed_commands(site.knarr("restore", source(site, "d"), code=code))[0])
         same(tree(source(site, "d")), {b"a": b"a", **{b"lock": content for content in files.values()}})
         site.in_sync()
+
+
+def test_a_write_during_the_deletion_does_not_make_a_few_files_count_as_all(site):
+    files = {"d/%d" % number: b"%d" % number for number in range(4)}
+    watching(site, {**files, "stays": b"s"})
+    remove(site, *files)
+    site.in_sync()
+    make(site, {"d/.directory": b"thumbnails"})
+    site.in_sync()
+    remove(site, "d")
+    site.in_sync()
+    done = site.run("restore", source(site, "d"))
+    same(done.returncode, 1)
+    has(done.stderr.decode(), "4 files were deleted just before")
+    site.knarr(*printed_commands(done.stdout.decode())[0])
+    same({name: content_of(source(site, name)) for name in files}, files)
+
+
+@pytest.mark.slow
+def test_the_advice_for_a_lost_folder_also_brings_the_files_whose_removal_was_copied(site):
+    watching(site, MANY)
+    remove(site, "d0")
+    site.in_sync()
+    os.rename(source(site), site.path("trash"))
+    shutil.rmtree(site.path("trash"))
+    await_finding(site, "If the directory is lost")
+    site.knarr(*shlex.split(re.search(r"is lost: knarr (.*?) ; ", check(site))[1]))
+    same({name: content_of(source(site, name)) for name in MANY}, MANY)
+    await_ok(site)
 
 
 @pytest.mark.slow
@@ -356,6 +385,16 @@ def test_a_damaged_copy_is_no_version(site):
     os.utime(copy, ns=(times.st_atime_ns, times.st_mtime_ns))
     site.knarr("restore", source(site), "--at", before, "--overwrite")
     same(set_aside(site), {"a": b"second"})
+
+
+def test_a_version_that_may_be_thinned_out_is_set_aside(site):
+    watching(site, {"thesis": b"first"})
+    before = moment(site)
+    for number in range(3):
+        make(site, {"thesis": b"chapter %d" % number})
+        site.in_sync()
+    site.knarr("restore", source(site), "--at", before, "--overwrite")
+    same(set_aside(site), {"thesis": b"chapter 2"})
 
 
 def test_a_file_that_a_program_holds_open_is_set_aside(site):
