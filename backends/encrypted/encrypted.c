@@ -366,6 +366,12 @@ encrypted_kind(const struct backend_kind *inner)
     return &wrappers[i];
 }
 
+bool
+encrypted_may_begin_with(struct view first)
+{
+    return first.length > 0 && (first.length < CIPHER_HEADER || cipher_is_encrypted(first));
+}
+
 /* ---- attributes ------------------------------------------------------------------------------ */
 
 /*

@@ -46,6 +46,8 @@ enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdat
     struct report *);
 /* Give an outdated file the current key. REFUSED if more than the header must change. */
 enum outcome encrypted_renew(struct blocking, const char *path, struct report *);
+/* Return true if content with these first bytes may be taken for an encrypted file. */
+bool encrypted_may_begin_with(struct view first);
 
 /*
  * Encrypt or decrypt attributes in place, unless they already have that form. `owner` is the path

@@ -20,10 +20,10 @@
 #include "actors/journal/changes/stage_copies.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
+#include "backends/encrypted/encrypted.h"
 #include "backends/place/prefixes.h"
 #include "backends/request.h"
 #include "base/clock.h"
-#include "base/crypto/cipher.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -232,23 +232,13 @@ add_to_hash(struct staging *self, struct view bytes)
     primary_hash(self->journal, self->place.fiber, self->hash, bytes);
 }
 
-/*
- * Return true if content with these first bytes may look encrypted. Only a row with a hash shows that
- * such a file is plain (files_is_recorded()).
- */
-static bool
-may_seem_encrypted(struct view first)
-{
-    return first.length > 0 && (first.length < CIPHER_HEADER || cipher_is_encrypted(first));
-}
-
 static void
 add(struct staging *self, struct body *take, bool is_written)
 {
     const struct view bytes = body_view(take);
 
-    if (self->size == 0 && may_seem_encrypted(bytes))
-        self->skips_hash = false;
+    if (self->size == 0 && encrypted_may_begin_with(bytes))
+        self->skips_hash = false; /* only its hash can show that such a file is plain */
     if (!self->skips_hash)
         add_to_hash(self, bytes);
     if (self->tail_hash && is_written)
