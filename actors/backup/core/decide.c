@@ -292,32 +292,19 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
 }
 
 /*
- * Return true if a client has given up the file that it knew at this path. It knew of none if it has
- * created the path anew. Nor has it given up a file that it has renamed or extended. Otherwise:
+ * Return true if the file may be a write that only a lost primary has. No change since the loss
+ * explains it, because a row does not show whether its client meant to give up the content:
  *
  *     1. Only the lost primary has version 2 of /a. The new primary has version 1.
- *     2. A client renames /a, and so means to keep all that was written there.
+ *     2. A client appends to /a, or renames it. The row looks like an overwrite, or a removal.
  *     3. We set version 2 aside without an alarm, and the next prune deletes it.
- */
-static bool
-row_gives_up_file(const struct row_facts *f)
-{
-    return f->offer->previous_seq > 0 && !f->offer->moved && !f->offer->appended;
-}
-
-/*
- * Return true if the file may be a write that only a lost primary has, and no change since the loss
- * explains it. A file that the server has reported already comes as a repair, and stays until it is
- * rescued.
  */
 static bool
 may_be_unreplicated(const struct row_facts *f, const struct occupant *here)
 {
     const bool is_our_copy = !row_meets_former_primary(f) && f->old->copy.exists;
-    const bool is_superseded = f->row->seq >= f->lost_seq && row_gives_up_file(f) &&
-        mtime_is_before(here->entry.mtime_ns, f->row->changed_ns) && !is_repair(f);
 
-    return f->lost_seq > 0 && is_unexplained(f, here) && !is_our_copy && !is_superseded;
+    return f->lost_seq > 0 && is_unexplained(f, here) && !is_our_copy;
 }
 
 /* Return true if the manifest alone shows that the path has no file. That saves a request. */
@@ -388,7 +375,7 @@ decide_removal(const struct row_facts *f, const struct occupant *here)
     if (client_knew_file && (!f->offer->lost || f->is_volatile))
         return DISPOSAL_DESTROY;
     if (f->lost_seq > 0 && row_meets_former_primary(f))
-        return has_tombstone && !may_be_unreplicated(f, here) ? DISPOSAL_SET_ASIDE : DISPOSAL_HOLD;
+        return client_knew_file ? DISPOSAL_SET_ASIDE : DISPOSAL_HOLD;
     if (!client_knew_file && !is_explained_file(f, here))
         return DISPOSAL_HOLD;
     return can_become_version(f, here) ? DISPOSAL_DESTROY : DISPOSAL_SET_ASIDE;

@@ -27,7 +27,8 @@
  * A former primary has files, but its manifest is missing or out of date. So a record counts there
  * only if the file still has the recorded bytes. If a client's change overtakes the comparison, the
  * file at its path is simply the version before. But a *lost* primary may have writes that no backup
- * got. Whatever their times, they are held, or set aside beside their paths, until they are rescued.
+ * got. Whatever their times, and whatever clients have done since, they are held, or set aside beside
+ * their paths, until they are rescued.
  *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
  * content under a new name (moved.c), and the history may need it (prior.c).

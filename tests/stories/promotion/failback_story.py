@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from support import MIB, backup, content_of, encryption, has, replace, until
+from support import backup, content_of, encryption, has, replace, until
 from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
@@ -97,26 +97,28 @@ def test_the_way_back_to_the_old_disk_keeps_its_last_writes(site, is_encrypted):
 
 
 def test_a_change_that_builds_on_the_older_version_hides_no_write(site):
-    names = ["dir/moved", "rotated", "appended"]
+    names = ["dir/moved", "appended", "rotated", "copied"]
     begin(site, *names)
-    site.knarr("backup", "resume", "b")
-    site.knarr("put", "-", "appended", "--acks", "1", stdin=bytes(4 * MIB))
-    site.knarr("backup", "pause", "b")
     for name in names:
         site.write(name, "late")
     recover(site)
-    site.knarr("backup", "pause", "c")  # keeps the tombstones
     site.knarr("mv", "dir", "renamed")
+    site.write("appended", "more", "--append")
     site.knarr("mv", "rotated", "rotated.1")
     site.write("rotated", "after the loss")
-    site.write("appended", "more", "--append")
+    site.knarr("cp", "copied", "copy")
+    site.knarr("rm", "copied")
+    site.in_sync()
     bring_back(site)
-    assert rescue(site, 3) == dict.fromkeys(names, "late")
+    assert rescue(site, 4) == dict.fromkeys(names, "late")
+    site.in_sync()
+    site.knarr("verify", "--content")
 
 
 @pytest.mark.slow
-def test_only_a_client_that_knew_the_file_explains_it(site):
-    begin(site, "rewritten", "removed", "saved", "chmod", "to-directory", "to-file/x", "skipped/x", LONG)
+def test_files_of_every_shape_are_rescued(site):
+    outdated = ["rewritten", "removed", "saved"]
+    begin(site, *outdated, "chmod", "to-directory", "to-file/x", "skipped/x", LONG)
     site.knarr("rm", "-r", "to-directory", "to-file")
     late = ["reused", "chmod", "to-directory/x", "to-file", "skipped/x", "reported"]
     for name in *late, LONG:
@@ -130,11 +132,12 @@ def test_only_a_client_that_knew_the_file_explains_it(site):
     site.knarr("rm", "removed")
     site.knarr("chmod", "600", "chmod")
     bring_back(site, without="skipped")
-    expect(site, "files_unreplicated", "home", "8 files")
+    expect(site, "files_unreplicated", "home", "11 files")
     site.write("reported", "after the loss")
     until(lambda: "reported.aside-" in site.knarr("backup", "prune", "home"), "the file has made way")
     until(lambda: site.knarr("backup", "prune", "home").count("/reported") == 1, "its old name is free")
-    rescued = rescue(site, 8)
+    rescued = rescue(site, 11)
+    assert {rescued.pop(name) for name in outdated} == {"replicated"}
     assert set(rescued.values()) == {"late"}
     assert sorted(name[:25] for name in rescued) == sorted([*late, LONG[:25], "newcomer/resources/x"])
     site.knarr("backup", "resume", "c")

@@ -15,7 +15,6 @@ import shutil
 import checks
 import folder
 import healing
-import past
 import steps
 import user
 from disks import Directory
@@ -34,7 +33,6 @@ LAST_SIZES = ["300", "300", "200000"]  # a journal that survives has only the sm
 class Dropped:
     disk: Directory
     files: dict  # that only this disk has
-    steps: int  # before it dropped out
 
 
 def take(life, step, *words):
@@ -79,11 +77,11 @@ def drop_primary(life, name, part, way, file):
         take(life, steps.promote_after_loss, name, part, "lagging")
     else:
         take(life, steps.recover, part, "lagging")
-    life.dropped = Dropped(disk, files, len(life.done))
+    life.dropped = Dropped(disk, files)
 
 
 def return_primary(life):
-    """The user adds the disk as a backup. Its last writes must reach her, unless a client has changed their paths since."""
+    """The user adds the disk as a backup. Its last writes must reach her, even if a client has changed their paths since."""
     require(life.dropped)
     real, dropped, life.dropped = life.real, life.dropped, None
     heal(life)
@@ -98,8 +96,7 @@ def return_primary(life):
     rescued = [path.read_bytes() for name in set(os.listdir(real.site.directory)) - before
                for path in pathlib.Path(real.site.path(name)).rglob("*") if path.is_file()]
     for path, content in dropped.files.items():
-        is_replaced = any(past.may_write(step, path) for step in life.done[dropped.steps:] if step[0] not in ("chmod", "mkdir"))
-        if content not in [*rescued, life.model.files.get(path)] and not is_replaced:
+        if content not in [*rescued, life.model.files.get(path)]:
             life.fail("advice loses a write", path)
 
 
