@@ -24,9 +24,10 @@
  *        *clean*, which means that it found nothing to do.
  *     4. Once the backups have caught up, another checkpoint ends the work.
  *
- * A file that the server has no permission to read does not block the others. We report it to the
- * client, and try again at the next start. A file that another program has edited stays as it is in
- * every place, and so does one that is damaged beyond repair. The answer says how many there are.
+ * A file does not block the others if the server has no permission to read it, has no space to write
+ * it again, or finds its redirected content damaged. We postpone it: we report it to the client, and
+ * try again at the next start. A file that another program has edited stays as it is in every place,
+ * and so does one that is damaged beyond repair. The answer says how many there are.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -61,9 +62,10 @@ enum {
 
 #define ALL_RENEWED UINT64_MAX
 
-/* A file that we have failed to repair or to write again. */
+/* A file that we have failed to repair, to recall or to write again. */
 struct failed_file {
     UT_hash_handle hh; /* by path */
+    enum cause cause;
     char path[];
 };
 
@@ -80,10 +82,11 @@ struct config_apply {
     uint64_t pass_seq;     /* the last change before this pass */
     uint64_t renewed;      /* rows up to this position are renewed; or ALL_RENEWED */
     uint64_t end_position; /* the last row to renew; afterwards, the last that backups must apply */
-    uint64_t denied;       /* files that this pass had no permission to read */
-    char *denied_last;     /* the last such file, or NULL */
+    uint64_t postponed;    /* files of this pass */
+    char *postponed_last;  /* the last such file, or NULL */
+    enum cause postponed_cause; /* of that file */
     uint64_t skipped; /* files that this pass leaves alone, because they are edited or damaged */
-    struct failed_file *failed; /* since the last request */
+    struct failed_file *failed; /* since the last request, or the last success */
 };
 
 /* Only a repeated pass has a backoff. A new request resets it, and so begins a first pass again. */
@@ -186,7 +189,7 @@ config_apply_close(struct journal *self)
     if (!self->config_apply)
         return;
     forget_failed(self->config_apply);
-    free(self->config_apply->denied_last);
+    free(self->config_apply->postponed_last);
     free(self->config_apply);
     self->config_apply = NULL;
 }
@@ -205,25 +208,36 @@ config_apply_awaits_checkpoint(const struct journal *self)
 }
 
 static void
+report_postponed(const struct config_apply *work, struct report *report)
+{
+    const enum cause cause = work->postponed_cause;
+    const char *obstacle = cause == CAUSE_NO_SPACE ? "the primary has no space for a new copy of"
+        : cause == CAUSE_DAMAGED                   ? "no backup has an intact copy of"
+                                                   : "the server has no permission to read";
+    char uri[URI_BYTES_MAX + 1];
+
+    report_set(report, REFUSED, cause,
+        "%" PRIu64 " files and copies were moved to follow the rules, but %s %" PRIu64
+        " files, such as %s",
+        work->moved, obstacle, work->postponed,
+        path_to_uri(view_of(work->postponed_last), uri) ? uri : work->postponed_last);
+}
+
+static void
 send_answer(struct journal *self, uint64_t request)
 {
     const struct config_apply *work = self->config_apply;
     const bool is_partial =
-        self->config_apply_phase == CONFIG_APPLY_IDLE && work->denied + work->skipped > 0;
+        self->config_apply_phase == CONFIG_APPLY_IDLE && work->postponed + work->skipped > 0;
     struct report report = { .cause = CAUSE_NONE };
-    char uri[URI_BYTES_MAX + 1];
 
-    if (is_partial && work->denied == 0)
+    if (is_partial && work->postponed == 0)
         report_set(&report, REFUSED, CAUSE_CONFLICT,
             "%" PRIu64 " files stay as they are, because they cannot be read or differ from their "
             "recorded versions. To find and repair them: " CMD "knarr verify --repair" CMD_END,
             work->skipped);
     else if (is_partial)
-        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%" PRIu64 " files and copies were moved to follow the rules, but the server has no "
-            "permission to read %" PRIu64 " files, such as %s",
-            work->moved, work->denied,
-            path_to_uri(view_of(work->denied_last), uri) ? uri : work->denied_last);
+        report_postponed(work, &report);
     host_post(self->host, "router",
         &(struct message){
             .tag = ADMIN_RESPONSE,
@@ -270,7 +284,7 @@ config_apply_save(struct journal *self)
     struct report report;
 
     if (self->config_apply->is_done && self->config_apply->is_clean &&
-        self->config_apply->denied == 0) {
+        self->config_apply->postponed == 0) {
         catalog_set_number(self->catalog, REQUESTED, 0, &report);
         catalog_note_number(self->catalog, HAD_REDIRECTS, 0);
     }
@@ -283,7 +297,7 @@ config_apply_committed(struct journal *self)
         self->config_apply_phase = CONFIG_APPLY_IDLE;
         self->config_apply->is_done = false;
         LOG(INFO, "config_applied", "moved=%" PRIu64 " not_listed=%" PRIu64,
-            self->config_apply->moved, self->config_apply->denied);
+            self->config_apply->moved, self->config_apply->postponed);
     }
     if (self->config_apply_phase == CONFIG_APPLY_REQUESTED) {
         self->config_apply_phase = CONFIG_APPLY_RUNS;
@@ -396,24 +410,60 @@ is_lasting(const struct journal *self, enum outcome outcome, enum cause cause)
 }
 
 /*
- * Remember a file whose repair or rewrite has failed for good. Otherwise each pass would try it again,
- * and none would ever be clean. The file's finding cannot tell us this, because a file also has one
- * while its repair is under way, or before anybody has tried.
+ * Remember a file whose repair, recall or rewrite has failed for good. Otherwise each pass would try it
+ * again, and none would ever be clean. The file's finding cannot tell us this, because a file also has
+ * one while its repair is under way, or before anybody has tried. After any success, we try all files
+ * again, because the successful one may have taken their space for a while.
  */
 void
-config_apply_rewritten(struct journal *self, const char *path, const struct message_result *m)
+config_apply_rewritten(struct journal *self, const struct offload_task *task,
+    const struct message_result *m)
 {
     struct config_apply *work = self->config_apply;
     const bool was_right = m->cause == CAUSE_ALREADY_EXISTS; /* see step_repair() */
+    const bool is_recall = task->content_id != 0;
+    const bool has_failed = is_recall
+        ? m->cause == CAUSE_DAMAGED
+        : m->cause == CAUSE_NO_SPACE || (is_lasting(self, m->outcome, m->cause) && !was_right);
     struct failed_file *file;
 
-    if (self->config_apply_phase != CONFIG_APPLY_RUNS || was_right ||
-        !is_lasting(self, m->outcome, m->cause) || find_failed(work, path))
+    if (self->config_apply_phase != CONFIG_APPLY_RUNS)
         return;
-    file = memory_new(sizeof *file + strlen(path) + 1);
-    strcpy(file->path, path);
+    if (m->outcome == DONE)
+        forget_failed(work);
+    if (!has_failed || find_failed(work, task->path))
+        return;
+    file = memory_new(sizeof *file + strlen(task->path) + 1);
+    file->cause = m->cause;
+    strcpy(file->path, task->path);
     HASH_ADD_STR(work->failed, path, file);
-    LOG(WARN, "config_not_applied", "path=%s reason=%s", log_quote(path), cause_name(m->cause));
+    LOG(WARN, "config_not_applied", "path=%s reason=%s", log_quote(task->path),
+        cause_name(m->cause));
+}
+
+static void
+postpone(struct config_apply *self, const char *path, enum cause cause)
+{
+    free(self->postponed_last);
+    self->postponed_last = view_dup(view_of(path));
+    self->postponed_cause = cause;
+    self->postponed++;
+    if (self->postponed == 1 && is_first_pass(self))
+        LOG(WARN, "config_not_applied", "path=%s", log_quote(path));
+}
+
+/* Give an outdated file the current encryption, unless that has failed already. */
+static void
+check_outdated(struct journal *self, const char *path)
+{
+    const struct failed_file *failed = find_failed(self->config_apply, path);
+
+    if (!failed)
+        renew_key(self, path);
+    else if (failed->cause == CAUSE_NO_SPACE)
+        postpone(self->config_apply, path, failed->cause);
+    else
+        self->config_apply->skipped++;
 }
 
 /* Handle a file that we could not examine. A repair may help, unless one has failed already. */
@@ -442,6 +492,10 @@ check_released(struct journal *self, struct catalog_redirected *file)
         map_changes(self, file->path); /* rewrite the map, so it needs no retired key */
     if (targets != 0 && targets == holders)
         return;
+    if (find_failed(self->config_apply, file->path)) {
+        postpone(self->config_apply, file->path, CAUSE_DAMAGED);
+        return;
+    }
     /*
      * If no holder is in use, ask the backups again. Without this:
      *
@@ -498,20 +552,8 @@ check_stored(struct journal *self, const char *path, const struct entry *entry, 
         redirect(self, path, entry);
     else if (catalog_redirected_get(self->catalog, path, &(struct catalog_redirected){ 0 }))
         self->config_apply->is_clean = false; /* the row still names its former holders */
-    else if (is_outdated && find_failed(self->config_apply, path))
-        self->config_apply->skipped++;
     else if (is_outdated)
-        renew_key(self, path);
-}
-
-static void
-note_denied(struct config_apply *self, const char *path)
-{
-    free(self->denied_last);
-    self->denied_last = view_dup(view_of(path));
-    self->denied++;
-    if (self->denied == 1 && is_first_pass(self))
-        LOG(WARN, "config_not_applied", "path=%s", log_quote(path));
+        check_outdated(self, path);
 }
 
 static enum outcome
@@ -542,7 +584,7 @@ on_examined(struct journal *self, struct step *step)
     else if (step->outcome == DONE)
         check_stored(self, step->path, &step->entry, step->is_outdated);
     else if (step->report.cause == CAUSE_PERMISSION_DENIED)
-        note_denied(self->config_apply, step->path);
+        postpone(self->config_apply, step->path, CAUSE_PERMISSION_DENIED);
     else if (!cause_is_absent(step->report.cause) && step->report.cause != CAUSE_INVALID_PATH)
         check_unreadable(self, step);
 }
@@ -588,7 +630,7 @@ end_pass(struct journal *self)
     }
     work->has_read_all_pages = work->is_done = false;
     work->is_clean = true;
-    work->denied = work->skipped = 0;
+    work->postponed = work->skipped = 0;
     work->pass_seq = self->next_seq - 1;
     work->backoff_ms = work->backoff_ms ? 2 * work->backoff_ms : BACKOFF_MIN_MS;
     if (work->backoff_ms > BACKOFF_MAX_MS)

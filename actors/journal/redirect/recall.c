@@ -115,8 +115,7 @@ recall_ended(struct journal *self, const struct offload_task *task, const struct
         offload_forget_request(self, task->content_id);
         pending_move_end(self, task->content_id); /* the next release needs a fresh hash */
     }
-    if (task->content_id == 0)
-        config_apply_rewritten(self, task->path, m);
+    config_apply_rewritten(self, task, m);
     if (task->is_repair && m->outcome == DONE)
         note_repaired(self, task->path);
     if (task->is_repair)

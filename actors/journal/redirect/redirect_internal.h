@@ -120,7 +120,8 @@ void config_apply_verified(struct journal *, const struct offload_task *,
     const struct message_result *);
 void config_apply_checked(struct journal *, const struct offload_task *,
     const struct message_result *);
-void config_apply_rewritten(struct journal *, const char *path, const struct message_result *);
+void config_apply_rewritten(struct journal *, const struct offload_task *,
+    const struct message_result *);
 
 /* recall.c */
 void recall_ended(struct journal *, const struct offload_task *, const struct message_result *);

@@ -18,6 +18,7 @@ import pytest
 import knarr
 from support import ROOT, TIMEOUT_SECONDS, Site, backup, content_of, encryption, envelope, flaky, hammer, has, needs_root, replace, s3_api, until
 from support.buckets import store
+from support.disks import Mounted
 from support.encryption import SECRET, finds_nothing, follow_advice
 from support.health import expect
 from support.marks import with_each_primary
@@ -432,16 +433,7 @@ def test_the_root_key_may_be_in_vault(site):
     is_encrypted(site, "b1")
 
 
-# ---- damaged files ---------------------------------------------------------------------------
-
-def rot(site, directory, name):
-    path = site.path(directory, "default/resources", name)
-    before = os.stat(path)
-    with open(path, "r+b") as file:
-        file.seek(1000)
-        file.write(b"damage")
-    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
-
+# ---- files that cannot be converted ----------------------------------------------------------
 
 def test_the_command_repairs_a_damaged_file_and_ends_at_one_without_a_good_copy(site):
     site.configure()
@@ -449,7 +441,7 @@ def test_the_command_repairs_a_damaged_file_and_ends_at_one_without_a_good_copy(
     site.knarr("put", "-", "lost", "--wait", stdin=os.urandom(3 << 20))
     assert site.stop() == 0
     for directory, name in ("data/viking", "d/large"), ("data/viking", "lost"), ("b1", "lost"):
-        rot(site, directory, name)
+        encryption.damage(site.path(directory, "default/resources", name), 1000)
     site.start()
     output = site.refused("key", "encrypt")
     has(output, "1 files stay as they are", "knarr verify --repair", "run again: knarr key encrypt")
@@ -472,6 +464,16 @@ def test_the_command_ends_although_the_disk_cannot_read_a_file(site):
     site.server_environment = {}
     site.start()
     has(site.knarr("key", "encrypt"), DONE)
+
+
+def test_the_command_names_a_file_that_does_not_fit_twice(site):
+    with Mounted(site, "data", 100 << 20) as disk:
+        site.configure()
+        site.start()
+        site.knarr("put", "-", "large", "--wait", stdin=b"x" * (55 << 20))
+        has(site.refused("key", "encrypt"), "no space for a new copy of 1 files, such as " + ROOT + "large")
+        disk.remount("size=200m")
+        has(site.knarr("key", "encrypt"), DONE)
 
 
 # ---- plain files that begin like encrypted ones ----------------------------------------------

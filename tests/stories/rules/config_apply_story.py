@@ -3,6 +3,7 @@
 import ctypes
 import json
 import os
+import pathlib
 import signal
 import sqlite3
 from contextlib import closing
@@ -223,6 +224,18 @@ def test_an_unreadable_directory_does_not_delay_other_files(site):
     site.in_sync(60)
     assert set(files_in(site.path("new/default/resources"))) == {"a", "shut/b", "z/c"}
     assert apply(site, "--wait") == {"status": "done", "moved": 0}
+
+
+def test_damaged_content_does_not_make_the_command_wait_for_ever(site):
+    begin(site, rule(extensions("zip"), "one"))
+    await_released(site, "a.zip", "d/b.zip")
+    assert site.stop() == 0
+    for path in pathlib.Path(site.path("one")).rglob("*"):
+        if path.is_file() and path.read_bytes() == b"x" * FILES["a.zip"]:
+            encryption.damage(path, 0)
+    configure(site)
+    site.start()
+    has(site.refused("config", "apply", "--wait"), "no backup has an intact copy of 1 files, such as viking://resources/a.zip")
 
 
 @pytest.mark.parametrize("encrypts", [False, True])
