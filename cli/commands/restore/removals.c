@@ -245,20 +245,30 @@ keep_later_work(struct removals *self, uint64_t at_ns)
     self->count = kept;
 }
 
+/*
+ * The later content of a file that is back may be the user's work, or that of ransomware which has
+ * overwritten the file and then renamed it. So offer it only for a few files, and not after an attack.
+ */
 void
 restore_list_later_work(struct restore *self)
 {
     struct removals removals = removals_find(self, self->rollback.began_ns);
-    size_t lacking;
+    size_t lacking, offered;
 
     keep_later_work(&removals, self->rollback.time.at_ns);
     lacking = gather_lacking(self, removals.at, removals.count);
-    if (removals.count > 0 && !options.json)
+    offered =
+        self->rollback.overwrites || removals.count - lacking > RUNS_MAX ? lacking : removals.count;
+    if (offered > 0 && !options.json)
         puts("Some files were written after that time, and then deleted with the others. To get "
              "them as they were last:");
     print_runs(self, removals.at, removals.at + lacking);
-    for (const struct removal *one = removals.at + lacking; one < removals.at + removals.count;
-         one++)
+    for (const struct removal *one = removals.at + lacking; one < removals.at + offered; one++)
         print_run(self, (struct run){ one, .count = 1, .at_ns = one->removed_ns - 1 }, true);
+    if (offered < removals.count && !options.json)
+        text_advice(stdout,
+            "Some of the restored files were overwritten before they were deleted. If that was "
+            "your "
+            "own work, see " CMD "knarr versions FILE" CMD_END);
     removals_fini(&removals);
 }

@@ -125,7 +125,6 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
 void
 restore_report_growth(struct restore *self, const char *path)
 {
-    self->grown++;
     print_line(self, path, (struct line){ "grown", "", .after = " has only grown, and stays" });
     restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
 }
@@ -273,7 +272,10 @@ warn_of_late_time(const struct restore *self, struct removals_left left)
     return true;
 }
 
-/* The server sees a file come back only if the watcher gets to it before it grows again. */
+/*
+ * An alarm can outlast its undo: a log may grow again before the watcher has seen it back, and an attack
+ * in several passes may have overwritten its own files.
+ */
 static void
 explain_lasting_alarm(const struct restore *self)
 {
@@ -282,11 +284,11 @@ explain_lasting_alarm(const struct restore *self)
         folder->state.before_loss_ns > 0 &&
         folder->state.before_loss_ns == self->rollback.time.at_ns;
 
-    if (is_undo && self->grown > 0 && self->restored + self->skipped + self->failed == 0 &&
-        !self->is_uncertain && !options.json)
+    if (is_undo && self->restored + self->skipped + self->failed == 0 && !self->is_uncertain &&
+        !options.json)
         text_advice(stdout,
-            "All files of that time are there, but some have grown since. If the alarm stays, end "
-            "it: " CMD "knarr folder accept %s" CMD_END,
+            "All files of that time are there. If the alarm stays, end it: " CMD
+            "knarr folder accept %s" CMD_END,
             shell_word(folder->uri).text);
 }
 

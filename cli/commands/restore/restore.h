@@ -45,7 +45,6 @@ struct restore {
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
     bool skipped_access; /* the account with the keys and the bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
-    uint64_t grown;   /* those of the unchanged files that have only grown */
     uint64_t younger; /* files that came after the time, and have changed since */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;

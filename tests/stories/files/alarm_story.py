@@ -70,6 +70,12 @@ def files(site):
             for parent, _, names in os.walk(top) if ".knarr" not in parent for name in names}
 
 
+def accept_as_advised(site, undo_words):
+    """Repeat an undo that has left the alarm, and follow its advice."""
+    site.knarr(*shlex.split(re.search(r"knarr (folder accept .*)", site.knarr(*undo_words))[1]), "--yes")
+    stays_ok(site)
+
+
 def write_with_time(site, contents, mtime):
     for name, content in contents.items():
         make(site, {"next": content}, top="camera")
@@ -184,6 +190,19 @@ def test_an_undo_from_before_an_earlier_removal_names_the_work_in_between(site):
         site.knarr(*shlex.split(command))
     assert files(site) == {**before, **junk}
     stays_ok(site)
+
+
+@pytest.mark.slow
+def test_the_undo_of_an_attack_does_not_offer_what_the_attack_has_written(site):
+    morning(site)
+    at(site, 0)
+    encrypt_in_place(site, list(OLD)[1:])
+    for name in OLD:
+        rename(site, name, name + ".locked")
+    site.in_sync()
+    output = site.knarr(*printed(site))
+    has(output, "knarr versions FILE")
+    assert "knarr restore" not in output
 
 
 @pytest.mark.parametrize("attack, overwrites", [
@@ -474,8 +493,7 @@ def test_logs_that_grow_before_the_watcher_sees_them_back_get_a_way_out(site):
     with stopped(site):
         make(site, {name: content + b" and more" for name, content in logs.items()})
     site.in_sync()
-    site.knarr(*shlex.split(re.search(r"knarr (folder accept .*)", site.knarr(*words))[1]), "--yes")
-    stays_ok(site)
+    accept_as_advised(site, words)
 
 
 def test_longer_files_with_another_start_are_lost(site):
@@ -550,6 +568,23 @@ def test_a_second_pass_of_an_attack_that_keeps_the_times_is_no_undo(site, how):
         printed(site)
     restart(site, how)
     undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_alarm_that_counts_the_attacks_own_files_gets_a_way_out(site):
+    morning(site)
+    at(site, 300)
+    make(site, NEW)
+    at(site, 0)
+    encrypt_in_place(site, NEW)
+    for name in NEW:
+        os.chmod(site.path("source", name), 0o600)
+    site.in_sync()
+    edit(site, *NEW)
+    words = printed(site)
+    site.knarr(*words)
+    site.in_sync()
+    accept_as_advised(site, words)
 
 
 @pytest.mark.slow
