@@ -84,7 +84,8 @@ def test_pip_installs_the_client_and_the_examples_run(site):
     with open(site.path("a.jpg"), "wb") as file:
         file.write(b"photo")
     examples = re.findall(r"```python\n(.*?)```", content_of(os.path.join(ROOT, "docs/reference/python.md")).decode(), re.S)
-    assert [python("-c", text) for text in examples] == ["['viking://resources/photos/a.jpg'] 5\n", "['resources/table.csv']\n"]
+    assert [python("-c", text) for text in examples] == [
+        "['viking://resources/photos/a.jpg'] 5\n", "['a.jpg']\n['removed']\n", "['resources/table.csv']\n"]
     assert content_of(site.path("copy.jpg")) == b"photo"
     assert content_of(site.path("b1/default/resources/table.csv")) == b"a,b\n1,2\n"
     has(python(os.path.join(ROOT, "docs/examples/python_client.py")), "hello.txt 6\nhello\n")

@@ -388,7 +388,7 @@ def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
         has(site.refused("backup", "accept", "home").split("cannot be replayed")[1], site.path("old"), "--yes")
     has(site.knarr("backup", "accept", "home"), "Replayed")
     site.in_sync()
-    assert rescue(site, 1) == {"last": "late"}
+    assert rescue(site, 2) == {"last": "late", "same": "replicated"}
 
 
 @pytest.mark.slow
