@@ -532,6 +532,12 @@ struct listing {
 /*
  * Queue an entry that differs. Only a listing after an event stands for a change that the watcher has
  * seen. Any other entry that the folder lacks is an absence, unless the protection holds it anyway.
+ *
+ * A directory within an absence stays one until its own listing, even if it is back. Otherwise:
+ *
+ *     1. The folder has lost a/b with its files, so we hold the removal of a.
+ *     2. The user begins to fetch them. We list a, find that b is there, and drop the absence of a.
+ *     3. We list b, and remove the server's copies of the files that she has not fetched yet.
  */
 static void
 take_difference(void *context, const struct copy_item *item, bool is_extra)
@@ -546,6 +552,8 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
         absences_add(self, item);
         return;
     }
+    if (!is_extra && item->is_directory && job_covering(self->absences.paths, item->path))
+        absences_add(self, item);
     if (is_extra || !item->is_new)
         protection_suspect(self, item->path);
     if (item->is_directory || protection_covers(self, item->path) || !can_wait(self, item->path))

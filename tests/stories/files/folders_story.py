@@ -430,6 +430,20 @@ def test_a_comparison_holds_a_quarter_of_lost_files_until_the_last_one_is_back(s
     is_exact(site)
 
 
+def test_a_held_tree_loses_no_file_if_several_of_its_levels_come_back_at_once(site):
+    files = {"a/b/c/%d" % number: b"%d" % number for number in range(8)}
+    watching(site, {"stays": b"s", **files})
+    with stopped(site):
+        remove(site, "a")
+    await_finding(site, "while it was not watched")
+    make(site, {"a/b/c/0": b"0"}, top="fetched")
+    os.rename(site.path("fetched/a"), site.path("source/a"))
+    has(site.refused("wait"), "7 paths")
+    assert len(os.listdir(on(site, "primary", "a/b/c"))) == 8
+    make(site, files)
+    is_exact(site)
+
+
 def test_a_nightly_dump_needs_no_operator(site):
     watching(site, {"monday.sql": b"monday"})
     remove(site, "monday.sql")
