@@ -283,8 +283,9 @@ explain_lasting_alarm(const struct restore *self)
     const bool is_undo = folder && strcmp(self->top, self->folder.copy) == 0 &&
         folder->state.before_loss_ns > 0 &&
         folder->state.before_loss_ns == self->rollback.time.at_ns;
+    const bool has_doubts = past_exit_code(EXIT_DONE) != EXIT_DONE;
 
-    if (is_undo && self->restored + self->skipped + self->failed == 0 && !self->is_uncertain &&
+    if (is_undo && self->restored + self->skipped + self->failed == 0 && !has_doubts &&
         !options.json)
         text_advice(stdout,
             "All files of that time are there. If the alarm stays, end it: " CMD

@@ -485,6 +485,24 @@ def test_the_removal_of_a_grown_logs_copy_is_no_loss(site):
 
 
 @pytest.mark.slow
+def test_an_undo_that_may_lack_files_does_not_advise_to_end_the_alarm(site):
+    morning(site)
+    at(site, 300)
+    site.knarr("backup", "pause", "b1")
+    make(site, NEW)
+    until(lambda: all(site.run("stat", URI + "/" + name).returncode == 0 for name in NEW), "the primary has the new files")
+    clocks.set_clock(site, "+0")
+    make(site, {name: b"pay for " + name.encode() for name in {**NEW, **OLD}})
+    await_finding(site, "%d files were removed or replaced" % (len(NEW) + len(OLD)))
+    site.knarr("backup", "resume", "b1")
+    words = printed(site)
+    for _ in range(2):
+        done = site.run(*words)
+        site.in_sync()
+    assert done.returncode == 1 and b"folder accept" not in done.stdout
+
+
+@pytest.mark.slow
 def test_logs_that_grow_before_the_watcher_sees_them_back_get_a_way_out(site):
     logs = {"%d.log" % number: b"%d" % number for number in range(30)}
     watching(site, logs)
