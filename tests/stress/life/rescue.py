@@ -11,6 +11,7 @@ knarr cannot tell a slow attack from the day's work. So any earlier time of that
 
 import json
 import os
+import re
 import shlex
 import shutil
 import time
@@ -25,6 +26,7 @@ from support import TIMEOUT_SECONDS, content_of
 
 ALARMS = {"folder_lost_files", "folder_differs"}
 ROUNDS_MAX = 3
+TEMPORARY = re.compile(r"/\.[^/]+\.[0-9a-f]{8}$")
 
 
 class Rescue:
@@ -82,6 +84,9 @@ class Rescue:
         text = b"".join(client.communicate(timeout=TIMEOUT_SECONDS)).decode()
         self.life.transcript.append("\n        ".join(["    knarr %s: %s" % (" ".join(words), self.twist), *text.splitlines()]))
         self.outputs.append(text)
+        for path in self.day.files():  # a kill just before or after the exchange of two files leaves one of them behind
+            if self.twist == "restore_killed" and TEMPORARY.search(path):
+                self.day.remove(path)
 
     def follow_advice(self):
         """The user repeats a command that was interrupted, or that lacked the backups. Then she asks the status again."""
@@ -104,6 +109,7 @@ class Rescue:
         if all(map(self.is_backed_up, self.victims)):
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
         self.real.knarr(*shlex.split(commands[-1])[1:], "--yes")
+        self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
 
     # ---- the judgement ---------------------------------------------------------------------
 

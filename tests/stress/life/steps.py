@@ -770,9 +770,10 @@ def lose_in_outage(life, name, part):
 
 
 def may_refuse_promotion(life, name):
-    """The command must refuse a backup that lacks files or keeps redirected ones, and may refuse while that is unclear."""
+    """The command must refuse a backup that lacks files or keeps redirected ones, and may refuse while that is unclear,
+    or while the user has not confirmed her removals from the folder."""
     return (name not in life.available() or life.has_done("exclude", name) or life.has_done("redirect")
-            or life.has_damage or life.real.is_remote(name))
+            or life.has_damage or life.real.is_remote(name) or life.removed >= folder.ALARM_FILES)
 
 
 def run_beside_races(life, *words):
