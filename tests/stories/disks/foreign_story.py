@@ -67,6 +67,7 @@ def test_a_file_that_has_vanished_can_be_changed_moved_and_removed(site):
         assert read(site, "e/below") == content
         site.in_sync()
         assert tree(at(site, "b1")) == {b"appended": content + b"+", b"new": content, b"e": None, b"e/below": content}
+        until(lambda: os.path.exists(at(site, PRIMARY, "e/below")), "the repair has ended")
         shutil.rmtree(at(site, PRIMARY, "e"))
         site.knarr("rm", "-r", ROOT + "e")
         assert site.stop() == 0
