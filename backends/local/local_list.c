@@ -58,17 +58,34 @@ later_pages_next(struct names *names, size_t limit, const char **name)
     return true;
 }
 
+/* Read the file system's clock by touching a directory: a share has a clock of its own. 0: failed. */
+static uint64_t
+place_clock_ns(int dir)
+{
+    struct stat touched;
+
+    if (local_set_time(dir, (struct timespec){ .tv_nsec = UTIME_NOW }) != 0 ||
+        disk->stat(dir, &touched) != 0)
+        return 0;
+    return disk_ns(&touched.st_ctim);
+}
+
 /*
  * Remove the file if a crash has left it. A write in progress has changed its file since the handle
- * opened. That shows nothing while the clock is set back.
+ * opened. That shows nothing while our clock is set back.
  */
 static void
 remove_if_stale(const struct backend *self, int dir, const char *name)
 {
+    uint64_t place_now_ns, now_ns;
     struct stat found;
 
-    if (name_is_temporary(name) && disk->statat(dir, name, &found) == 0 && S_ISREG(found.st_mode) &&
-        disk_ns(&found.st_ctim) < self->swept_ns && self->swept_ns < clock_wall_ns())
+    if (!name_is_temporary(name) || disk->statat(dir, name, &found) != 0 || !S_ISREG(found.st_mode))
+        return;
+    place_now_ns = place_clock_ns(dir);
+    now_ns = clock_wall_ns();
+    if (self->swept_ns < now_ns &&
+        disk_ns(&found.st_ctim) + (now_ns - self->swept_ns) < place_now_ns)
         disk->unlinkat(dir, name, 0);
 }
 

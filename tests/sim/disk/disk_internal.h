@@ -88,6 +88,7 @@ void names_change(struct node *, struct slot from, struct slot to);
 
 void node_read(const struct node *, void *into, size_t bytes, uint64_t offset);
 void node_write(struct node *, const void *from, size_t bytes, uint64_t offset);
+void node_touch(struct node *);
 void node_resize(struct node *, uint64_t size);
 
 void node_sync(struct node *, bool has_attributes);

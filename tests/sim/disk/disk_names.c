@@ -186,7 +186,9 @@ sim_utimens(int fd, const struct timespec times[2])
 
     if (disk_refuses(node, "utimens", ""))
         return -1;
-    if (times[1].tv_nsec != UTIME_OMIT)
+    if (times[1].tv_nsec == UTIME_NOW)
+        node_touch(node);
+    else if (times[1].tv_nsec != UTIME_OMIT)
         node->visible.mtime = times[1];
     return 0;
 }

@@ -128,8 +128,8 @@ node_read(const struct node *node, void *into, size_t bytes, uint64_t offset)
     }
 }
 
-static void
-touch(struct node *node)
+void
+node_touch(struct node *node)
 {
     const uint64_t now_ns = sim_wall_ns() + disks->tick++;
 
@@ -150,7 +150,7 @@ node_write(struct node *node, const void *from, size_t bytes, uint64_t offset)
     }
     if (offset + bytes > node->visible.size)
         node->visible.size = offset + bytes;
-    touch(node);
+    node_touch(node);
 }
 
 void
@@ -173,7 +173,7 @@ node_resize(struct node *node, uint64_t size)
         at += left;
     }
     node->visible.size = size;
-    touch(node);
+    node_touch(node);
 }
 
 /* ---- names --------------------------------------------------------------------------- */
@@ -218,13 +218,13 @@ names_change(struct node *node, struct slot from, struct slot to)
     if (from.directory) {
         count_links(from, -1);
         put_name(&from.directory->names, from.text, NULL);
-        touch(from.directory);
+        node_touch(from.directory);
     }
     if (to.directory) {
         count_links(to, -1);
         put_name(&to.directory->names, to.text, node);
         count_links(to, 1);
-        touch(to.directory);
+        node_touch(to.directory);
     }
     if (disks->change_count == CHANGES_MAX)
         abort();
@@ -311,7 +311,7 @@ disk_node_new(struct node *parent, const char *name, mode_t mode)
     node->device = parent ? parent->device : 0;
     node->visible.mode = node->durable.mode = mode;
     node->path = arena_text(name);
-    touch(node);
+    node_touch(node);
     if (parent) {
         const size_t length = strlen(parent->path) + strlen(name) + 2;
 

@@ -3,7 +3,9 @@
 import json
 import os
 
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, encryption, has, tree, until, without_checksums
+import pytest
+
+from support import ROOT, TIMEOUT_SECONDS, LeftOut, backup, clocks, content_of, encryption, has, tree, until, without_checksums
 from support.damage import LARGE, PRIMARY, QUICK_MAPS, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from support.reads import reading
 
@@ -158,12 +160,17 @@ def test_without_checksums_a_download_of_a_large_redirected_file_takes_the_right
         rot(at(site, damaged, "a.pdf"))
 
 
-def test_a_scan_removes_the_temporary_files_from_before_the_start(site):
-    """A recall, a repair and a backup never repeat the name of a temporary file."""
+@pytest.mark.parametrize("clock", [None, "+1h", "-1h"])
+def test_a_scan_removes_the_temporary_files_from_before_the_start(site, clock):
+    """A recall, a repair and a backup never repeat the name of a temporary file. A share has a clock of its own."""
     def leave(name):
         for place in PRIMARY, "b1":
             open(at(site, place, name), "w").close()
 
+    if clock and not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    if clock:
+        site.server_environment = clocks.fake_clock_environment(site, clock)
     begin(site)
     put(site, "a", b"x")
     leave(".knarr~8000000100000001")
