@@ -29,6 +29,8 @@ form(symbols_of_gateway ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
 form(symbols_of_server ${CMAKE_SOURCE_DIR}/tests/form/symbols.sh ${shared}
      $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends> $<TARGET_FILE:knarr_client>
      $<TARGET_FILE:knarr_mirror> $<TARGET_FILE:knarr_cli>)
+form(environment_of_server ${CMAKE_SOURCE_DIR}/tests/form/environment.sh ${shared}
+     $<TARGET_FILE:knarr_actors> $<TARGET_FILE:knarr_backends>)
 if(CLANG_FORMAT)
   form(clang_format ${CMAKE_SOURCE_DIR}/tests/form/clang_format.sh ${CLANG_FORMAT})
 endif()

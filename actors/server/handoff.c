@@ -13,6 +13,7 @@
  */
 #include "actors/server/server.h"
 
+#include "base/memory.h"
 #include "base/system/listener.h"
 
 #include <fcntl.h>
@@ -53,14 +54,16 @@ set_flags(json_t *handoff, int flags)
     }
 }
 
-void
+char *
 handoff_pass(const struct server *s)
 {
     char *text = json_dumps(s->handoff, JSON_COMPACT);
+    char *variable = text ? memory_print(HANDOFF "=%s", text) : NULL;
 
-    if (text && setenv(HANDOFF, text, true) == 0)
+    if (variable)
         set_flags(s->handoff, 0);
     free(text);
+    return variable;
 }
 
 void

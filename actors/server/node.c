@@ -152,11 +152,10 @@ node_stop_link(struct server *s)
     wakeup_free(&s->node.stop);
 }
 
-void
+char *
 node_pass_role(const struct server *s)
 {
-    char role[48];
-
-    snprintf(role, sizeof role, "%" PRIu64 " %d", s->node.role.lease, s->node.role.forced);
-    setenv(ELECTED, role, 1);
+    return s->node.has_next_role
+        ? memory_print(ELECTED "=%" PRIu64 " %d", s->node.role.lease, s->node.role.forced)
+        : NULL;
 }

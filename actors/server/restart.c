@@ -13,6 +13,7 @@
 #include "actors/server/places/primary.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/system/program.h"
 #include "conf/changes.h"
 
@@ -136,19 +137,42 @@ restart_check_unchanged(const struct server *s, struct report *report)
     return outcome;
 }
 
+/*
+ * Return a copy of an environment in which `variable` is set, unless that is NULL. setenv() could
+ * free the array while a thread of libzmq, or a late actor, is reading it.
+ */
+static char **
+environment_with(char **old, char *variable)
+{
+    size_t count = 0, kept = 0;
+    char **copy;
+
+    if (!variable)
+        return old;
+    while (old[count])
+        count++;
+    copy = memory_new((count + 2) * sizeof *copy);
+    copy[kept++] = variable;
+    for (size_t i = 0; i < count; i++)
+        if (strncmp(old[i], variable, strcspn(variable, "=") + 1) != 0)
+            copy[kept++] = old[i];
+    return copy;
+}
+
 /* After an upgrade of the package, the new program starts. */
 void
 restart_execute(const struct server *s)
 {
     char *program = program_beside("knarrd");
+    const char *words[] = { program, "--config", s->conf->file, *s->node.name ? "--node" : NULL,
+        s->node.name, NULL };
+    char **environment = environment_with(environ, node_pass_role(s));
 
     if (s->options.helper > 0)
         kill(s->options.helper, SIGKILL);
     signal(SIGPIPE, SIG_IGN); /* the reader of the first "ready" may have gone */
     fflush(NULL);
-    handoff_pass(s);
-    execl(program, program, "--config", s->conf->file, *s->node.name ? "--node" : NULL,
-        s->node.name, NULL);
+    execve(program, (char **) (uintptr_t) words, environment_with(environment, handoff_pass(s)));
     LOG(ERROR, "no_restart", "program=%s reason=%s", log_quote(program),
         log_quote(strerror(errno)));
     _exit(EXIT_FAILURE);

@@ -536,8 +536,6 @@ serve(struct conf **conf, struct serve_options options, struct report *report)
         outcome = REFUSED;
         s->is_ending = true;
     }
-    if (s->node.has_next_role)
-        node_pass_role(s);
     if ((s->node.has_next_role || s->is_restarting) && !s->is_ending) {
         workers_close(&s->workers);
         restart_execute(s);

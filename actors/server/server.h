@@ -116,10 +116,10 @@ json_t *watchers_hand_over(struct server *);
 void watchers_take_over(struct server *, json_t *);
 
 /* handoff.c */
-void handoff_collect(struct server *);    /* before the stop */
-void handoff_pass(const struct server *); /* right before the exec */
-void handoff_take(struct server *);       /* before any thread or child starts */
-void handoff_end(struct server *);        /* before the router starts */
+void handoff_collect(struct server *);     /* before the stop */
+char *handoff_pass(const struct server *); /* right before the exec: "NAME=value", or NULL */
+void handoff_take(struct server *);        /* before any thread or child starts */
+void handoff_end(struct server *);         /* before the router starts */
 
 /* node.c */
 enum outcome node_take_role(struct server *, const char *name,
@@ -128,7 +128,7 @@ enum outcome node_take_role(struct server *, const char *name,
 enum outcome node_check_disk(const struct conf *, struct report *);
 enum outcome node_start(struct server *, struct report *);
 void node_stop_link(struct server *);
-void node_pass_role(const struct server *); /* to the next process */
+char *node_pass_role(const struct server *); /* to the next process: "NAME=value", or NULL */
 
 /* restart.c */
 /* REFUSED: `next` changes more than the encryption, or the next process could fail to start. */
