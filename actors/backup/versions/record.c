@@ -114,8 +114,8 @@ is_touched(const struct message_item *old, const struct message_item *new)
     struct message_item touched = *old;
 
     touched.mtime_ns = new->mtime_ns;
-    return old->seq == new->seq &&
-        old->changed_ns == new->changed_ns &&is_same_version(&touched, new);
+    return is_same_version(&touched, new) && old->seq == new->seq &&
+        old->changed_ns == new->changed_ns;
 }
 
 static void

@@ -268,7 +268,6 @@ restore_list_later_work(struct restore *self)
     if (offered < removals.count && !options.json)
         text_advice(stdout,
             "Some of the restored files were overwritten before they were deleted. If that was "
-            "your "
-            "own work, see " CMD "knarr versions FILE" CMD_END);
+            "your own work, see " CMD "knarr versions FILE" CMD_END);
     removals_fini(&removals);
 }
