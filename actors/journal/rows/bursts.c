@@ -73,19 +73,21 @@ latest_joins_worst(const struct bursts *self)
         self->latest.start_ns <= self->worst.end_ns + same_attack_ns;
 }
 
-/* Young files are not added up, because a program may overwrite the same ones in every burst. */
+/*
+ * Young files are not added up, because a program may overwrite the same ones in every burst. Their
+ * time stays before the first overwrites: a restore to a later one would bring that damage back.
+ */
 static void
 add(struct burst *self, const struct burst *more)
 {
+    if (self->overwritten <= EDITS_MAX)
+        self->young_ns = MAX(self->young_ns, more->young_ns);
     self->start_ns = MIN(self->start_ns, more->start_ns);
     self->end_ns = more->end_ns;
     self->lost += more->lost;
     self->removed += more->removed;
     self->overwritten += more->overwritten;
-    if (more->young > self->young) {
-        self->young = more->young;
-        self->young_ns = more->young_ns;
-    }
+    self->young = MAX(self->young, more->young);
 }
 
 static void
@@ -229,7 +231,8 @@ bursts_are_undone(const struct bursts *self, uint64_t alarm)
 /*
  * One time may not bring everything back: young files may be younger than the first of several
  * bursts, and the census may show a large loss even without the burst. These get their turn once the
- * burst's old files are back.
+ * burst's old files are back. Not so after a slow attack: its worst burst may lie in the middle, and
+ * that time would bring back the earlier damage. There, `restore` asks the user for a time.
  */
 struct undo
 bursts_undo(const struct bursts *self, uint64_t alarm)
@@ -239,17 +242,21 @@ bursts_undo(const struct bursts *self, uint64_t alarm)
     const uint64_t overwritten =
         is_burst ? worst->overwritten : self->lost - MIN(self->lost, self->removed) + worst->young;
 
-    if (worst->young > 0 && is_few(awaited(self), alarm) && !bursts_are_undone(self, alarm))
+    if (is_burst && worst->young > 0 && is_few(awaited(self), alarm))
         return (struct undo){ worst->young_ns, .overwrites = true };
     return (struct undo){ is_burst ? worst->start_ns - 1 : self->before_loss_ns,
         .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm) };
 }
 
-/* The times of the worst burst stay, because the undo may still be replacing its files. */
+/*
+ * The times of the attack stay, because the undo may still be replacing its files. The alarm has not
+ * waited for the young files of the smaller bursts, which in a slow attack came at any time.
+ */
 void
 bursts_end_alarm(struct bursts *self)
 {
-    self->worst = (struct burst){ .start_ns = self->worst.start_ns, .end_ns = self->worst.end_ns };
+    self->worst = (struct burst){ .start_ns = self->is_dated ? self->worst.start_ns : 1,
+        .end_ns = MAX(self->worst.end_ns, self->latest.end_ns) };
     self->latest = (struct burst){ 0 };
     self->is_dated = 0;
 }

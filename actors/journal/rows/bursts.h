@@ -33,7 +33,7 @@ struct burst {
     uint64_t lost;                 /* files of the census that are not back yet */
     uint64_t removed, overwritten; /* files, old or young */
     uint64_t young;                /* overwritten young files that are not back yet */
-    uint64_t young_ns;             /* when these were last all right */
+    uint64_t young_ns;             /* just before the first of its bursts that overwrites files */
 };
 
 struct bursts {

@@ -597,6 +597,8 @@ is_ordinary(const struct burst *burst)
  *
  * Ransomware may keep a file's time, and so does its undo. Such a write undoes only a large burst.
  * Otherwise an attack on the files of the day's ordinary edits would count as no damage.
+ *
+ * A slow attack may have hit a file at any time of the day, whatever time the alarm names just now.
  */
 static bool
 seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
@@ -611,7 +613,8 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
     if (alarm == 0 && walk->op->mtime_ns == row->mtime_ns && is_ordinary(&bursts->worst))
         return false;
     return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
-        (alarm > 0 ? row->changed_ns >= since_ns : bursts_worst_covers(bursts, row->changed_ns));
+        (alarm > 0 ? row->changed_ns >= since_ns || !bursts->is_dated
+                   : bursts_worst_covers(bursts, row->changed_ns));
 }
 
 /* Return true if we can remember another young file. A program may overwrite its files all day. */

@@ -215,7 +215,8 @@ warn_of_younger_files(const struct restore *self)
         return false;
     name = restore_name(self, self->top);
     call_failed("%s files came after that time and have been replaced since, so they may still be "
-                "damaged. Restore them with a later time. To find one: " CMD
+                "damaged. Restore them with a later time, and only them, because that time could "
+                "bring other damage back. To find one: " CMD
                 "knarr versions -r %s --since %s" CMD_END,
         text_count(self->younger, count), shell_word(name).text,
         moment_print(self->rollback.time.at_ns, time));
@@ -316,7 +317,6 @@ restore_end_report(struct restore *self, bool lists_removals)
     has_removals = left.files > 0;
     if (options.json)
         end_json(self);
-    explain_lasting_alarm(self);
     fflush(stdout);
     has_missed = is_empty || (has_removals && self->restored + self->failed + self->skipped == 0);
     /* We have not looked at the watched folders below the path, whose commands follow. */
@@ -325,5 +325,6 @@ restore_end_report(struct restore *self, bool lists_removals)
     if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed ||
         (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;
+    explain_lasting_alarm(self);
     return EXIT_DONE;
 }

@@ -316,6 +316,49 @@ def test_the_undo_of_a_slow_attack_names_the_younger_files_and_fails(site):
 
 
 @pytest.mark.slow
+def test_the_undo_of_a_slow_attack_on_young_files_brings_no_damage_back(site):
+    """The alarm knows only the young files of the attack's largest step, which lies in the middle."""
+    young = {"young/%d" % number: b"%d" % number for number in range(130)}
+    morning(site)
+    at(site, 500)
+    edit(site, "notes/0")
+    at(site, 300)
+    make(site, young)
+    before = files(site)
+    steps = [[*OLD, *young][step::18] for step in range(18)]
+    steps[8] += steps.pop()[:6]
+    for step, victims in enumerate(steps):
+        at(site, 180 - 10 * step)
+        encrypt_in_place(site, victims)
+    at(site, 0)
+    for _ in range(3):
+        done = site.run(*printed(site))
+        assert b"they may still be damaged" in done.stderr and b"folder accept" not in done.stdout, done
+        assert files(site).items() >= OLD.items()
+    site.knarr("restore", site.path("source"), "--at", "190min", "--overwrite")
+    assert files(site) == before
+    stays_ok(site)
+
+
+@pytest.mark.slow
+def test_the_undo_of_a_second_attack_does_not_bring_the_first_back(site):
+    morning(site)
+    at(site, 50)
+    encrypt_in_place(site, OLD)
+    at(site, 40)
+    make(site, NEW)
+    at(site, 30)
+    encrypt_in_place(site, NEW)
+    at(site, 0)
+    for _ in range(2):
+        done = site.run(*printed(site))
+        assert b"and only them" in done.stderr and files(site).items() >= OLD.items(), done
+    site.knarr("restore", site.path("source/new"), "--at", "35min", "--overwrite")
+    assert files(site) == {**NOTES, **OLD, **NEW}
+    stays_ok(site)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_an_attack_goes_on_across_a_restart_and_while_nobody_watches(site, how):
     before = working_day(site)
