@@ -11,6 +11,7 @@
 enum {
     LOAD_CPU_MS = 50, /* so much work is worth a trim */
     QUIET_MS = 2000,  /* a load has ended after this long with less work than that */
+    REST_CPU_MS = 4,  /* reports and heartbeats need less in that time */
     KEPT_BYTES = 4 << 20,
 };
 
@@ -47,7 +48,8 @@ cpu_ms(void)
     return (int64_t) used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
 
-static void
+/* Wait until a load has ended. Return the CPU time of the quiet seconds. */
+static int64_t
 await_quiet(void)
 {
     int64_t before_ms;
@@ -55,15 +57,19 @@ await_quiet(void)
     do
         before_ms = cpu_ms();
     while (sleep_on(CLOCK_MONOTONIC, QUIET_MS) && cpu_ms() - before_ms >= LOAD_CPU_MS);
+    return cpu_ms() - before_ms;
 }
 
+/* A load that waits for a slow disk or line looks quiet, but frees its buffers only at its end. */
 static void
 run(void *unused)
 {
+    bool is_at_rest = true;
+
     (void) unused;
     prctl(PR_SET_NAME, "heap");
-    while (sleep_on(CLOCK_PROCESS_CPUTIME_ID, LOAD_CPU_MS)) {
-        await_quiet();
+    while (!is_at_rest || sleep_on(CLOCK_PROCESS_CPUTIME_ID, LOAD_CPU_MS)) {
+        is_at_rest = await_quiet() < REST_CPU_MS;
         malloc_trim(0);
     }
 }

@@ -4,7 +4,7 @@
 /*
  * heap - gives freed memory back to the system after a load.
  *
- *     asleep ──the process has worked──▶ waiting ──two quiet seconds──▶ trim, and asleep again
+ *     asleep ──the process has worked──▶ waiting ──two quiet seconds──▶ trim; at rest, asleep again
  *
  * During a load, glibc keeps freed buffers, which saves page faults (memory_keep_freed()).  But it
  * would keep them for ever.  Our thread sleeps on the process's CPU clock, which stands still at

@@ -76,12 +76,14 @@ def own_mib(pid):
 
 
 def test_memory_returns_after_a_load(site):
+    """Each of the gateway's two HTTP threads may keep 4 MiB more."""
     serve(site)
-    before, content = {pid: own_mib(pid) for pid in (site.servers[0].pid, gateway_of(site))}, os.urandom(12 * MIB)
+    limits = {pid: own_mib(pid) + more for pid, more in ((site.servers[0].pid, 5), (gateway_of(site), 5 + 2 * 4))}
+    content = os.urandom(12 * MIB)
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         assert set(pool.map(lambda name: dav(site, "PUT", name, content).status, "abcdefgh")) == {201}
     site.in_sync()
-    until(lambda: all(own_mib(pid) < mib + 5 for pid, mib in before.items()), "the server and the gateway are small again")
+    until(lambda: all(own_mib(pid) < mib for pid, mib in limits.items()), "the server and the gateway are small again")
     rests(site, REPORTS)
 
 
