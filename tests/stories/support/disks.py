@@ -44,7 +44,7 @@ class Mounted:
             server.kill()
             server.wait()
         self.site.workers.stop(signal.SIGKILL)
-        subprocess.run(["umount", self.path], check=True)
+        until(lambda: subprocess.run(["umount", self.path], capture_output=True).returncode == 0, "the server's children have ended")
 
 
 def use_up(directory, what):
