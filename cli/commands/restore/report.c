@@ -204,19 +204,34 @@ print_counts(const struct restore *self)
             self->changed > 0 ? ". To replace changed files, add --overwrite" : "");
 }
 
-/* Return true if more younger files have changed than a person's work would explain. */
+/* Return true for the alarm's own command, if it finds nothing left to do. */
+static bool
+is_finished_undo(const struct restore *self)
+{
+    const struct folder *folder = self->folder.settings;
+
+    return folder && strcmp(self->top, self->folder.copy) == 0 &&
+        folder->state.before_loss_ns > 0 &&
+        folder->state.before_loss_ns == self->rollback.time.at_ns &&
+        self->restored + self->skipped + self->failed == 0;
+}
+
+/*
+ * Return true if more younger files have changed than a person's work would explain, or if the alarm
+ * may be waiting for them.
+ */
 static bool
 warn_of_younger_files(const struct restore *self)
 {
     enum { MANY_FILES = 20 };
     char *name, count[TEXT_FIELD_BYTES], time[MOMENT_BYTES];
 
-    if (self->younger < MANY_FILES)
+    if (self->younger == 0 || (self->younger < MANY_FILES && !is_finished_undo(self)))
         return false;
     name = restore_name(self, self->top);
-    call_failed("%s files came after that time and have been replaced since, so they may still be "
-                "damaged. Restore them with a later time, and only them, because that time could "
-                "bring other damage back. To find one: " CMD
+    call_failed("some files came after that time and have been replaced since (%s in all), so they "
+                "may still be damaged. Restore them with a later time, and only them, because that "
+                "time could bring other damage back. To find one: " CMD
                 "knarr versions -r %s --since %s" CMD_END,
         text_count(self->younger, count), shell_word(name).text,
         moment_print(self->rollback.time.at_ns, time));
@@ -280,18 +295,11 @@ warn_of_late_time(const struct restore *self, struct removals_left left)
 static void
 explain_lasting_alarm(const struct restore *self)
 {
-    const struct folder *folder = self->folder.settings;
-    const bool is_undo = folder && strcmp(self->top, self->folder.copy) == 0 &&
-        folder->state.before_loss_ns > 0 &&
-        folder->state.before_loss_ns == self->rollback.time.at_ns;
-    const bool has_doubts = past_exit_code(EXIT_DONE) != EXIT_DONE;
-
-    if (is_undo && self->restored + self->skipped + self->failed == 0 && !has_doubts &&
-        !options.json)
+    if (is_finished_undo(self) && past_exit_code(EXIT_DONE) == EXIT_DONE && !options.json)
         text_advice(stdout,
             "All files of that time are there. If the alarm stays, end it: " CMD
             "knarr folder accept %s" CMD_END,
-            shell_word(folder->uri).text);
+            shell_word(self->folder.settings->uri).text);
 }
 
 enum exit_code

@@ -341,6 +341,26 @@ def test_the_undo_of_a_slow_attack_on_young_files_brings_no_damage_back(site):
 
 
 @pytest.mark.slow
+def test_an_alarm_that_waits_for_a_few_young_files_says_how_they_come_back(site):
+    young = dict(list(NEW.items())[:8])
+    morning(site)
+    at(site, 500)
+    edit(site, "notes/0")
+    at(site, 300)
+    make(site, young)
+    for step in range(4):
+        at(site, 80 - 10 * step)
+        encrypt_in_place(site, [*list(OLD)[step::4], *(young if step == 2 else ())])
+    at(site, 0)
+    site.knarr(*printed(site))
+    done = site.run(*printed(site))
+    assert b"and only them" in done.stderr and b"folder accept" not in done.stdout, done
+    site.knarr("restore", site.path("source/new"), "--at", "90min", "--overwrite")
+    assert files(site) == {**NOTES, **OLD, **young}
+    stays_ok(site)
+
+
+@pytest.mark.slow
 def test_the_undo_of_a_second_attack_does_not_bring_the_first_back(site):
     morning(site)
     at(site, 50)

@@ -106,7 +106,8 @@ class Rescue:
             if not commands:
                 return
             self.run(shlex.split(commands[0])[1:])
-        if all(map(self.is_backed_up, self.victims)):
+        needs_a_time = self.twist == "slow" and "Restore them with a later time" in self.outputs[-1]
+        if all(map(self.is_backed_up, self.victims)) and not needs_a_time:
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
         self.real.knarr(*shlex.split(commands[-1])[1:], "--yes")
         self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
