@@ -255,7 +255,9 @@ bursts_undo(const struct bursts *self, uint64_t alarm)
 void
 bursts_end_alarm(struct bursts *self)
 {
-    self->worst = (struct burst){ .start_ns = self->is_dated ? self->worst.start_ns : 1,
+    const uint64_t earliest_ns = 1; /* 0 would mean that there was no burst */
+
+    self->worst = (struct burst){ .start_ns = self->is_dated ? self->worst.start_ns : earliest_ns,
         .end_ns = MAX(self->worst.end_ns, self->latest.end_ns) };
     self->latest = (struct burst){ 0 };
     self->is_dated = 0;

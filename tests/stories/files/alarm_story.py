@@ -361,6 +361,27 @@ def test_an_alarm_that_waits_for_a_few_young_files_says_how_they_come_back(site)
 
 
 @pytest.mark.slow
+def test_young_files_that_come_back_after_a_slow_attack_raise_no_new_alarm(site):
+    """The attack's largest step hits no young file, so the alarm ends before they are back."""
+    morning(site)
+    at(site, 500)
+    edit(site, "notes/0")
+    at(site, 300)
+    make(site, NEW)
+    before = files(site)
+    steps = [list(NEW)[step::5] for step in range(5)] + [list(OLD)[step::4] for step in range(4)]
+    for step, victims in enumerate(steps):
+        at(site, 100 - 10 * step)
+        encrypt_in_place(site, victims)
+    at(site, 0)
+    assert b"they may still be damaged" in site.run(*printed(site)).stderr
+    await_ok(site)
+    site.knarr("restore", site.path("source"), "--at", "110min", "--overwrite")
+    assert files(site) == before
+    stays_ok(site)
+
+
+@pytest.mark.slow
 def test_the_undo_of_a_second_attack_does_not_bring_the_first_back(site):
     morning(site)
     at(site, 50)
