@@ -435,8 +435,12 @@ def test_the_root_key_may_be_in_vault(site):
 
 # ---- files that cannot be converted ----------------------------------------------------------
 
+# Such a file stalls the backup, and the command waits for a stalled backup only as long as this setting says.
+PATIENT = {"breaker_max_ms": 60000}
+
+
 def test_the_command_repairs_a_damaged_file_and_ends_at_one_without_a_good_copy(site):
-    site.configure()
+    site.configure(knarr=PATIENT)
     fill(site)
     site.knarr("put", "-", "lost", "--wait", stdin=os.urandom(3 << 20))
     assert site.stop() == 0
@@ -452,7 +456,7 @@ def test_the_command_repairs_a_damaged_file_and_ends_at_one_without_a_good_copy(
 
 
 def test_the_command_ends_although_the_disk_cannot_read_a_file(site):
-    site.configure()
+    site.configure(knarr=PATIENT)
     site.start()
     site.write("unread", SECRET, "--wait")
     assert site.stop() == 0
