@@ -112,7 +112,9 @@ def suffer(ann, original):
     ann.does("find Pictures -type f -exec sh -c 'for file; do echo pay >$file; done' sh {} +")
     ann.types("knarr wait")
     has(ann.types("knarr status --check", status=1), "removed or replaced")
-    ann.types('knarr restore ~/Pictures --at "$before" --overwrite')
+    # 1.jpg has changed so often today that a backup may thin its last version out, so the restore sets that content aside.
+    has(ann.types('knarr restore ~/Pictures --at "$before" --overwrite'), ".knarr/replaced/")
+    assert ann.does("cat Pictures/.knarr/replaced/*/1.jpg && rm -r Pictures/.knarr") == "pay\n"
     ann.types("knarr wait")
     ann.is_protected(4)
     assert ann.does(CONTENTS % "Pictures") == original
