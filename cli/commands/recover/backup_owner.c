@@ -17,6 +17,7 @@
 #include <fcntl.h>
 #include <jansson.h>
 #include <pwd.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 enum { DEPTH_MAX = PATH_BYTES_MAX / 2 };
@@ -35,9 +36,12 @@ note_accounts(void *accounts, const struct message_segment *head, struct view it
     struct item item = { .path = NULL };
 
     (void) head;
-    while (item_next(&items, &item))
-        json_object_setn_new_nocheck(accounts, item.path + 1, strcspn(item.path + 1, "/"),
-            json_true());
+    while (item_next(&items, &item)) {
+        char *account = view_dup((struct view){ item.path + 1, strcspn(item.path + 1, "/") });
+
+        json_object_set_new_nocheck(accounts, account, json_true());
+        free(account);
+    }
     item_fini(&item);
     return true;
 }
