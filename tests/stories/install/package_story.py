@@ -44,7 +44,7 @@ burn() { # leaves a new installation, the disks, and the workers
 # Every command of the manual's synopsis, in an order that works.  A command with "sudo" must ask for sudo.
 COMMANDS = """
 write a --content abc --wait; read a; cat a; truncate a 2; put photos/1.jpg b; get b fetched; put -r photos more; ls; tree
-stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; wait; versions a; config explain a
+stat a; du; mkdir d; cp a c; mv c d/c; chmod 600 d/c; rm d/c; glob '*'; grep a; wait; versions a; changes; config explain a
 status; backup retry; backup pause disk; backup resume disk; backup limit disk off
 system backend sync-status a; system backend sync-retry a; health; config reload; doctor; verify; verify --adopt; backup prune disk; backup rescue disk
 verify --repair; restore a --at 0s; drill; backup accept disk; config apply; sudo config plan /etc/openviking/ov.conf; access keygen laptop
