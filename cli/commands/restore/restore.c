@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/folder/folder.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "conf/conf.h"
@@ -476,7 +477,7 @@ refuses_present_file(struct restore *self)
     return true;
 }
 
-/* ---- watched folders below the path ---------------------------------------------------------- */
+/* ---- watched folders ------------------------------------------------------------------------- */
 
 /* Only a command that names a watched folder writes there, so print these commands. */
 static void
@@ -494,6 +495,24 @@ name_skipped_folders(const struct restore *self)
     }
 }
 
+/*
+ * Have the watcher copy the files that we have replaced. It would take them for busy files and delay
+ * them, while the server's clients went on reading the damage. The restore itself is done, so we do
+ * not wait for long, and leave any trouble of the watcher to the status.
+ */
+static void
+flush_replaced_files(const struct restore *self, const char *uri)
+{
+    enum { WAIT_MS = 10000 };
+    struct report ignored;
+
+    if (!self->rollback.overwrites || self->rollback.is_dry || self->restored == 0)
+        return;
+    call_capture_errors(&ignored);
+    watch_flush(self->writer->knarr, uri, WAIT_MS);
+    call_capture_errors(NULL);
+}
+
 static enum exit_code
 restore_named(struct restore *self, const char *uri, struct period period)
 {
@@ -504,6 +523,8 @@ restore_named(struct restore *self, const char *uri, struct period period)
         return EXIT_FAILED;
     if (connect_reader(self, uri))
         code = options.at ? restore_at(self, uri, period) : restore_deleted(self);
+    if (folder && folder->state.watcher == WATCHER_ALIVE && !self->is_aborted)
+        flush_replaced_files(self, uri);
     if (folder || self->folders.count == 0)
         return code;
     name_skipped_folders(self);

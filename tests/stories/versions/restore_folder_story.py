@@ -231,6 +231,16 @@ def test_overwritten_files_come_back_only_with_overwrite(site):
 
 
 @pytest.mark.slow
+def test_clients_read_a_replaced_file_as_soon_as_the_restore_has_ended(site):
+    film = os.urandom(4 * MIB)  # by itself, the watcher leaves four seconds between two copies
+    watching(site, {"film": film})
+    before = moment(site)
+    make(site, {"film": film[::-1]})
+    site.in_sync()
+    site.knarr("restore", source(site), "--at", before, "--overwrite")
+    same(site.run("cat", URI + "/film").stdout, film)
+
+
 def test_overwritten_files_come_back_with_encryption_and_a_redirect(site):
     make(site, SOME)
     encrypt(site, keeping(site), keeping(site, "far"), knarr=folder(site), agfs={"redirects": [rule(extensions(r"\.jpg$"), "far")]})
