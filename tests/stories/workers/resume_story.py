@@ -369,7 +369,7 @@ def test_a_worker_gets_a_block_from_another_backup_if_the_primary_is_damaged(sit
     rot(site.path("data/viking/default/resources/large"), 3 * MIB)
     region.worker.start()
     until(lambda: content_if_there(site.path("data/viking/default/resources/large")) == content, "the primary is repaired")
-    region.finish(before + 4 * BLOCK)
+    region.finish(before + 2 * BLOCK)  # no room for the damaged block and a second attempt
     assert region.copy() == content
 
 
