@@ -225,11 +225,26 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
 }
 
 bool
-history_has_content(struct manifest *manifest, const struct message_item *row)
+history_may_have_content(struct manifest *manifest, const struct message_item *row)
 {
     struct bytes found = { NULL, 0, 0 };
 
     history_find_content(manifest, row, 1, &found);
     free(found.at);
     return found.length > 0;
+}
+
+bool
+history_has_content(struct manifest *manifest, const struct message_item *row)
+{
+    enum { CHAIN_COPIES = 4 }; /* the first one may be too short */
+    struct bytes found = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    bool has_content = false;
+
+    history_find_content(manifest, row, row->chain > 0 ? CHAIN_COPIES : 1, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
+        has_content |= !copy_lacks_append(&item.copy, row);
+    bytes_free(&found);
+    return has_content;
 }

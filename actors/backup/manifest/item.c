@@ -35,6 +35,12 @@ copy_is_plain(const struct copy *copy)
 }
 
 bool
+copy_lacks_append(const struct copy *copy, const struct message_item *row)
+{
+    return copy->chain > 0 && copy->stored.size < row->size;
+}
+
+bool
 copy_has_same_bytes(const struct copy *one, const struct copy *other)
 {
     return memcmp(one->stored.hash, other->stored.hash, CONTENT_HASH_BYTES) == 0;

@@ -60,6 +60,8 @@ struct copy item_copy(const struct item *, struct fingerprint stored);
 bool copy_has(const struct copy *, struct view hash);
 bool copy_is_known(const struct copy *); /* false: we cannot tell which row the bytes belong to */
 bool copy_is_plain(const struct copy *);
+/* True for a log that is shorter than the row: a backup hears of an append before it gets the bytes. */
+bool copy_lacks_append(const struct copy *, const struct message_item *row);
 bool copy_has_same_bytes(const struct copy *, const struct copy *); /* by the backup's own hashes */
 /* True if its ETag and its size show that the object has the copy's bytes. */
 bool copy_matches_object(const struct copy *, const struct entry *);

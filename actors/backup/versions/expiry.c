@@ -165,13 +165,17 @@ review_points_of(struct backup *self, const struct retention *r, const struct me
 
 /* ---- rows ----------------------------------------------------------------------------------- */
 
-/* Return false for a tombstone, and for a version that the backup has skipped. */
+/*
+ * Return false for a tombstone, and for a version that the backup has skipped. If we are in doubt about
+ * an append, its own row stays, but it displaces no other version.
+ */
 static bool
-is_version(struct manifest *manifest, const struct message_item *row)
+is_version(struct manifest *manifest, const struct message_item *row,
+    bool (*has_content)(struct manifest *, const struct message_item *))
 {
     if (row->kind != PUT || row->excluded)
         return row->kind != REMOVE;
-    return history_has_content(manifest, row);
+    return has_content(manifest, row);
 }
 
 /*
@@ -197,7 +201,7 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
             *may_change = true;
             break;
         }
-        if (is_version(&self->manifest, &other.row))
+        if (is_version(&self->manifest, &other.row, history_has_content))
             count++;
     }
     item_fini(&other);
@@ -283,7 +287,7 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     bool may_change = false;
     uint64_t until_ns;
 
-    if (is_version(manifest, &old->row)) {
+    if (is_version(manifest, &old->row, history_may_have_content)) {
         const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
 
         facts.is_first =

@@ -128,8 +128,9 @@ static void
 note_damage(struct piece_read *read)
 {
     const struct source_file *source = &read->download->source;
+    const struct copy *copy = &source->item.copy;
 
-    if (source->item.copy.exists)
+    if (copy->exists && !copy_lacks_append(copy, &read->download->wanted.row))
         report_set(&read->failure, REFUSED, CAUSE_DAMAGED,
             "the copy on '%s' is damaged, or its key is missing", source->backup->conf->name);
 }

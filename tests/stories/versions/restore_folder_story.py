@@ -383,6 +383,26 @@ def test_a_version_whose_content_never_arrived_gives_way_to_the_one_before(site)
 
 
 @pytest.mark.slow
+def test_an_append_that_never_arrived_gives_way_to_the_shorter_log(site):
+    """The full backup has the row of the append. Its copy of the log is neither that version, nor damaged."""
+    with Mounted(site, "b1", 8 * MIB):
+        log = os.urandom(2 * MIB)
+        watching(site, {"log": log[:MIB]})
+        for more in log[MIB:], os.urandom(9 * MIB):
+            site.in_sync()
+            with open(source(site, "log"), "ab") as file:
+                file.write(more)
+        until(lambda: str(len(log) + 9 * MIB) in site.run("versions", source(site, "log")).stdout.decode(), "the backup has the row")
+        before = now()
+        make(site, {"log": b"RANSOM"})
+        site.in_sync()
+        has(site.refused("restore", source(site), "--at", before, "--overwrite"), "log may have had a version")
+        same(content_of(source(site, "log")), log)
+        has(site.knarr("versions", source(site, "log")), "no backup has the content")
+        assert "damaged" not in site.refused("cat", source(site, "log"), "--at", before)
+
+
+@pytest.mark.slow
 def test_a_damaged_copy_is_no_version(site):
     watching(site, {"a": b"first"})
     before = moment(site)
