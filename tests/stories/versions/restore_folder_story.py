@@ -241,6 +241,7 @@ def test_clients_read_a_replaced_file_as_soon_as_the_restore_has_ended(site):
     same(site.run("cat", URI + "/film").stdout, film)
 
 
+@pytest.mark.slow
 def test_overwritten_files_come_back_with_encryption_and_a_redirect(site):
     make(site, SOME)
     encrypt(site, keeping(site), keeping(site, "far"), knarr=folder(site), agfs={"redirects": [rule(extensions(r"\.jpg$"), "far")]})
