@@ -224,27 +224,18 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     free(path);
 }
 
-bool
-history_may_have_content(struct manifest *manifest, const struct message_item *row)
-{
-    struct bytes found = { NULL, 0, 0 };
-
-    history_find_content(manifest, row, 1, &found);
-    free(found.at);
-    return found.length > 0;
-}
-
-bool
-history_has_content(struct manifest *manifest, const struct message_item *row)
+enum availability
+history_availability(struct manifest *manifest, const struct message_item *row)
 {
     enum { CHAIN_COPIES = 4 }; /* the first one may be too short */
     struct bytes found = { NULL, 0, 0 };
     struct item item = { .path = NULL };
-    bool has_content = false;
+    enum availability best = CONTENT_MISSING;
 
     history_find_content(manifest, row, row->chain > 0 ? CHAIN_COPIES : 1, &found);
     for (struct view rest = bytes_view(&found); item_next(&rest, &item);)
-        has_content |= !copy_lacks_append(&item.copy, row);
+        if (best != CONTENT_AVAILABLE)
+            best = copy_lacks_append(&item.copy, row) ? CONTENT_DOUBTFUL : CONTENT_AVAILABLE;
     bytes_free(&found);
-    return has_content;
+    return best;
 }

@@ -74,9 +74,13 @@ enum { LATER_ROWS = 64 }; /* limits that search among many files with the same c
  */
 void history_find_content(struct manifest *, const struct message_item *row, size_t limit,
     struct bytes *found);
-/* True if there is any candidate. Even a short log counts, because a crash may have lost its newer item. */
-bool history_may_have_content(struct manifest *, const struct message_item *row);
-/* True if there is a candidate that is long enough. */
-bool history_has_content(struct manifest *, const struct message_item *row);
+
+enum availability { /* from worst to best */
+    CONTENT_MISSING,
+    CONTENT_DOUBTFUL, /* a log seems too short, but a crash may have lost its newer item */
+    CONTENT_AVAILABLE,
+};
+/* Judge the candidates of history_find_content() by their items, without reading a file. */
+enum availability history_availability(struct manifest *, const struct message_item *row);
 
 #endif

@@ -317,7 +317,8 @@ add_changes(const struct history *self, const char *path, uint64_t until_ns,
     while (!page->end && history_previous(self, path, &item)) {
         if (history_since_ns(&item.row) > until_ns)
             continue;
-        item.row.state = item.row.kind != PUT || history_has_content(self->manifest, &item.row)
+        item.row.state = item.row.kind != PUT ||
+                history_availability(self->manifest, &item.row) == CONTENT_AVAILABLE
             ? ITEM_APPLIED
             : ITEM_FAILED;
         item_pack(&(struct item){ .row = item.row }, &page->rows);

@@ -165,17 +165,13 @@ review_points_of(struct backup *self, const struct retention *r, const struct me
 
 /* ---- rows ----------------------------------------------------------------------------------- */
 
-/*
- * Return false for a tombstone, and for a version that the backup has skipped. If we are in doubt about
- * an append, its own row stays, but it displaces no other version.
- */
-static bool
-is_version(struct manifest *manifest, const struct message_item *row,
-    bool (*has_content)(struct manifest *, const struct message_item *))
+/* Return CONTENT_MISSING for a tombstone, and for a version that the backup has skipped. */
+static enum availability
+availability_of(struct manifest *manifest, const struct message_item *row)
 {
     if (row->kind != PUT || row->excluded)
-        return row->kind != REMOVE;
-    return has_content(manifest, row);
+        return row->kind == REMOVE ? CONTENT_MISSING : CONTENT_AVAILABLE;
+    return history_availability(manifest, row);
 }
 
 /*
@@ -186,11 +182,13 @@ is_version(struct manifest *manifest, const struct message_item *row,
  *     2. We crash before a segment has recorded their ends.
  *     3. This version is one of the day's last three again, but its content is gone.
  *
- * If we meet an end that is not durable yet, the answer `may_change`.
+ * If we meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces
+ * only other doubtful ones, so we need to know the version's `own` availability.
  */
 static bool
 is_outermost(struct backup *self, const char *path, const struct message_item *row,
-    bool (*next)(struct manifest *, const char *, uint64_t, struct item *), bool *may_change)
+    enum availability own, bool (*next)(struct manifest *, const char *, uint64_t, struct item *),
+    bool *may_change)
 {
     struct item other = { .row.arrival = row->arrival };
     unsigned count = 0;
@@ -201,7 +199,7 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
             *may_change = true;
             break;
         }
-        if (is_version(&self->manifest, &other.row, history_has_content))
+        if (availability_of(&self->manifest, &other.row) >= own)
             count++;
     }
     item_fini(&other);
@@ -284,16 +282,17 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
             item_is_in_recovery_point(old, &self->point.saved),
         .is_of_snapshot = path_is_in_snapshot(old->row.origin),
         .is_left_out = old->row.until == 0 || old->row.until < old->row.seq };
+    const enum availability own = availability_of(manifest, &old->row);
     bool may_change = false;
     uint64_t until_ns;
 
-    if (is_version(manifest, &old->row, history_may_have_content)) {
+    if (own != CONTENT_MISSING) {
         const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
 
-        facts.is_first =
-            is_within_term && is_outermost(self, path, &old->row, history_row_before, &may_change);
+        facts.is_first = is_within_term &&
+            is_outermost(self, path, &old->row, own, history_row_before, &may_change);
         facts.is_last = is_within_term && !facts.is_first &&
-            is_outermost(self, path, &old->row, history_row_after, &may_change);
+            is_outermost(self, path, &old->row, own, history_row_after, &may_change);
     } else if (!facts.is_passed &&
         (is_unfinished(self, path) || has_unfinished_name(self, &old->row))) {
         return next_review_ns(r); /* the content may still arrive, or lie there without an item */

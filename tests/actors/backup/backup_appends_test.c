@@ -33,9 +33,42 @@ appends_that_never_arrived_displace_no_version(void)
     end_backup();
 }
 
+static unsigned
+count_old_rows(const char *path)
+{
+    struct item old = oldest_row(path);
+    unsigned count = 0;
+
+    for (; old.path; count++) {
+        const struct item_search later = { ITEMS_LATER, path, .arrival = old.row.arrival };
+
+        item_fini(&old);
+        old = first_saved(later);
+    }
+    return count;
+}
+
+/* Otherwise a busy log would leave thousands of rows, and the review of each would read them all. */
+static void
+appends_that_never_arrived_are_thinned(void)
+{
+    char log[16] = "b1";
+
+    begin();
+    change("/a", "b");
+    append("/a", log);
+    while (strlen(log) < sizeof log - 1)
+        fail_to_append("/a", strcat(log, "x"));
+    change("/a", "new");
+    pass_days(3);
+    check(count_old_rows("/a") == 2 * DAILY_VERSIONS);
+    end_backup();
+}
+
 static const struct test tests[] = {
     { "appends that never arrived displace no version",
         appends_that_never_arrived_displace_no_version },
+    { "appends that never arrived are thinned", appends_that_never_arrived_are_thinned },
 };
 
 TEST_MAIN(tests)

@@ -387,9 +387,9 @@ def test_a_version_whose_content_never_arrived_gives_way_to_the_one_before(site)
 def test_an_append_that_never_arrived_gives_way_to_the_shorter_log(site):
     """The full backup has the row of the append. Its copy of the log is neither that version, nor damaged."""
     with Mounted(site, "b1", 8 * MIB):
-        log = os.urandom(2 * MIB)
-        watching(site, {"log": log[:MIB]})
-        for more in log[MIB:], os.urandom(9 * MIB):
+        log = os.urandom(140_000)  # ends within the first piece of a download
+        watching(site, {"log": log[:70_000]})
+        for more in log[70_000:], os.urandom(9 * MIB):
             site.in_sync()
             with open(source(site, "log"), "ab") as file:
                 file.write(more)
