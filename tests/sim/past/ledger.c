@@ -310,23 +310,31 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
 
 /* ---- what must go --------------------------------------------------------------------------- */
 
-/* Count the path's versions from this version on that end on its day, and belong to no point. */
+/*
+ * Count the path's versions from this version on that end on its day, and belong to no point. An
+ * append whose bytes have not arrived takes no other version's place, so a few appends are free.
+ */
 static unsigned
 count_loose_versions(struct manifest *manifest, const struct message_item *first)
 {
     struct item old = { .row.arrival = first->arrival - 1 }, point = { .path = NULL };
     char *path = view_dup(first->origin);
-    unsigned count = 0;
+    unsigned count = 0, appends = 0;
 
     while (history_row_after(manifest, path, old.row.arrival, &old) &&
-        old.row.end_use_ns / DAY_NS == first->end_use_ns / DAY_NS)
-        count += old.row.kind < REMOVE &&
-            !(history_point_from(manifest, old.row.arrival, &point) &&
-                point.row.arrival < old.row.end_arrival);
+        old.row.end_use_ns / DAY_NS == first->end_use_ns / DAY_NS) {
+        const bool is_in_point = history_point_from(manifest, old.row.arrival, &point) &&
+            point.row.arrival < old.row.end_arrival;
+
+        if (old.row.kind < REMOVE && !is_in_point) {
+            count++;
+            appends += old.row.chain > 0;
+        }
+    }
     item_fini(&old);
     item_fini(&point);
     free(path);
-    return count;
+    return count - MIN(appends, 2 * OUTERMOST);
 }
 
 void
