@@ -312,10 +312,13 @@ temporary_copy(struct backend *self, int from, const char *path, uint64_t seq, u
     if (outcome != DONE)
         return outcome;
     if (disk->stat(from, &source) == 0 && copy_all(from, temporary.fd) == 0) {
-        /* Sync now: after a power cut, the repeated change sets only the mode, not the content. */
+        /*
+         * Sync now, and not only the data: after a power cut, the repeated change sets only the
+         * mode, but not the content, the time or the attributes.
+         */
         if (local_set_time(temporary.fd, source.st_mtim) == 0 &&
             copy_attributes(self, from, temporary.fd) == 0 &&
-            copy_sums(from, &source, temporary.fd) == 0 && disk->datasync(temporary.fd) == 0)
+            copy_sums(from, &source, temporary.fd) == 0 && disk->sync(temporary.fd) == 0)
             return temporary_publish(self, &temporary, path, report);
     }
     outcome = local_failed(self, errno, "copy to", path, report);

@@ -121,6 +121,18 @@ a_flush_follows_a_rename_and_skips_removed_files(void)
     end();
 }
 
+/* After fdatasync, a power cut could leave the copy in place without its time and attributes. */
+static void
+a_copy_for_a_new_mode_is_synced_with_its_metadata(void)
+{
+    begin("");
+    check(put(&scene, "/f", "x") == DONE && link_file(&scene, "/f", "/g") == DONE);
+    fault_plan("call=sync do=EIO");
+    check(run(&(struct change){ .kind = CHMOD, .path = "/f", .mode = 0600 }) == 0);
+    check(lookup(&scene, "/f") == DONE && scene.entry.mode != 0600);
+    end();
+}
+
 static void
 many_changes_share_one_syncfs(void)
 {
@@ -247,6 +259,8 @@ static const struct test tests[] = {
     { "a flush follows a rename and skips removed files",
         a_flush_follows_a_rename_and_skips_removed_files },
     { "an overwrite waits for the shared flush", an_overwrite_waits_for_the_shared_flush },
+    { "a copy for a new mode is synced with its metadata",
+        a_copy_for_a_new_mode_is_synced_with_its_metadata },
     { "many changes share one syncfs", many_changes_share_one_syncfs },
     { "a file that cannot stay open costs a syncfs", a_file_that_cannot_stay_open_costs_a_syncfs },
     { "a failed sync of one file fails every later flush",
