@@ -303,6 +303,22 @@ read_back(struct job *job, const struct copy *content, struct report *report)
     return outcome;
 }
 
+/*
+ * Call when a new file has the content of this one. If we have found the old file without its item,
+ * we no longer vouch for its bytes. Otherwise:
+ *
+ *     1. We write a content file, and the flush fails. The kernel drops the write, but still shows
+ *        the bytes.
+ *     2. The next session identifies the file, and copies it. Later, both are kept for an old row.
+ *     3. After a power cut, a scan reports a damaged version, although the copy is intact.
+ */
+static void
+forget_unflushed(struct job *job, const struct item *source)
+{
+    if (source->path && source->copy.label == LABEL_UNKNOWN)
+        record(job, source->path, NULL);
+}
+
 /* Write a new content file, and read the file back. A failed request may have left a file, too. */
 static enum outcome
 write_file(struct job *job, const struct search *search, const struct occupant *here,
@@ -324,6 +340,8 @@ write_file(struct job *job, const struct search *search, const struct occupant *
         outcome = read_back(job, content, report);
     else if (!search->is_name_free)
         record(job, job->content_path, NULL);
+    if (outcome == DONE)
+        forget_unflushed(job, &search->right);
     job->result.hashed = outcome == DONE;
     job->result.moved_copy = outcome == DONE && row_is_comparison(&job->facts) && !here->is_right;
     if (outcome == DONE && here->is_right && !backup_is_bucket(job->backup))

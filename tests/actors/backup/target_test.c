@@ -145,6 +145,21 @@ content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session(void)
     end_backup();
 }
 
+/* See write_file(). The shell leaves the file of a failed flush, and later drops its bytes. */
+static void
+an_unflushed_content_file_becomes_no_version(void)
+{
+    begin(4);
+    stop_backup();
+    check(in_place("printf first >.knarr-kept/0000000000000003-1"));
+    start_backup();
+    apply(redirected_row("/y", 3), "first", inlined);
+    apply(row_at(++position, "/y", REMOVE), NULL, plain);
+    check(in_place("printf xxxxx >.knarr-kept/0000000000000003-1"));
+    check(holds("first") && count_bad_versions() == 0);
+    end_backup();
+}
+
 static void
 a_hostile_server_destroys_no_content(void)
 {
@@ -260,6 +275,8 @@ static const struct test tests[] = {
         content_without_a_row_after_a_recovery_is_set_aside },
     { "content below a directory that becomes a file leaves in the same session",
         content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session },
+    { "an unflushed content file becomes no version",
+        an_unflushed_content_file_becomes_no_version },
     { "a hostile server destroys no content at a worker with keep_days",
         a_hostile_server_destroys_no_content },
 };
