@@ -21,12 +21,21 @@ enum { RECENT_ROWS = 64 }; /* of one path, which may explain a file without an i
 
 /* ---- new rows ------------------------------------------------------------------------------- */
 
+/*
+ * Return true for a change that was not under way at the last point. A recovery has brought its row
+ * back, or we are reading the catalog again.
+ */
+static bool
+predates_point(const struct backup *self, const struct message_item *row)
+{
+    return row->seq > 0 && row->seq <= self->manifest.head.point_seq;
+}
+
 void
 record_offer(struct job *job)
 {
     struct message_item *row = &job->item.row;
-    /* Such a change was not under way at the last point: a recovery has brought its row back. */
-    const bool is_brought_back = row->seq > 0 && row->seq <= job->backup->manifest.head.point_seq;
+    const bool is_brought_back = predates_point(job->backup, row);
 
     /* A hostile server may have set the backup's own fields, or hints that fit no change. */
     job->item.copy = (struct copy){ .exists = false };
@@ -232,6 +241,21 @@ follow_present(struct job *job, struct message_item old)
 }
 
 /*
+ * Return true for a removal from before our history begins. If we kept its tombstone once more:
+ *
+ *     1. A client removes /a. Our tombstone expires, but the catalog keeps its own for a follower.
+ *     2. We read the catalog again, and date the tombstone by its arrival.
+ *     3. Another backup has the true date. Readers take that one for forged, and doubt /a for all
+ *        the time in between.
+ */
+static bool
+is_expired_tombstone(const struct backup *self, const struct message_item *row)
+{
+    return row->kind == REMOVE && predates_point(self, row) &&
+        row->changed_ns <= self->manifest.head.complete_ns;
+}
+
+/*
  * Let the job's row follow an absence. The catalog may have forgotten the tombstone. So may the
  * history, while the removal keeps failing: the path's own item then has the tombstone.
  */
@@ -246,7 +270,7 @@ follow_absence(struct job *job, const struct message_item *old)
         history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
     if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
         inherit(new, last);
-    } else {
+    } else if (last->kind != NO_ROW || !is_expired_tombstone(job->backup, new)) {
         new->previous_seq = previous_seq_of(job, last);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);

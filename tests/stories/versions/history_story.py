@@ -154,6 +154,28 @@ def test_a_missing_file_that_the_server_has_given_up_casts_no_doubt_on_later_tim
     assert tree(site.path("past")) == {b"stays": b"stays"}
 
 
+def test_an_expired_tombstone_that_comes_again_casts_no_doubt_on_earlier_times(site):
+    """The catalog keeps the removal for a follower. So `z`, which has no term, gets it again when it returns with one."""
+    def has_expired():
+        site.write(ROOT + "stays", "stays")
+        site.in_sync()
+        return not any(item["kind"] == manifest.TOMBSTONE and item.get("origin") for item in manifest.items_of(site.path("z")).values())
+
+    site.configure([disk(site), backup("z", site.path("z"))])
+    site.start()
+    site.knarr("changes")
+    site.write(ROOT + "gone", "gone", "--wait")
+    site.knarr("rm", ROOT + "gone", "--wait")
+    until(has_expired, "z has forgotten the file")
+    site.knarr("backup", "remove", "z")
+    site.write(ROOT + "stays", "stays")
+    before = moment(site)
+    site.knarr("backup", "add", "z", site.path("z"))
+    site.in_sync()
+    site.knarr("get", "-r", ROOT, site.path("past"), "--at", before)
+    assert tree(site.path("past")) == {b"stays": b"stays"}
+
+
 def test_a_revoked_key_does_not_return(site):
     site.configure([disk(site)])
     site.start()
