@@ -118,8 +118,14 @@ may_free_versions(const struct conf_backend *backup, uint64_t before_ns)
     return !is_refused;
 }
 
+/*
+ * Measure the versions that were kept up to the arrival, and set it to the manifest's own. So a
+ * second call sees only what is left of the first one's versions, although the pending changes of a
+ * full disk make new ones right after a prune.
+ */
 static bool
-measure(const struct conf_backend *backup, const struct prune_scope *scope, uint64_t *bytes)
+measure(const struct conf_backend *backup, const struct prune_scope *scope, uint64_t *arrival,
+    uint64_t *bytes)
 {
     const struct backend_args args = { .name = backup->name,
         .place = backup->place,
@@ -130,10 +136,12 @@ measure(const struct conf_backend *backup, const struct prune_scope *scope, uint
     const bool is_open = place.kind->open(&place.backend, &args, &report) == DONE &&
         manifest_open(&manifest, place, NULL, &report) == DONE;
 
-    if (is_open)
-        *bytes = prune_measure(&manifest, scope, NULL);
-    else
+    if (is_open) {
+        *bytes = prune_measure(&manifest, scope, *arrival, NULL);
+        *arrival = manifest.head.arrival;
+    } else {
         fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
+    }
     manifest_close(&manifest);
     place.kind->close(&place.backend);
     return is_open;
@@ -190,7 +198,7 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
 {
     char path[PATH_BYTES_MAX + 1] = "", *order;
     struct prune_scope scope = { .path = uri && !path_flaw(view_of(uri)) ? uri : path };
-    uint64_t bytes = 0, left = 0;
+    uint64_t arrival = ARRIVAL_MAX, bytes = 0, left = 0;
     struct report report;
     bool is_done;
 
@@ -210,12 +218,12 @@ prune(const struct conf_backend *backup, const char *uri, const char *time, bool
         return EXIT_USAGE;
     }
     if ((removes && !may_free_versions(backup, scope.before_ns)) ||
-        !measure(backup, &scope, &bytes))
+        !measure(backup, &scope, &arrival, &bytes))
         return EXIT_FAILED;
     order = memory_print("%s/" PRUNE_ORDER, backup->place);
     is_done = !removes ||
         (await_order(order) && write_order(order, &scope) && await_order(order) &&
-            measure(backup, &scope, &left));
+            measure(backup, &scope, &arrival, &left));
     free(order);
     if (is_done && left > 0 && left >= bytes) {
         fprintf(stderr,

@@ -87,14 +87,16 @@ covers_content(struct manifest *manifest, const struct prune_scope *scope, const
 }
 
 uint64_t
-prune_measure(struct manifest *manifest, const struct prune_scope *scope, struct fiber *fiber)
+prune_measure(struct manifest *manifest, const struct prune_scope *scope, uint64_t last_arrival,
+    struct fiber *fiber)
 {
     struct item_pages pages = { ITEMS_VERSIONS, .directory = "/" };
     uint64_t bytes = 0;
 
     while (!fiber_is_cancelled(fiber) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages))
-            if (covers_content(manifest, scope, &pages.item))
+            if (pages.item.row.end_arrival <= last_arrival &&
+                covers_content(manifest, scope, &pages.item))
                 bytes += pages.item.copy.stored.size;
         fiber_pause(fiber);
     }
@@ -323,7 +325,7 @@ prune_run(struct job *job)
     if (prune->removes)
         outcome = remove_versions(job, prune, &report);
     else
-        prune->bytes = prune_measure(&self->manifest, &prune->scope, job->fiber);
+        prune->bytes = prune_measure(&self->manifest, &prune->scope, ARRIVAL_MAX, job->fiber);
     if (fiber_is_cancelled(job->fiber))
         return;
     if (self->args.relay)

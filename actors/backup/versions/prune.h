@@ -29,6 +29,8 @@ bool prune_covers(const struct prune_scope *, const struct message_item *);
 uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uint64_t set_days,
     uint64_t now_ns);
 
-uint64_t prune_measure(struct manifest *, const struct prune_scope *, struct fiber *); /* bytes */
+/* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
+uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
+    struct fiber *);
 
 #endif

@@ -12,7 +12,8 @@ import time
 import pytest
 
 from services import free_ports
-from support import AT_WORKERS, ROOT, backup, content_of, flaky, has, needs_no_worker, needs_root, replace, tree, until, without_checksums
+from support import (AT_WORKERS, ROOT, backup, content_of, flaky, has, manifest, needs_no_worker, needs_root, replace, tree, until,
+                     without_checksums)
 from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure as encrypt
@@ -667,6 +668,33 @@ def test_a_full_worker_frees_versions_for_its_operator(site):
         until(lambda: "knarr-worker --config %s --versions-before" % worker.conf in site.knarr("status"), "the remedy is named")
         site.knarr("--config", worker.conf, "--versions-before", "0s", "--yes", name="knarr-worker")
         until(lambda: site.status("far")["state"] == "idle", "the worker has space")
+
+
+def test_a_workers_prune_does_not_count_the_version_that_it_has_made_room_for(site):
+    """The pending overwrite goes through right after the prune, and leaves a larger version than the prune has freed."""
+    def has_saved_version(size):
+        return any(path.startswith("/.knarr-prior/") and item.get("stored_size") == size
+                   for path, item in manifest.items_of(site.path("far")).items())
+
+    with Mounted(site, "far", 4 << 20) as disk:
+        site.configure([FAR], knarr={"quarantine_ms": 200})
+        site.start()
+        worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+        for content in LARGE[:500000], LARGE:
+            site.knarr("put", "-", "a", "--wait", stdin=content)
+        until(lambda: has_saved_version(500000), "the manifest has the first version")
+        disk.fill()
+        site.knarr("put", "-", "a", stdin=LARGE[:100000])
+        until(lambda: "--versions-before" in site.knarr("status"), "the remedy is named")
+        worker.process.send_signal(signal.SIGSTOP)
+        prune = subprocess.Popen([*worker.process.args, "--versions-before", "0s", "--yes"], stdout=subprocess.PIPE)
+        site.clients.append(prune)
+        until(lambda: os.path.exists(site.path("far/.knarr-prune")), "the command has left its order")
+        prune.send_signal(signal.SIGSTOP)
+        worker.process.send_signal(signal.SIGCONT)
+        until(lambda: has_saved_version(len(LARGE)), "the overwrite has gone through")
+        prune.send_signal(signal.SIGCONT)
+        assert (prune.stdout.read(), prune.wait()) == (b"removed up to 500000 bytes of versions\n", 0)
 
 
 def test_a_returning_disk_makes_versions_of_the_files_that_clients_have_removed(site):
