@@ -475,6 +475,23 @@ is_in_use(const struct acceptance *self, const struct marker *primary, const str
         strcmp(found->name, self->name) == 0;
 }
 
+/*
+ * True if the backup needs no acceptance to lock this directory. It then has the lock, although the
+ * marker may still be from an earlier run: just after a start, and for as long as the disk is full.
+ */
+static bool
+locks_by_itself(const struct known_places *places, const struct conf_backend *backend,
+    const struct place *place)
+{
+    enum ownership verdict = PLACE_UNUSABLE;
+    struct report ignored;
+
+    for (unsigned b = 0; b < places->count && place_kind(backend->kind)->directory; b++)
+        if (strcmp(places->backups[b].name, backend->name) == 0)
+            verdict = ownership_of_backup(places, b, backend->place, place, true, &ignored);
+    return verdict == PLACE_OURS || verdict == PLACE_NEW;
+}
+
 /* Let the new marker warn that no manifest describes the files of a former primary. */
 static void
 note_former_role(struct marker *wanted, const struct marker *found)
@@ -496,7 +513,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
 {
     const struct conf_backend *backend = place_find_backup(conf, self->name, report);
     struct marker wanted = places->primary;
-    struct place place;
+    struct place place, marked;
     enum outcome outcome =
         backend ? place_inspect_timed(conf, backend, PLACE_TIMEOUT_MS, &place, report) : REFUSED;
 
@@ -522,7 +539,12 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     else
         outcome = marker_make_id(wanted.id, report);
     if (outcome == DONE)
-        outcome = place_mark_timed(conf, backend, &wanted, &place, report);
+        outcome = place_mark_timed(conf, backend, &wanted, &marked, report);
+    if (outcome != DONE && report->cause == CAUSE_BUSY && self->is_served &&
+        locks_by_itself(places, backend, &place)) {
+        memcpy(self->place_id, place.marker.id, sizeof self->place_id);
+        return DONE;
+    }
     memcpy(self->place_id, wanted.id, sizeof self->place_id);
     return outcome;
 }

@@ -3,8 +3,10 @@
 Each story is a row of the tables in docs/reference/ownership.md.
 """
 
+import fcntl
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -341,6 +343,35 @@ def test_a_running_server_compares_a_healthy_backup_after_accept(site):
     site.in_sync()
     assert tree(site.path("b/default/resources")) == {b"a": b"one", b"b": b"one"}
     assert marker(site, "b").split("\n")[0] == identity
+
+
+def test_a_running_server_accepts_a_full_backup_whose_marker_is_from_the_last_run(site):
+    """The backup holds the lock, but its marker does not show that. Just after a start, the same is true of any backup."""
+    needs_no_worker("the server takes no lock there")
+    with_one_write(site, flaky("b", site.path("b"), site.steer("b.control", "")))
+    before = marker(site, "b")
+    site.steer("b.control", "change fail retry no_space")
+    site.start()
+    site.in_sync()
+    os.remove(site.path("data/viking/default/resources/a"))
+    site.knarr("backup", "accept", "b")
+    assert marker(site, "b") == before
+    site.steer("b.control", "")
+    until(lambda: site.status("b")["missing"] == 1, "the backup is compared")
+
+
+def test_a_backup_that_another_server_has_open_is_not_accepted(site):
+    needs_no_worker("the server takes no lock there")
+    with_one_write(site, backup("b", site.path("b")))
+    of_another_run = re.sub(r"(?m)^life \w+", "life 1", marker(site, "b"))
+    replace(site.path("b/.knarr-place"), of_another_run)
+    directory = os.open(site.path("b"), os.O_RDONLY)
+    fcntl.flock(directory, fcntl.LOCK_EX)
+    site.start()
+    has(site.refused("backup", "accept", "b"), "still writes to")
+    os.close(directory)
+    site.knarr("backup", "accept", "b")
+    site.in_sync()
 
 
 def test_a_backup_without_history_skips_and_counts_older_files(site):
