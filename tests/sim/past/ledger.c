@@ -312,14 +312,14 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
 
 /*
  * Count the path's versions from this version on that end on its day, and belong to no point. An
- * append whose bytes have not arrived takes no other version's place, so a few appends are free.
+ * append whose bytes have not arrived takes no other version's place, so a few of those are free.
  */
 static unsigned
 count_loose_versions(struct manifest *manifest, const struct message_item *first)
 {
     struct item old = { .row.arrival = first->arrival - 1 }, point = { .path = NULL };
     char *path = view_dup(first->origin);
-    unsigned count = 0, appends = 0;
+    unsigned count = 0, doubtful = 0;
 
     while (history_row_after(manifest, path, old.row.arrival, &old) &&
         old.row.end_use_ns / DAY_NS == first->end_use_ns / DAY_NS) {
@@ -328,13 +328,14 @@ count_loose_versions(struct manifest *manifest, const struct message_item *first
 
         if (old.row.kind < REMOVE && !is_in_point) {
             count++;
-            appends += old.row.chain > 0;
+            doubtful +=
+                old.row.chain > 0 && history_availability(manifest, &old.row) == CONTENT_DOUBTFUL;
         }
     }
     item_fini(&old);
     item_fini(&point);
     free(path);
-    return count - MIN(appends, 2 * OUTERMOST);
+    return count - MIN(doubtful, 2 * OUTERMOST);
 }
 
 void
