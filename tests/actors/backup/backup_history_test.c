@@ -497,7 +497,7 @@ config_apply_keeps_an_unrecorded_version(void)
 
 /*
  * Only with a new key does such a file get a hash that its old row lacks. Here, the file has another
- * mode instead, so that the row identifies it, but does not use it.
+ * mode instead. So the row identifies it, but fails to copy it, and is thinned out later.
  */
 static void
 begin_with_unused_content_file(void)
@@ -505,15 +505,20 @@ begin_with_unused_content_file(void)
     struct message_item row;
 
     begin();
+    for (char content[] = "a"; *content <= 'c'; content[0]++)
+        change("/x", content);
     stop_backup();
     check(in_place("mkdir .knarr-kept && cd .knarr-kept && printf only >0000000000000002-1 && "
                    "chmod 700 *"));
+    fault_plan("call=rename path=/.knarr-kept/ do=EIO");
     start_backup();
     row = row_at(++position, "/x", PUT);
     row.content_id = 2;
     row.holds = true;
     offer_row(row, "only", inlined);
-    check(result_of(position) == DONE);
+    check(result_of(position) == RETRY);
+    for (char content[] = "d"; *content <= 'g'; content[0]++)
+        change("/x", content);
 }
 
 /* Do as `knarr-worker --versions-before` does. */
@@ -548,7 +553,7 @@ a_content_file_that_no_row_has_used_stays_for_the_term(void)
     pass_days(2);
     check(in_place("test -e .knarr-kept/0000000000000002-1"));
     pass_days(4);
-    check(in_place("test ! -e .knarr-kept/0000000000000002-1 && grep -qx only x"));
+    check(in_place("test ! -e .knarr-kept/0000000000000002-1"));
     end_backup();
 }
 
