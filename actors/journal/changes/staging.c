@@ -137,9 +137,20 @@ await_space(struct staging *self, uint64_t bytes, struct report *report)
 struct demand {
     uint64_t written_bytes, promised_bytes;
     bool has_writers;
-    uint64_t unsized_bytes; /* written by stages whose size is unknown */
+    uint64_t unsized_bytes; /* written by stages whose size is unknown, or promised to them */
     const struct staging *oldest_unsized;
 };
+
+/* A stage of unknown size gets its space piece by piece. Other stages go on while a piece is hashed. */
+static uint64_t
+promised_bytes(const struct staging *self)
+{
+    if (self->wanted_bytes > 0)
+        return 0;
+    if (self->asked.whole == 0 && self->pieces)
+        return body_view(&self->pieces->body).length;
+    return bytes_to_come(self);
+}
 
 static struct demand
 find_demand(const struct journal *journal)
@@ -148,11 +159,11 @@ find_demand(const struct journal *journal)
 
     for (const struct staging *self = journal->changes->stagings; self; self = self->hh.next) {
         demand.written_bytes += self->size;
-        demand.promised_bytes += self->wanted_bytes == 0 ? bytes_to_come(self) : 0;
+        demand.promised_bytes += promised_bytes(self);
         demand.has_writers |= self->wanted_bytes == 0;
         if (self->asked.whole > 0 || self->asked.links || self->copies)
             continue;
-        demand.unsized_bytes += self->size;
+        demand.unsized_bytes += self->size + promised_bytes(self);
         demand.oldest_unsized = demand.oldest_unsized ? demand.oldest_unsized : self;
     }
     return demand;
@@ -205,6 +216,7 @@ grant_space(struct journal *journal)
         case SPACE_IS_GONE: hopeless = self; break;
         case SPACE_IS_FREE:
             demand.promised_bytes += self->wanted_bytes;
+            demand.unsized_bytes += self->asked.whole == 0 ? self->wanted_bytes : 0;
             demand.has_writers = true;
             self->wanted_bytes = 0;
             wake(self);

@@ -1,13 +1,15 @@
 """With redirects, a small primary is a buffer. Uploads wait for space while content leaves, and fail otherwise."""
 
 import concurrent.futures
+import contextlib
 import glob
 import os
 import shutil
+import signal
 import subprocess
 
 import knarr
-from support import MIB, backup, has, needs_private_mounts, scene, until
+from support import MIB, TIMEOUT_SECONDS, backup, has, needs_private_mounts, scene, until
 
 # The catalog, the journal and the reserve take about half of the disk. That leaves 15 MiB for files, or 14 MiB if
 # a change arrives during a checkpoint, because the journal then needs a third segment.
@@ -76,6 +78,23 @@ def test_small_redirected_files_wait_too(site):
 def test_uploads_from_pipes_take_turns(site):
     """Together the files do not fit, and no size is known. The oldest upload can count on half of the space."""
     at_once(8, lambda number: site.knarr("put", "-", "%d.mp4" % number, stdin=b"x" * (6 * MIB)), threads=8)
+
+
+@on_small_disk()
+def test_uploads_of_unknown_size_that_begin_together_take_turns(site):
+    """The server finds all first pieces at once, and gives them their space before it has written any of them."""
+    def finish(number):
+        with files[number] as file:
+            file.write(b"x" * (4 * MIB))
+
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(knarr.Client(site.endpoint(), timeout=TIMEOUT_SECONDS)) for _ in range(16)]
+        files = [client.open("%d.mp4" % number, "wb") for number, client in enumerate(clients)]
+        site.servers[0].send_signal(signal.SIGSTOP)
+        for file in files:
+            file.write(b"x" * (2 * MIB))
+        site.servers[0].send_signal(signal.SIGCONT)
+        at_once(len(files), finish, threads=len(files))
 
 
 @on_small_disk()
