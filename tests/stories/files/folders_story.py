@@ -873,29 +873,33 @@ def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site
     def bytes_read():
         return int(re.search(rb"rchar: (\d+)", content_of("/proc/%d/io" % watcher.pid))[1])
 
-    def churn(seconds):
-        before, end = bytes_read(), time.monotonic() + seconds
-        while time.monotonic() < end and not is_done():
+    def churn_until(is_done):
+        end = time.monotonic() + TIMEOUT_SECONDS
+        while not is_done():
+            assert time.monotonic() < end
             os.pwrite(image.fileno(), os.urandom(8), 0)
             time.sleep(0.001)
-        return (bytes_read() - before) / (2 * size)  # an attempt reads the file twice
+
+    def has_long_pause():
+        attempts = (bytes_read() - before) // (2 * size)  # an attempt reads the file twice
+        assert attempts < 12, "the waits do not grow"  # they double, and the eighth is long enough
+        return attempts > 0 and time.monotonic() > reached.setdefault(attempts, time.monotonic()) + 10
 
     if not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime")
-    size, is_done = 64 * MIB, lambda: False
+    size = 64 * MIB
     make(site, {"image": b""})
     os.link(site.path("source/image"), site.path("outside"))
     serve(site, keeping(site), knarr=folder(site, external=True))
     watcher = site.start_client("folder", "watch", "source", LD_PRELOAD=clocks.LIBRARIES[0], FAKETIME="+0 x50", NO_FAKE_STAT="1")
     site.in_sync()
     with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
+        before, reached = bytes_read(), {}  # when each number of attempts was reached
         os.truncate(site.path("source/image"), size)
-        early, late = churn(12), churn(18)
-        assert early >= 1 and late < early, (early, late)  # at a steady pace, it would be half as much again
+        churn_until(has_long_pause)
         has(check(site), "image changed while it was read")
         waiting = site.start_client("wait")
-        is_done = lambda: waiting.poll() is not None
-        churn(TIMEOUT_SECONDS)
+        churn_until(lambda: waiting.poll() is not None)
         assert waiting.poll() == 1
         has(waiting.stderr.read().decode(), "image changed while it was read")
     open(site.path("source/image"), "r+b").close()
