@@ -184,14 +184,21 @@ availability_of(struct manifest *manifest, const struct message_item *row)
  *
  * If we meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces
  * only other doubtful ones, so we need to know the version's `own` availability.
+ *
+ * A new key gives a change a second row, which must not be displaced by the first. Otherwise:
+ *
+ *     1. A redirected file is the day's third version, and gets a new key before we have its bytes.
+ *     2. Both rows find the content file by its id, so the second row is the fourth version.
+ *     3. That row goes, and the file with it, because only that row has its hash.
  */
 static bool
 is_outermost(struct backup *self, const char *path, const struct message_item *row,
     enum availability own, bool (*next)(struct manifest *, const char *, uint64_t, struct item *),
     bool *may_change)
 {
+    enum { OWN_ROWS_MAX = 3 }; /* a hostile server may give all rows the same seq */
     struct item other = { .row.arrival = row->arrival };
-    unsigned count = 0;
+    unsigned count = 0, own_rows = 0;
 
     while (count < DAILY_VERSIONS && next(&self->manifest, path, other.row.arrival, &other) &&
         other.row.end_use_ns / DAY_NS == row->end_use_ns / DAY_NS) {
@@ -199,7 +206,9 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
             *may_change = true;
             break;
         }
-        if (availability_of(&self->manifest, &other.row) >= own)
+        if (other.row.seq == row->seq && own_rows < OWN_ROWS_MAX)
+            own_rows++;
+        else if (availability_of(&self->manifest, &other.row) >= own)
             count++;
     }
     item_fini(&other);

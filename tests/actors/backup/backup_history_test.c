@@ -18,6 +18,26 @@ first_point_ns(void)
     return since_ns;
 }
 
+/* With a new key, the same change comes again with other bytes. See is_outermost(). */
+static void
+a_version_with_a_new_key_keeps_its_place_in_the_day(void)
+{
+    struct message_item again;
+
+    begin();
+    change("/a", "a");
+    change("/a", "b");
+    again = row_at(position, "/a", PUT);
+    again.position = ++position;
+    offer_row(again, "b2", inlined);
+    check(result_of(position) == DONE);
+    for (char content[] = "c"; *content <= 'g'; content[0]++)
+        change("/a", content);
+    pass_days(3);
+    check(keeps("a b b2 d e f old"));
+    end_backup();
+}
+
 static void
 a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point(void)
 {
@@ -779,6 +799,8 @@ static const struct test tests[] = {
         a_full_place_keeps_the_rows_of_its_intake_log },
     { "a busy path keeps its first and last versions and an hourly point",
         a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point },
+    { "a version with a new key keeps its place in the day",
+        a_version_with_a_new_key_keeps_its_place_in_the_day },
     { "a jump of the clock and a lower setting end no version",
         a_jump_of_the_clock_and_a_lower_setting_end_no_version },
     { "a repeated seq and forged fields do not rewrite the past",

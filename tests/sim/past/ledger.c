@@ -313,6 +313,7 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
 /*
  * Count the path's versions from this version on that end on its day, and belong to no point. An
  * append whose bytes have not arrived takes no other version's place, so a few of those are free.
+ * The rows that new keys have made of one change count once.
  */
 static unsigned
 count_loose_versions(struct manifest *manifest, const struct message_item *first)
@@ -320,13 +321,15 @@ count_loose_versions(struct manifest *manifest, const struct message_item *first
     struct item old = { .row.arrival = first->arrival - 1 }, point = { .path = NULL };
     char *path = view_dup(first->origin);
     unsigned count = 0, doubtful = 0;
+    uint64_t last_seq = UINT64_MAX;
 
     while (history_row_after(manifest, path, old.row.arrival, &old) &&
         old.row.end_use_ns / DAY_NS == first->end_use_ns / DAY_NS) {
         const bool is_in_point = history_point_from(manifest, old.row.arrival, &point) &&
             point.row.arrival < old.row.end_arrival;
 
-        if (old.row.kind < REMOVE && !is_in_point) {
+        if (old.row.kind < REMOVE && !is_in_point && old.row.seq != last_seq) {
+            last_seq = old.row.seq;
             count++;
             doubtful +=
                 old.row.chain > 0 && history_availability(manifest, &old.row) == CONTENT_DOUBTFUL;
