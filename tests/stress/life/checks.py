@@ -47,12 +47,16 @@ def names_a_paused_new_place(life, text):
     return life.is_reconfigured and any("the manifest of '%s' is missing" % name in text for name in new)
 
 
-def misses_only_pending_files(life, text):
-    """A pause may come between a row and its content. A recovery must then name that file, and end with 1."""
+def is_pending_in_a_pause(life, path):
+    return life.model.backups <= life.paused and any(files.get(path) != life.model.files.get(path) for files in life.recent)
+
+
+def misses_only_rows_without_content(life, text):
+    """A pause may come between a row and its content, and a file that an earlier recovery has missed keeps its row until all backups
+    are compared. A recovery must then name that file, and end with 1."""
     missing = re.findall(r"^    viking://resources/(\S+)$", text.partition("none of the backups that were read has an intact copy")[2], re.M)
     faults = FAILING_NOTES.intersection(re.findall(r"^(\w+) \([\d,]+\): ", text, re.M))
-    return missing and faults == {"missing"} and life.model.backups <= life.paused and all(
-        any(files.get(path) != life.model.files.get(path) for files in life.recent) for path in missing)
+    return missing and faults == {"missing"} and all(path in life.missing or is_pending_in_a_pause(life, path) for path in missing)
 
 
 def backups_restore_the_model(life):
@@ -68,7 +72,7 @@ def backups_restore_the_model(life):
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
-    if code != 0 and not optional and not names_a_paused_new_place(life, text) and not misses_only_pending_files(life, text):
+    if code != 0 and not optional and not names_a_paused_new_place(life, text) and not misses_only_rows_without_content(life, text):
         life.fail("complete recovery fails", text)
 
 

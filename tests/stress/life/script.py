@@ -81,6 +81,8 @@ REGRESSIONS = {
         "begin a plain images; fill a 50; write 2.txt 1000000; recover_torn 2.txt; free a",
     "an append to a missing file is refused":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; append 2.txt 10",
+    "a second recovery names the missing files until all backups are compared":
+        "begin ab plain images; fill a 50; fill b 50; write 2.txt 1000000; check; recover all lagging; pause b; free a; check",
     "a comparison meets the damaged copy of a removed file":
         "begin ab plain; write 1.txt 70000; damage b 1.txt flip; pause b; exclude b mail; remove 1.txt; exclude b work; mark",
 }
