@@ -352,6 +352,17 @@ open_for_now(struct backup *self, struct fiber *fiber, const struct message_acce
     return DONE;
 }
 
+/*
+ * Return true if the request has failed on a disk that has been mounted again since we opened it.
+ * The next handle can then answer, so the client needs no error, and the copy no blame.
+ */
+static bool
+has_met_old_mount(struct backup *self, struct report *failure)
+{
+    return failure->cause == CAUSE_IO && self->phase == FOLLOWING &&
+        claim_check_path(self, failure) != DONE;
+}
+
 static enum outcome
 access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
@@ -379,6 +390,10 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     access->is_running = false;
     if (fiber_is_cancelled(fiber))
         return outcome;
+    if (outcome != DONE && has_met_old_mount(self, report)) {
+        backup_fail(self, report);
+        return outcome;
+    }
     answer(self, access, outcome, report);
     access_free(self, access);
     return outcome;

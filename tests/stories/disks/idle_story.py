@@ -11,7 +11,8 @@ from support import ROOT, LeftOut, backup, content_of, has, needs_private_mounts
 from support.clocks import LIBRARIES, fake_clock_environment, set_clock
 from support.encryption import configure as configure_encrypted
 from support.gateway import ask, await_gateway
-from support.image import LOG_FLUSHED, cut
+from support.image import LOG_FLUSHED, Image, cut
+from support.redirects import await_released, extensions, rule
 
 SETTLE_SECONDS = 14  # the end of the intake log after 5 s, the marker, and the first check of the idle place after 5 s more
 IDLE_SECONDS = 65  # longer than the timers of a minute
@@ -144,6 +145,21 @@ def test_an_idle_disk_that_has_died_is_down_although_it_stays_mounted(site):
     until(lambda: subprocess.run(["umount", disk.path]).returncode == 0, "the disk is free")
     run("mount", "-o", "loop", disk.path + ".image", disk.path)
     await_state(site, "idle")
+
+
+def test_a_redirected_file_is_readable_as_soon_as_its_dead_disk_is_mounted_again(site):
+    needs_private_mounts()
+    disk = Image("ext4", site.path("b1"), 64 << 20)
+    site.disks.append(disk.mount_point)
+    site.configure(agfs={"redirects": [rule(extensions("\\.iso$"), "b1")]})
+    site.start()
+    site.write(ROOT + "a.iso", "content")
+    await_released(site, "a.iso")
+    for _ in range(3):  # the regular check of the disk may come first
+        await_state(site, "idle")
+        cut(disk.mount_point, LOG_FLUSHED)
+        disk.mount_a_copy()
+        assert site.knarr("read", ROOT + "a.iso") == "content"
 
 
 def test_an_emptied_disk_gets_no_write(site):

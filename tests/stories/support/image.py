@@ -54,6 +54,13 @@ class Image:
         until(lambda: subprocess.run(["umount", self.mount_point], capture_output=True).returncode == 0, "the disk is free")
         self.mount()
 
+    def mount_a_copy(self):
+        """Bring the disk back after a cut, although a program may keep the dead file system open."""
+        run("cp", "--sparse=always", self.file, self.file + ".copy")
+        self.close()
+        os.rename(self.file + ".copy", self.file)
+        self.mount()
+
     def close(self):
         subprocess.run(["umount", "--lazy", self.mount_point], capture_output=True)
         os.unlink(self.file)

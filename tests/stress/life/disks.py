@@ -66,13 +66,10 @@ class Disk(Directory):
         image.cut(self.location)
 
     def pull(self):
-        """Unplugs the disk without a flush. A program may keep the dead file system open, so we go on with a copy."""
+        """Unplugs the disk without a flush."""
         self.cut()
         self.unplug()
-        image.run("cp", "--sparse=always", self.image.file, self.image.file + ".copy")
-        self.image.close()
-        os.rename(self.image.file + ".copy", self.image.file)
-        self.image.mount()
+        self.image.mount_a_copy()
 
     def replace(self):
         self.cut()
