@@ -125,6 +125,7 @@ struct keeping {
     /* Results. */
     char name[PRIOR_PATH_BYTES + SUFFIX_BYTES];
     bool is_new;
+    struct fingerprint stored; /* known if we had to read the prior */
 };
 
 static bool
@@ -137,6 +138,30 @@ is_at_path(struct job *job, const struct item *old)
 
     verification_fini(&verification);
     return outcome == DONE;
+}
+
+/*
+ * Find out which bytes an encrypted prior without an item has. Otherwise:
+ *
+ *     1. Two files have the same content, and so the same hash, but different encrypted bytes.
+ *     2. The first becomes the prior of both, and a crash loses its item.
+ *     3. The second records that prior with its own bytes, so the version looks damaged.
+ */
+static enum outcome
+read_unlisted(struct job *job, struct keeping *keeping, const struct entry *file,
+    struct report *report)
+{
+    struct verification verification = { .path = keeping->name };
+    enum outcome outcome;
+
+    if (copy_is_plain(&keeping->old->copy) || copy_matches_object(&keeping->old->copy, file))
+        return DONE;
+    outcome = verify_copy(job_place(job), &verification,
+        &(struct fingerprint){ .size = file->size }, report);
+    if (outcome == DONE)
+        keeping->stored = content_found(&verification, 0).stored;
+    verification_fini(&verification);
+    return outcome;
 }
 
 /*
@@ -156,18 +181,20 @@ find_prior(struct job *job, struct keeping *keeping, struct report *report)
     const bool is_bucket = backup_is_bucket(job->backup);
     struct item kept = { .path = NULL };
     const bool is_listed = manifest_get(&job->backup->manifest, keeping->name, &kept);
+    struct lookup found = { .path = keeping->name, .only_files = true };
     enum outcome outcome;
 
     item_fini(&kept);
     keeping->is_new = is_bucket && !is_listed && keeping->old->row.state == ITEM_APPLIED;
     if (keeping->is_new)
         return DONE;
-    outcome = blocking_lookup(job_place(job),
-        &(struct lookup){ .path = keeping->name, .only_files = true }, report);
+    outcome = blocking_lookup(job_place(job), &found, report);
     keeping->is_new = is_absent(outcome, report) ||
         (outcome == DONE && !is_bucket && !is_listed && is_at_path(job, keeping->old));
     if (outcome == DONE && keeping->is_new && !can_verify_rows(job->backup))
         add_suffix(&keeping->old->copy, keeping->name);
+    if (outcome == DONE && !keeping->is_new && !is_listed)
+        return read_unlisted(job, keeping, &found.entry, report);
     return keeping->is_new ? DONE : outcome;
 }
 
@@ -221,6 +248,10 @@ put_prior(struct job *job, const struct keeping *keeping, char *name)
     assert(view_begins(view_of(name), PRIOR_DIRECTORY));
     assert(!self->rounds.is_saving); /* a saved index must not be ahead of the segments */
     prior.copy = is_listed && !keeping->is_new ? kept.copy : prior.copy;
+    if (fingerprint_is_known(&keeping->stored)) {
+        prior.copy.stored = keeping->stored;
+        prior.copy.etag = 0;
+    }
     prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
     if (!is_listed && prior.copy.chain == 0 && self->expiry.may_have_unlisted)
         prior.copy.chain = chain_of_rows(&self->manifest, &prior.copy);

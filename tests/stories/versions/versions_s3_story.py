@@ -6,7 +6,8 @@ import re
 import shutil
 import urllib.parse
 
-from support import ROOT, content_of, has, tree
+from proxy import Proxy
+from support import ROOT, content_of, has, tree, until
 from support.buckets import LIFECYCLE, VERSIONING, objects, set_up, store
 from support.costs import Meter
 from support.encryption import SECRET, configure as encrypt, follow_advice
@@ -40,6 +41,32 @@ def test_files_come_back_from_a_bucket_without_versioning(site, service):
     round_trip(site)
     browse_the_past(site)
     site.knarr("verify", "--content")
+
+
+def test_an_unrecorded_copy_of_an_equal_encrypted_file_is_a_good_version(site, service):
+    """An interrupted removal of the twin leaves such a copy. It has the same name as the file's, but other encrypted bytes."""
+    def refuse_copies(method, path):
+        if method == "PUT" and "/.knarr-prior/" in path:
+            refused.append(path)
+            return "refuse"
+
+    refused = []
+    file, twin = ("/%s/openviking/default/resources/%s" % (service.bucket, name) for name in ("file", "twin"))
+    with Proxy(service) as proxy:
+        encrypt(site, store(proxy, "b", keep_days=7))
+        site.start()
+        site.write("file", "equal")
+        site.write("twin", "equal")
+        before = moment(site)
+        assert service.ask("GET", file)[2] != service.ask("GET", twin)[2]
+        proxy.choose_fault = refuse_copies
+        site.knarr("rm", "file")
+        until(lambda: site.status("b")["state"] == "stalled", "the removal has failed")
+        assert service.ask("PUT", refused[0], x_amz_copy_source=twin)[0] == 200
+        site.in_sync()
+        site.knarr("rm", "twin", "--wait")
+        site.knarr("verify", "--content")
+        assert [site.knarr("cat", path, "--at", before) for path in ("file", "twin")] == ["equal", "equal"]
 
 
 def test_files_come_back_from_a_bucket_with_versioning(site, service):
