@@ -604,6 +604,25 @@ def test_a_damaged_version_is_repaired_from_another_backup(site):
     assert all(site.run("cat", "file", "--at", before, "--from", name).stdout == LARGE for name in "abde")
 
 
+@pytest.mark.parametrize("is_equal", [True, False], ids=["equal", "different"])
+def test_a_version_with_the_encrypted_bytes_of_another_file_is_repaired_if_their_content_is_equal(site, is_equal):
+    """A crash can leave the bytes of an equal file there, if that file was removed just after the version had expired."""
+    encrypt(site, keeping(site))
+    site.start()
+    site.write("file", "content")
+    site.write("other", "content" if is_equal else "CONTENT")
+    before = moment(site)
+    site.knarr("rm", "file", "--wait")
+    [prior], other = glob.glob(site.path("b/.knarr-prior/*")), site.path("b/default/resources/other")
+    assert content_of(prior) != content_of(other)
+    shutil.copyfile(other, prior)
+    site.write("other", "new", "--wait")
+    site.run("verify", "--content")
+    site.knarr("verify", "--repair", code=0 if is_equal else 1)
+    site.knarr("verify", "--content", code=0 if is_equal else 1)
+    assert site.run("cat", "file", "--at", before).stdout == (b"content" if is_equal else b"")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("rots", [True, False], ids=["rotten", "encrypted again"])
 def test_a_copy_that_changes_while_its_successor_fails_is_damaged_only_if_it_does_not_decrypt(site, rots):
