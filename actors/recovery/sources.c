@@ -13,7 +13,6 @@
 #include "actors/recovery/kit_search.h"
 #include "base/bucket/escaping.h"
 #include "base/health/remedy.h"
-#include "base/mtime.h"
 #include "base/names/uri.h"
 
 #include <errno.h>
@@ -413,19 +412,16 @@ add_content_file(struct recovery_run *self, struct recovery_source *source, cons
  *     2. It withholds the content of the real row.
  *     3. We fall back on the "older version", which the backup has chosen.
  *
- * Nor is it a version if the backup has merely found it, with the row's time but too few bytes. A
- * power cut leaves such a file.
+ * Nor is it a version if the backup has merely found it. A power cut may have torn such a file, and
+ * even left its size and time. If it is intact, its own row leads to it.
  */
 static enum row_role
 role_of_copy(const struct recovery_run *self, const struct item *item, enum row_role role)
 {
-    const bool is_torn = item->copy.label == LABEL_UNKNOWN &&
-        item->copy.stored.size < item->row.size &&
-        mtime_is_near(item->copy.mtime_ns, item->row.mtime_ns);
-    const bool is_version =
-        role != ROLE_NONE && item->copy.seq < item->row.seq && !mac_is_required(self->conf);
+    const bool is_version = role != ROLE_NONE && item->copy.seq < item->row.seq &&
+        item->copy.label != LABEL_UNKNOWN && !mac_is_required(self->conf);
 
-    return is_version && !is_torn ? ROLE_LISTED : ROLE_NONE;
+    return is_version ? ROLE_LISTED : ROLE_NONE;
 }
 
 /*

@@ -270,7 +270,7 @@ follow_absence(struct job *job, const struct message_item *old)
         history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
     if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
         inherit(new, last);
-    } else if (last->kind != NO_ROW || !is_expired_tombstone(job->backup, new)) {
+    } else if (row_is_live(old) || !is_expired_tombstone(job->backup, new)) {
         new->previous_seq = previous_seq_of(job, last);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);

@@ -474,6 +474,38 @@ a_version_without_an_item_survives_a_later_session(void)
     end_backup();
 }
 
+/* A row without content waits for the adoption, and so outlasts the later rows of its path. */
+static void
+an_expired_tombstone_is_not_kept_again_behind_an_older_row(void)
+{
+    struct message_item again;
+    struct item last;
+
+    begin_with_term(1);
+    check(offer_pulls(++position, "/b", "first"));
+    supply_content("wrong");
+    check(result_of(position) != DONE);
+    change("/b", "new");
+    change("/b", NULL);
+    again = row_at(position, "/b", REMOVE);
+    pass(SECOND_NS);
+    now_ns += 2 * DAY_NS;
+    frozen_ns = monotonic_ns() + HOUR_NS; /* so only one review runs */
+    tick();
+    while (!keeps(""))
+        tick();
+    again.position = ++position;
+    offer_row(again, NULL, (struct message_offer){ .checks = true });
+    check(result_of(position) == DONE);
+    tick();
+    last = first_saved((struct item_search){ ITEMS_EARLIER, "/b", .arrival = ARRIVAL_MAX });
+    check(last.path && last.row.kind == PUT);
+    item_fini(&last);
+    skipped_ns += 2 * HOUR_NS;
+    frozen_ns = 0;
+    end_backup();
+}
+
 static void
 a_path_below_a_file_destroys_no_version(void)
 {
@@ -777,6 +809,8 @@ static const struct test tests[] = {
         config_apply_keeps_an_unrecorded_version },
     { "a version without an item survives a later session",
         a_version_without_an_item_survives_a_later_session },
+    { "an expired tombstone is not kept again behind an older row",
+        an_expired_tombstone_is_not_kept_again_behind_an_older_row },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
     { "redirected content stays for the term, whatever its row says",
         redirected_content_stays_for_the_term },

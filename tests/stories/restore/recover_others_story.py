@@ -11,8 +11,9 @@ import subprocess
 import threading
 
 import msgpack
+import pytest
 
-from support import AT_WORKERS, ROOT, backup, content_of, files_in, flaky, has, needs_root, replace, tree, until
+from support import AT_WORKERS, ROOT, backup, content_of, files_in, flaky, has, manifest, needs_root, replace, tree, until
 from support.encryption import configure as encrypt
 from support.recovery import lose_primary, two
 from support.redirects import await_released, extensions
@@ -583,3 +584,37 @@ def test_a_drill_beside_busy_clients_raises_no_alarm(site):
     finally:
         is_over.set()
         client.join()
+
+
+@pytest.mark.parametrize("versions", [1, 2], ids=["of the newest version", "of an earlier version"])
+def test_a_torn_copy_of_the_right_size_is_no_older_version(site, versions):
+    """A power cut has left zeros of a new file. The backup finds them, and fails to replace them. Two recoveries follow."""
+    def item():
+        return manifest.items_of(site.path("b"))["/default/resources/file"]
+
+    site.configure([flaky("b", site.path("b"), site.steer("control", ""))])
+    site.start()
+    site.write(ROOT + "stays", "stays", "--wait")
+    site.steer("control", "put fail refused permission_denied path=file")
+    site.write(ROOT + "file", "first")
+    until(lambda: site.status("b")["state"] == "stalled", "the first version has failed")
+    time_ns, copy = os.stat(site.path(PRIMARY, "file")).st_mtime_ns, site.path("b/default/resources/file")
+    if versions == 2:
+        site.write(ROOT + "file", "second")
+        until(lambda: item()["size"] == len("second"), "b has the second row")
+    assert site.stop() == 0
+    replace(copy, "\0" * len("first"))
+    os.utime(copy, ns=(time_ns, time_ns))
+    site.start()
+    site.knarr("backup", "retry")
+    until(lambda: item()["copy"], "b has recorded the torn copy")
+    assert site.stop() == 0
+    lose_primary(site, catalog=True)
+    site.steer("control", "")
+    has(site.knarr("recover", code=1), "missing (1)")
+    site.start()
+    site.write(ROOT + "later", "later")
+    until(lambda: manifest.head_of(site.path("b"))["recovery_seq"] > 1 << 32, "b has a recovery point with the missing file")
+    assert site.stop() == 0
+    has(site.knarr("recover", code=1), "missing (1)")
+    assert contents(site) == {"stays": "stays", "later": "later"}
