@@ -166,8 +166,9 @@ index_replay(struct manifest *self, struct view items)
             merged.row = old.row;
         if (is_announced_later(self, &old.row, &merged.row))
             merged.row = old.row;
-        /* A saved index may still say that this removed row needs its content. */
-        if (item_is_history(&old) && old.row.kind == PUT && item.row.kind == NO_ROW)
+        /* A saved index may still say that the row needs content which it has just given up. */
+        if (item_is_history(&old) && old.row.kind == PUT &&
+            (item.row.kind == NO_ROW || !view_equal(item.row.hash, old.row.hash)))
             catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
         self->had_plain |= item_has_plain_hash(&old) && !item_has_plain_hash(&merged);
         packed.length = 0;

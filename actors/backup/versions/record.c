@@ -312,7 +312,7 @@ is_earlier_form(const struct job *job, const struct message_item *old)
 /*
  * A row with a new key first ends the old row like any other change, because its file may never
  * arrive. Now that it has, we merge the two rows again. If a newer row has followed meanwhile, the
- * old row stays instead, and gets the new hash.
+ * old row stays instead, and gets the new hash. Either way, a prior with the old hash may go next.
  */
 void
 record_new_form(struct job *job)
@@ -323,6 +323,7 @@ record_new_form(struct job *job)
 
     if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
         is_earlier_form(job, &old.row)) {
+        catalog_priors_make_due(self->manifest.index, manifest_key(old.row.hash), old.row.chain);
         old.row.hash = new->hash;
         old.row.label = new->label;
         old.row.attributes = new->attributes;

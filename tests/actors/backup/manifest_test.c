@@ -2,6 +2,8 @@
 
 #include "actors/backup/manifest/manifest.h"
 
+#include "actors/backup/backup.h"
+#include "actors/backup/manifest/history.h"
 #include "base/memory.h"
 #include "tests/check.h"
 
@@ -494,6 +496,45 @@ an_old_row_without_a_mac_has_a_plain_hash(void)
     check(!item_has_plain_hash(&old));
 }
 
+static void
+replay(struct item item)
+{
+    struct bytes packed = { NULL, 0, 0 };
+
+    item.row.path = view_of(item.path);
+    item_pack(&item, &packed);
+    check(index_replay(&manifest, bytes_view(&packed)) == packed.length);
+    bytes_free(&packed);
+}
+
+/* A saved index has put off the review of the prior for good, because an old row needed it. */
+static void
+a_replay_reviews_a_prior_whose_row_has_got_a_new_hash(void)
+{
+    const struct item_search due = { ITEMS_TO_REVIEW, .number = 1 };
+    char path[PRIOR_PATH_BYTES];
+    struct item old = { .path = OLD_ROWS "/1",
+        .row = { .origin = view_of("/a"),
+            .end_use_ns = 1,
+            .state = ITEM_APPLIED,
+            .hash = view_of("the 32 bytes of the file's hash.") } };
+    struct item prior = { .path = path,
+        .row = { .kind = NO_ROW, .state = ITEM_APPLIED, .end_use_ns = 1 },
+        .copy = item_copy(&old, (struct fingerprint){ .size = 1, .hash = { 1 } }) };
+
+    begin();
+    prior_path(prior.copy.hash, path);
+    replay(old);
+    replay(prior);
+    catalog_item_postpone(manifest.index, path, INT64_MAX);
+    replay(old);
+    check(!manifest_first(&manifest, due, &found));
+    old.row.hash = view_of("the 32 bytes of its hash, newly.");
+    replay(old);
+    check(manifest_first(&manifest, due, &found) && strcmp(found.path, path) == 0);
+    end();
+}
+
 static const struct test tests[] = {
     { "an old row without a MAC has a plain hash", an_old_row_without_a_mac_has_a_plain_hash },
     { "a segment that the listing lacks is no gap", a_segment_that_the_listing_lacks_is_no_gap },
@@ -521,6 +562,8 @@ static const struct test tests[] = {
         an_archived_manifest_stays_if_no_index_exists },
     { "a denied manifest is reported and written again once",
         a_denied_manifest_is_reported_and_written_again_once },
+    { "a replay reviews a prior whose row has got a new hash",
+        a_replay_reviews_a_prior_whose_row_has_got_a_new_hash },
     { "garbage is an empty manifest", garbage_is_an_empty_manifest },
     { "an illegal path is dropped despite a right checksum",
         an_illegal_path_is_dropped_despite_a_right_checksum },
