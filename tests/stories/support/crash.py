@@ -340,12 +340,13 @@ class Lane:
             return True  # a client gets an empty directory, which no place has before the first write
         os.mkdir(os.path.join(self.primary, "default"))
         client = [self.program("knarr"), "--endpoint", self.endpoint]
-        got = subprocess.run([*client, "get", "-r", "viking://resources",
-                              os.path.join(self.primary, "default", "resources")],
-                             stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        listing = subprocess.run([*client, "tree", "--all", "--json", "viking://resources"],
-                                 stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        list_all = "tree", "--all", "--json", "viking://resources"
+        get = "get", "-r", "viking://resources", os.path.join(self.primary, "default", "resources")
+        before, got, listing = (subprocess.run([*client, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+                                for words in (list_all, get, list_all))
         if got.returncode == 0 and listing.returncode == 0:
+            if before.stdout != listing.stdout:  # the server has just found a directory that a failed write had made
+                return self._fetch_all()
             for one in json.loads(listing.stdout):  # modes that the umask took away
                 os.chmod(os.path.join(self.primary, "default", one["uri"][len("viking://"):]), one["mode"])
             return True
