@@ -65,8 +65,8 @@ content_check_decrypts(struct job *job, struct report *report)
     return ask_verifier(job, job->item.path, &any, &(bool){ false }, report);
 }
 
-struct copy
-content_found(const struct verification *verification, uint64_t mtime_ns)
+static struct copy
+as_plain_copy(const struct verification *verification, uint64_t mtime_ns)
 {
     struct copy found = { .exists = true,
         .mtime_ns = mtime_ns,
@@ -75,6 +75,20 @@ content_found(const struct verification *verification, uint64_t mtime_ns)
     content_hash_result(verification->hash, found.stored.hash);
     memcpy(found.hash, found.stored.hash, sizeof found.hash);
     return found;
+}
+
+enum outcome
+content_hash_file(struct job *job, const char *path, uint64_t size, struct copy *found,
+    struct report *report)
+{
+    struct verification verification = { .path = path, .shows_damage = true };
+    const enum outcome outcome =
+        verify_copy(job_place(job), &verification, &(struct fingerprint){ .size = size }, report);
+
+    if (outcome == DONE)
+        *found = as_plain_copy(&verification, verification.entry.mtime_ns);
+    verification_fini(&verification);
+    return outcome;
 }
 
 enum outcome
@@ -88,7 +102,7 @@ content_verify(struct job *job, struct verification *verification, const struct 
 
     if (outcome != DONE)
         return outcome;
-    *found = content_found(verification, row->mtime_ns);
+    *found = as_plain_copy(verification, row->mtime_ns);
     if (recorded->exists && content_hash_is(verification->hash, recorded->stored.hash))
         *found = *recorded;
     if (bucket && !bucket->loses_metadata) /* else the version may be only a time */

@@ -3,7 +3,12 @@
 /* content - the bytes of a job's file. content.c tells where they come from, and what checks them. */
 #include "actors/backup/core/core.h"
 
-struct copy content_found(const struct verification *, uint64_t mtime_ns); /* as a plain file */
+/*
+ * Hash whatever bytes the file has, even damaged ones, and describe it as a plain copy. `size` is only
+ * a hint. Fails as verify_copy() does, and then leaves `*found` as it is.
+ */
+enum outcome content_hash_file(struct job *, const char *path, uint64_t size, struct copy *found,
+    struct report *);
 /* As verify_copy(), for the row's version. Sets `*found` for a readable file, right or wrong. */
 enum outcome content_verify(struct job *, struct verification *, const struct copy *recorded,
     struct copy *found, struct report *);

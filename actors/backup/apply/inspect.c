@@ -135,12 +135,13 @@ look_up_in_index(const struct job *job, struct inspection *here)
 enum outcome
 inspect_hash_file(struct job *job, const struct entry *entry, struct report *report)
 {
-    struct verification verification = { .path = job->item.path, .shows_damage = true };
-    const enum outcome outcome = verify_copy(job_place(job), &verification,
-        &(struct fingerprint){ .size = entry->size }, report);
+    struct copy found;
+    const enum outcome outcome =
+        content_hash_file(job, job->item.path, entry->size, &found, report);
 
-    if (outcome == DONE && !content_hash_is(verification.hash, job->old.copy.stored.hash)) {
-        job->old.copy = content_found(&verification, entry->mtime_ns);
+    if (outcome == DONE && !copy_has_same_bytes(&found, &job->old.copy)) {
+        job->old.copy = found;
+        job->old.copy.mtime_ns = entry->mtime_ns;
         job->old.copy.label = LABEL_UNKNOWN;
         record_recognize(job, entry, &job->old.copy);
         job->item.copy = job->old.copy;
@@ -149,7 +150,6 @@ inspect_hash_file(struct job *job, const struct entry *entry, struct report *rep
             job->old.row.path = view_of(job->old.path);
         }
     }
-    verification_fini(&verification);
     return outcome == RETRY ? RETRY : DONE;
 }
 
@@ -332,16 +332,14 @@ may_have_new_key(const struct job *job)
 static enum outcome
 renew_stored_hash(struct job *job, struct report *report)
 {
-    struct copy *copy = &job->old.copy;
-    struct verification verification = { .path = job->item.path };
-    enum outcome outcome = verify_copy(job_place(job), &verification,
-        &(struct fingerprint){ .size = copy->stored.size }, report);
+    struct copy *copy = &job->old.copy, found;
+    enum outcome outcome =
+        content_hash_file(job, job->item.path, copy->stored.size, &found, report);
 
-    if (outcome == DONE && !content_hash_is(verification.hash, copy->stored.hash))
+    if (outcome == DONE && !copy_has_same_bytes(&found, copy))
         outcome = content_check_decrypts(job, report);
     if (outcome == DONE)
-        job->item.copy.stored = copy->stored = content_found(&verification, copy->mtime_ns).stored;
-    verification_fini(&verification);
+        job->item.copy.stored = copy->stored = found.stored;
     return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
 }
 

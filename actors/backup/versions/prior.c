@@ -151,16 +151,14 @@ static enum outcome
 read_unlisted(struct job *job, struct keeping *keeping, const struct entry *file,
     struct report *report)
 {
-    struct verification verification = { .path = keeping->name };
+    struct copy found;
     enum outcome outcome;
 
     if (copy_is_plain(&keeping->old->copy) || copy_matches_object(&keeping->old->copy, file))
         return DONE;
-    outcome = verify_copy(job_place(job), &verification,
-        &(struct fingerprint){ .size = file->size }, report);
+    outcome = content_hash_file(job, keeping->name, file->size, &found, report);
     if (outcome == DONE)
-        keeping->stored = content_found(&verification, 0).stored;
-    verification_fini(&verification);
+        keeping->stored = found.stored;
     return outcome;
 }
 
@@ -597,13 +595,11 @@ static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
 {
     struct backup *self = job->backup;
-    struct verification verification = { .path = path };
     struct item prior = { prior_row(self, path, 0), .path = path };
-    const enum outcome outcome = verify_copy(job_place(job), &verification,
-        &(struct fingerprint){ .size = file->entry.size }, report);
+    const enum outcome outcome =
+        content_hash_file(job, path, file->entry.size, &prior.copy, report);
 
     if (outcome == DONE && job_await_index(job)) {
-        prior.copy = content_found(&verification, verification.entry.mtime_ns);
         prior.copy.label = LABEL_UNKNOWN;
         if (parse_name(file->name, prior.copy.hash) &&
             history_row_with(&self->manifest, prior.copy.hash, 0, &job->old)) {
@@ -618,7 +614,6 @@ adopt(struct job *job, char *path, const struct name *file, struct report *repor
         prior.row.end_ns = UNKNOWN_NS;
         manifest_put(&self->manifest, &prior, 0);
     }
-    verification_fini(&verification);
     return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
 }
 
