@@ -67,12 +67,12 @@ static const struct command setup_commands[] = {
                    "deleted. To accept the primary, stop the server first." },
     { "backup prune", "NAME|primary [PATH]", "Delete leftover files or old versions from a backup",
         "knarr backup prune usb\n"
-        "knarr backup prune usb --versions-before 7d --yes",
+        "knarr backup prune usb --versions-before 7d",
         TAKES_PATHS, 1, 2, .run = run_backup_prune, .options = backup_prune_options,
         .details =
             "Leftovers are files that only this backup has, files that a repair set aside, and\n"
             "links or special files that knarr did not create.\n"
-            "The command only lists them until you add --yes." },
+            "The command only shows what it would delete until you add --yes." },
     { "backup rescue", "NAME [DIR]", "Copy the files that only a backup has into a new directory",
         "knarr backup rescue old-disk", CONNECTS, 1, 2, .run = run_backup_rescue,
         .options = backup_rescue_options,

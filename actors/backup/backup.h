@@ -147,7 +147,4 @@ enum access_kind {
 
 enum { ACCESS_READ_MAX = 4 << 20 }; /* bytes of one ACCESS_READ */
 
-/* Advice for a versioned bucket. The server cannot free versions there, and must not be able to. */
-#define FREE_IN_BUCKET "shorten the bucket's lifecycle rule and keep_days"
-
 #endif

@@ -9,7 +9,6 @@
 #include "base/health/health.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
-#include "base/names/moment.h"
 #include "transport/folder.h"
 #include "transport/limit.h"
 
@@ -129,7 +128,7 @@ prune_former_history(struct request *r, const struct envelope *envelope,
             NULL);
 }
 
-/* Pass the request to a local backup, which answers with an ADMIN_RESPONSE. */
+/* Pass the request to a local backup, or else to the journal. Either sends an ADMIN_RESPONSE. */
 void
 on_prune_versions(void *arg, struct envelope *envelope)
 {
@@ -138,8 +137,7 @@ on_prune_versions(void *arg, struct envelope *envelope)
     struct request *r = request_new(self, envelope, m->id);
     const struct conf_backend *backup = self->conf->backups;
     char mailbox[MAILBOX_NAME_BYTES];
-    char time[MOMENT_BYTES];
-    struct report report;
+    struct view path;
 
     if (r && view_is(m->backup, self->conf->primary.name)) {
         prune_former_history(r, envelope, m);
@@ -149,25 +147,21 @@ on_prune_versions(void *arg, struct envelope *envelope)
         return;
     while (!view_is(m->backup, backup->name))
         backup++;
-    if (!backup_has_worker(backup)) {
-        if (!m->is_dry && !authorize_prune(r, envelope, backup->name))
-            return;
-        host_post(r->router->host, backup_mailbox(backup, mailbox),
+    path = view_of(r->path ? r->path : "");
+    if (backup_has_worker(backup))
+        send_journal(self,
+            &(struct message){ .tag = PRUNE_VERSIONS,
+                .prune_versions = { r->number, m->backup, m->before_ns, m->is_dry, path } },
+            NULL);
+    else if (m->is_dry || authorize_prune(r, envelope, backup->name))
+        host_post(self->host, backup_mailbox(backup, mailbox),
             &(struct message){ .tag = ACCESS,
                 .access = { .ticket = r->number,
                     .kind = ACCESS_PRUNE,
-                    .path = view_of(r->path ? r->path : ""),
+                    .path = path,
                     .before_ns = m->before_ns,
                     .removes = !m->is_dry } },
             NULL);
-        return;
-    }
-    report_set(&report, REFUSED, CAUSE_UNSUPPORTED,
-        "the server cannot remove the versions of '%s'. At the worker, run: " CMD
-        "sudo knarr-worker --config /etc/knarr/%s.conf --versions-before %s%s" CMD_END
-        " (or name its own file)",
-        backup->name, backup->name, moment_print(m->before_ns, time), m->is_dry ? "" : " --yes");
-    request_answer(r, REFUSED, &report);
 }
 
 void

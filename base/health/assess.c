@@ -478,6 +478,20 @@ add_refused(struct health *health, const char *name, uint64_t count)
     free(remedy);
 }
 
+/* During an alarm, a prune would refuse to give these versions up, so only the repair is left. */
+static void
+add_held_damage(struct health *health, const char *name, uint64_t count)
+{
+    const struct health_kind *kind = &health_kinds[HEALTH_VERSIONS_DAMAGED];
+    char *text = memory_print("%s: %" PRIu64 " file%s %s", name, count, plural(count),
+        finding_phrases[HEALTH_VERSIONS_DAMAGED]);
+
+    health_add(health,
+        &(struct health_item){ kind->is_problem, kind->code, name, text, "",
+            CMD "knarr verify --repair" CMD_END, NULL });
+    free(text);
+}
+
 static void
 assess_place(const struct place_facts *place, struct health *health)
 {
@@ -490,6 +504,9 @@ assess_place(const struct place_facts *place, struct health *health)
 
         if (code == HEALTH_FILES_LOST && place->has_refused_files)
             add_refused(health, name, count);
+        else if (code == HEALTH_VERSIONS_DAMAGED && count > 0 &&
+            health_has(health, HEALTH_FOLDER_LOST_FILES))
+            add_held_damage(health, name, count);
         else if (count > 0 && finding_phrases[code])
             add(health, code, name, NULL, "%s: %" PRIu64 " file%s%s %s", name, count, plural(count),
                 has_directories ? " or directories" : "", finding_phrases[code]);
@@ -654,12 +671,12 @@ health_assess(const struct health_facts *facts)
         assess_node(&facts->nodes[i], facts->leader, &health);
     assess_primary(facts, &health);
     assess_backups(facts, &health);
-    for (size_t i = 0; i < facts->place_count; i++)
-        assess_place(&facts->places[i], &health);
     for (size_t i = 0; i < facts->folder_count; i++) {
         assess_folder(&facts->folders[i], &health);
         assess_excludes(&facts->folders[i], i, &health);
     }
+    for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
+        assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);
     return health;
 }

@@ -37,7 +37,7 @@ print_older(const struct knarr_backup_status *status)
 }
 
 static void
-print_versions(const struct knarr_backup_status *status)
+print_versions(const struct knarr_backup_status *status, bool has_alarm)
 {
     const bool is_worker = strcmp(status->kind, "remote") == 0;
     char bytes[TEXT_FIELD_BYTES];
@@ -46,11 +46,12 @@ print_versions(const struct knarr_backup_status *status)
         printf("    up to %s of versions, kept for %" PRIu64 " %s\n",
             size_text(status->versions_bytes, bytes), status->keep_days,
             status->keep_days == 1 ? "day" : "days");
-    if (status->set_keep_days < status->keep_days)
+    if (status->set_keep_days < status->keep_days && !has_alarm)
         text_advice(stdout,
             "    keep_days was lowered, but versions are still kept for the longer time. To "
-            "shorten it%s: " CMD "%s%s%s --versions-before %" PRIu64 "d --yes" CMD_END "%s",
-            is_worker ? ", run at the worker" : "",
+            "give up the older ones, first see what that would free%s: " CMD
+            "%s%s%s --versions-before %" PRIu64 "d" CMD_END "%s",
+            is_worker ? ", at the worker" : "",
             is_worker ? "sudo knarr-worker --config /etc/knarr/" : "knarr backup prune ",
             status->backup, is_worker ? ".conf" : "", status->set_keep_days,
             is_worker ? " (if its configuration is elsewhere, name that file)" : "");
@@ -90,7 +91,7 @@ status_backup(void *context, const struct knarr_backup_status *status)
     print_oldest(status);
     print_older(status);
     print_reads(status);
-    print_versions(status);
+    print_versions(status, health_has(&self->health, HEALTH_FOLDER_LOST_FILES));
     return true;
 }
 

@@ -492,8 +492,9 @@ decide_prior_disposal(const struct prior_facts *f)
 {
     const bool must_free_space = f->is_place_full && !f->is_moved;
     const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a recovery */
+    const bool must_fetch_again = f->is_last_resort && must_free_space;
 
-    if (f->is_wanted || !(f->is_passed || must_free_space))
+    if ((f->is_wanted && !must_fetch_again) || !(f->is_passed || must_free_space))
         return DISPOSAL_NONE;
     return catalog_may_lack_row ? DISPOSAL_SET_ASIDE : DISPOSAL_DESTROY;
 }

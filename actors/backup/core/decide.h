@@ -173,6 +173,7 @@ struct prior_facts {
     bool is_moved;  /* kept by MOVED_KEEP */
     bool is_of_old_series;
     bool is_place_full;
+    bool is_last_resort; /* of a prune that has found nothing else to free */
 };
 
 /* For content that no old row needs: DISPOSAL_NONE, DISPOSAL_DESTROY or DISPOSAL_SET_ASIDE. */

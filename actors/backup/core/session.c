@@ -1,6 +1,7 @@
 /* session - what every part does to the session: it sends to the server, or ends the session. */
 #include "actors/backup/core/core.h"
 
+#include "actors/backup/core/alarms.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
@@ -33,9 +34,12 @@ backup_advise_prune(const struct backup *self, struct report *report)
 
     if (full.cause != CAUSE_NO_SPACE || !backup_keeps_versions(self))
         return;
+    /* The server cannot free the versions of such a bucket, and must not be able to. */
     if (!self->args.relay && self->claim->lifecycle.rules.versioning == VERSIONING_ON) {
         report_set(report, RETRY, full.cause,
-            "%.380s. To free the oldest versions: " FREE_IN_BUCKET, full.text);
+            "%.340s. " ADVICE MAKE_ROOM ". Or, to give up the oldest versions, "
+            "shorten the bucket's lifecycle rule and keep_days",
+            full.text);
         return;
     }
     command = self->args.relay
@@ -43,8 +47,9 @@ backup_advise_prune(const struct backup *self, struct report *report)
               shell_word(self->args.config ? self->args.config : "FILE").text)
         : memory_print("knarr backup prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
-        "%.240s. " ADVICE "To see how much its versions take, run%s: " CMD
-        "%s --versions-before 1s" CMD_END ". To free the oldest, choose an age, and add --yes",
+        "%.240s. " ADVICE MAKE_ROOM
+        ". Or give up old versions; to see what that would free, run%s: " CMD
+        "%s --versions-before 0s" CMD_END,
         full.text, self->args.relay ? " at the worker" : "", command);
     free(command);
 }

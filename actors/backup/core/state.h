@@ -230,6 +230,7 @@ struct pruning {
     struct prune *running; /* or NULL */
     uint64_t next_ms;      /* at a worker: the time for the next look for an order */
     uint64_t checked_s;    /* we found no order when the directory had this mtime */
+    struct bytes alarms;   /* of the last TUNE: see alarms.h */
 };
 
 /* The options of the running scan. */

@@ -6,12 +6,14 @@
  * while an old row needs it, and becomes due when that row is removed.
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
- * It frees no other version within its term. Content that a renamed or failed file may need stays
+ * It frees no other version within its term, and none that an alarm's undo needs.
+ * Content that a renamed or failed file may need stays
  * even with a term of zero.
  */
 #include "actors/backup/versions/versions.h"
 
 #include "actors/backup/content.h"
+#include "actors/backup/core/alarms.h"
 #include "actors/backup/progress/progress.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
@@ -121,14 +123,15 @@ is_passed(const struct backup *self, const struct item *prior)
 }
 
 static enum disposal
-disposal_of(struct backup *self, const struct item *prior)
+disposal_of(struct backup *self, const struct item *prior, bool is_last_resort)
 {
     return decide_prior_disposal(&(struct prior_facts){
         .is_wanted = manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
         .is_passed = is_passed(self, prior),
         .is_moved = prior->row.moved,
         .is_of_old_series = prior->row.series != self->manifest.head.series,
-        .is_place_full = self->point.lacks_room });
+        .is_place_full = self->point.lacks_room,
+        .is_last_resort = is_last_resort });
 }
 
 /* ---- points --------------------------------------------------------------------------------- */
@@ -295,6 +298,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     bool may_change = false;
     uint64_t until_ns;
 
+    if (own != CONTENT_MISSING && alarms_need_row(bytes_view(&self->prune.alarms), &old->row))
+        return r->now_ns + HOUR_NS;
     if (own != CONTENT_MISSING) {
         const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
 
@@ -463,10 +468,10 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
 }
 
 bool
-expiry_free_content(struct job *job, const struct item *prior)
+expiry_free_content(struct job *job, const struct item *prior, bool is_last_resort)
 {
     struct backup *self = job->backup;
-    const enum disposal disposal = disposal_of(self, prior);
+    const enum disposal disposal = disposal_of(self, prior, is_last_resort);
     enum outcome outcome;
     bool is_removed;
 
@@ -497,9 +502,9 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
         return NEVER_NS;
     if (may_have_lost_row && r->now_ns < term_end_ns)
         return term_end_ns;
-    if (disposal_of(self, prior) == DISPOSAL_NONE)
+    if (disposal_of(self, prior, false) == DISPOSAL_NONE)
         return r->now_ns + HOUR_NS;
-    if (!expiry_free_content(job, prior))
+    if (!expiry_free_content(job, prior, false))
         return next_review_ns(r);
     self->expiry.freed_bytes += prior->copy.stored.size;
     return 0;

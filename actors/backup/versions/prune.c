@@ -2,6 +2,7 @@
 
 #include "actors/backup/versions/versions.h"
 
+#include "actors/backup/core/alarms.h"
 #include "actors/backup/manifest/query.h"
 #include "actors/backup/progress/progress.h"
 #include "backends/request.h"
@@ -9,6 +10,7 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
+#include "base/names/object.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,10 +19,11 @@
 #include <unistd.h>
 
 enum { WATCH_MS = 1000, FIRST_POINT_MS = 10000, COMMAND_DELAY_S = 60, COARSE_TIME_S = 4 };
+enum { COPIES_MAX = 8, TURN_PATHS = 64 };
 
 struct prune {
     struct prune_scope scope;
-    bool removes;
+    bool removes, overrules_alarms;
     uint64_t ticket; /* of the router's request */
     uint64_t began_ms;
     uint64_t bytes;
@@ -104,15 +107,88 @@ prune_measure(struct manifest *manifest, const struct prune_scope *scope, uint64
     return bytes;
 }
 
+/* Return true if the scope frees every copy of the row's content. A renamed file keeps one. */
+static bool
+frees_all_copies(struct manifest *manifest, const struct prune_scope *scope,
+    const struct message_item *row)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item copy = { .path = NULL };
+    bool frees_all = true;
+
+    history_find_content(manifest, row, COPIES_MAX, &found);
+    for (struct view rest = bytes_view(&found); frees_all && item_next(&rest, &copy);)
+        frees_all = item_is_history(&copy) && covers_content(manifest, scope, &copy);
+    item_fini(&copy);
+    bytes_free(&found);
+    return frees_all;
+}
+
+/* Return true if the path has no file now, and the scope frees its newest version. */
+static bool
+loses_last_version(struct manifest *manifest, const struct prune_scope *scope, const char *path)
+{
+    struct item last = { .path = NULL };
+    bool is_found = false, is_lost;
+
+    while (!is_found && history_previous(&(struct history){ .manifest = manifest }, path, &last))
+        is_found = last.row.kind == PUT &&
+            (last.row.end_arrival == 0 ||
+                history_availability(manifest, &last.row) != CONTENT_MISSING);
+    last.row.origin = view_of(path);
+    is_lost = is_found && last.row.end_arrival > 0 && prune_covers(scope, &last.row) &&
+        frees_all_copies(manifest, scope, &last.row);
+    item_fini(&last);
+    return is_lost;
+}
+
+void
+prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope,
+    struct fiber *fiber, char text[REPORT_TEXT_BYTES])
+{
+    char path[PATH_BYTES_MAX + 1] = "/";
+    const struct item_search next = { ITEMS_OLD_BELOW, "/", .after = path };
+    struct item old = { .path = NULL };
+    uint64_t files = 0;
+
+    for (unsigned count = 1; !fiber_is_cancelled(fiber) && manifest_first(manifest, next, &old);
+         count++) {
+        snprintf(path, sizeof path, "%.*s", VIEW(old.row.origin));
+        if (!path_is_internal(view_of(path)) && !path_is_in_snapshot(view_of(path)))
+            files += loses_last_version(manifest, scope, path);
+        if (count % TURN_PATHS == 0)
+            fiber_pause(fiber);
+    }
+    item_fini(&old);
+    snprintf(text, REPORT_TEXT_BYTES, "%" PRIu64 " file%s would be gone altogether", files,
+        files == 1 ? "" : "s");
+}
+
+static enum outcome
+measure_versions(struct job *job, struct prune *prune, struct report *report)
+{
+    prune->bytes = prune_measure(&job->backup->manifest, &prune->scope, ARRIVAL_MAX, job->fiber);
+    prune_describe_losses(&job->backup->manifest, &prune->scope, job->fiber, report->text);
+    return DONE;
+}
+
+static bool
+is_held(const struct backup *self, const struct prune *prune, struct message_alarm *alarm)
+{
+    return !prune->overrules_alarms &&
+        alarms_hold(bytes_view(&self->prune.alarms), prune->path, prune->scope.before_ns, alarm);
+}
+
 /* ---- the removal ---------------------------------------------------------------------------- */
 
-/* Return false if some content of the scope remains. */
+/* Return false if some content of the scope remains. An alarm may begin while we work. */
 static bool
-free_content(struct job *job, struct prune *prune)
+free_content(struct job *job, struct prune *prune, bool is_last_resort)
 {
     struct manifest *manifest = &job->backup->manifest;
     struct item_pages pages = { ITEMS_VERSIONS, .directory = "/" };
     const struct item *prior = &job->old;
+    struct message_alarm alarm;
     bool is_complete = true;
 
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
@@ -120,7 +196,9 @@ free_content(struct job *job, struct prune *prune)
             if (!expiry_await_item(job, pages.item.path) || !item_is_history(prior) ||
                 !covers_content(manifest, &prune->scope, prior))
                 continue;
-            if (expiry_free_content(job, prior))
+            if (!is_held(job->backup, prune, &alarm) &&
+                expiry_free_content(job, prior,
+                    is_last_resort && view_begins(prior->row.path, PRIOR_DIRECTORY)))
                 prune->bytes += prior->copy.stored.size;
             else
                 is_complete = false;
@@ -170,10 +248,21 @@ shorten_history(struct job *job, const struct prune_scope *scope, uint64_t keep_
     history_page_fini(&page);
     if (!job_await_index(job))
         return;
-    head->keep_days = keep_days;
+    if (job->backup->prune.alarms.length == 0) /* a shorter term would end the held versions, too */
+        head->keep_days = keep_days;
     catalog_priors_make_all_due(manifest->index);
 }
 
+/*
+ * Content that a pending row could use goes only as the last resort of a full place. The server then
+ * sends it again, which it could not do for redirected content. Without that resort:
+ *
+ *     1. Ransomware fills the place, and the user restores her files.
+ *     2. Their rows want the content of the versions, but not even a segment fits any more.
+ *     3. The rows wait for a prune, and the prune waits for the rows.
+ *
+ * See "after an attack that fills the backup" in tests/stories/files/held_story.py.
+ */
 static enum outcome
 remove_versions(struct job *job, struct prune *prune, struct report *report)
 {
@@ -184,7 +273,9 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
 
     if (job_await_manifest(job, report) != DONE) /* for the newest point */
         return RETRY;
-    is_complete = free_content(job, prune);
+    is_complete = free_content(job, prune, false);
+    if (!is_complete && prune->bytes == 0)
+        is_complete = free_content(job, prune, true);
     if (is_complete && !prune->path[0])
         shorten_history(job, &prune->scope, keep_days);
     LOG(WARN, "versions_freed", "backup=%s before_ns=%" PRIu64 " bytes=%" PRIu64 " complete=%s",
@@ -220,12 +311,12 @@ answer(struct backup *self, const struct prune *prune, enum outcome outcome,
 }
 
 static void
-begin(struct backup *self, const struct message_access *m)
+begin(struct backup *self, const struct message_access *m, bool overrules_alarms)
 {
     struct prune *prune = memory_new(sizeof *prune + m->path.length + 1);
 
-    *prune = (struct prune){ { prune->path, m->before_ns }, m->removes, .ticket = m->ticket,
-        .began_ms = clock_ms() };
+    *prune = (struct prune){ { prune->path, m->before_ns }, m->removes, overrules_alarms,
+        .ticket = m->ticket, .began_ms = clock_ms() };
     snprintf(prune->path, m->path.length + 1, "%.*s", VIEW(m->path));
     self->prune.running = prune;
     rounds_want(self, ROUND_NOW); /* empties the intake log */
@@ -237,7 +328,7 @@ end(struct backup *self, enum outcome outcome, const struct report *report)
     if (self->prune.running)
         answer(self, self->prune.running, outcome, report);
     free(self->prune.running);
-    self->prune = (struct pruning){ .running = NULL };
+    self->prune = (struct pruning){ .alarms = self->prune.alarms };
 }
 
 void
@@ -247,7 +338,7 @@ prune_ask(struct backup *self, const struct message_access *m)
 
     if (!self->args.relay && !self->prune.running &&
         (self->phase == OPENING || self->phase == FOLLOWING)) {
-        begin(self, m);
+        begin(self, m, false);
         return;
     }
     report_set(&report, REFUSED, CAUSE_BUSY, "'%s' %s", self->args.backend.name,
@@ -257,14 +348,22 @@ prune_ask(struct backup *self, const struct message_access *m)
     answer(self, &(struct prune){ .ticket = m->ticket }, REFUSED, &report);
 }
 
-/* Begin the prune of a PRUNE_ORDER, if root or the owner of the place has written that file. */
-static void
-read_order(struct backup *self, int directory, uid_t owner)
+static const char *
+order_path(bool overrules_alarms)
 {
-    const int file =
-        disk->openat(directory, PRUNE_ORDER, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    return overrules_alarms ? "/" PRUNE_OVERRULING_ORDER : "/" PRUNE_ORDER;
+}
+
+/* Begin the prune of an order, if root or the owner of the place has written that file. */
+static void
+read_order(struct backup *self, int directory, uid_t owner, bool overrules_alarms)
+{
+    const int file = disk->openat(directory, order_path(overrules_alarms) + 1,
+        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     char path[PATH_BYTES_MAX];
-    struct reading order = { .path = "/" PRUNE_ORDER, .into = path, .length = sizeof path };
+    struct reading order = { .path = order_path(overrules_alarms),
+        .into = path,
+        .length = sizeof path };
     struct report ignored;
     struct stat found;
 
@@ -276,7 +375,8 @@ read_order(struct backup *self, int directory, uid_t owner)
         begin(self,
             &(struct message_access){ .path = { path, order.got },
                 .before_ns = order.entry.mtime_ns,
-                .removes = true });
+                .removes = true },
+            overrules_alarms);
     disk->close(file);
 }
 
@@ -297,7 +397,36 @@ prune_watch(struct backup *self)
         return;
     if ((uint64_t) place.st_mtime + COARSE_TIME_S < clock_wall_ns() / SECOND_NS)
         watch->checked_s = (uint64_t) place.st_mtime;
-    read_order(self, directory, place.st_uid);
+    read_order(self, directory, place.st_uid, false);
+    if (!watch->running)
+        read_order(self, directory, place.st_uid, true);
+}
+
+/* Tell a worker's operator of the alarm. If that fails, the command still sees that nothing is freed. */
+static void
+write_refusal(int directory, const struct message_alarm *alarm)
+{
+    const struct timespec since = { (time_t) (alarm->since_ns / SECOND_NS),
+        (long) (alarm->since_ns % SECOND_NS) };
+    const int file =
+        disk->openat(directory, PRUNE_REFUSAL, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+
+    if (file < 0)
+        return;
+    if (disk->utimens(file, (struct timespec[]){ since, since }) != 0)
+        disk->unlinkat(directory, PRUNE_REFUSAL, 0);
+    disk->close(file);
+}
+
+static void
+answer_order(struct backup *self, const struct prune *prune)
+{
+    const int directory = self->args.kind->directory(self->backend);
+    struct message_alarm alarm;
+
+    if (is_held(self, prune, &alarm))
+        write_refusal(directory, &alarm);
+    disk->unlinkat(directory, order_path(prune->overrules_alarms) + 1, 0);
 }
 
 /*
@@ -312,24 +441,33 @@ awaits_first_point(const struct backup *self, const struct prune *prune)
         clock_ms() < prune->began_ms + FIRST_POINT_MS;
 }
 
+bool
+prune_is_preview(const struct backup *self)
+{
+    return self->prune.running && !self->prune.running->removes;
+}
+
 void
 prune_run(struct job *job)
 {
     struct backup *self = job->backup;
     struct prune *prune = self->prune.running;
     struct report report = { CAUSE_NONE, "" };
+    struct message_alarm alarm;
     enum outcome outcome = DONE;
 
-    if (awaits_first_point(self, prune))
-        return;
-    if (prune->removes)
-        outcome = remove_versions(job, prune, &report);
-    else
-        prune->bytes = prune_measure(&self->manifest, &prune->scope, ARRIVAL_MAX, job->fiber);
+    if (!is_held(self, prune, &alarm)) {
+        if (awaits_first_point(self, prune))
+            return;
+        outcome = prune->removes ? remove_versions(job, prune, &report)
+                                 : measure_versions(job, prune, &report);
+    }
     if (fiber_is_cancelled(job->fiber))
         return;
+    if (is_held(self, prune, &alarm)) /* perhaps only by now */
+        outcome = alarm_refuse(&alarm, true, &report);
     if (self->args.relay)
-        disk->unlinkat(self->args.kind->directory(self->backend), PRUNE_ORDER, 0);
+        answer_order(self, prune);
     end(self, outcome, &report);
 }
 

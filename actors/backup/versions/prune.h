@@ -10,10 +10,16 @@
  * A worker accepts no prune from its server, which may be hostile. Instead, its operator leaves the
  * file PRUNE_ORDER in the place. The file's modification time is `before_ns`, and its content is
  * the path. An empty file means all paths, and fits even on a full disk.
+ *
+ * An alarm holds some versions (core/alarms.h). A worker then answers with the empty file
+ * PRUNE_REFUSAL, whose modification time is the alarm's. Since the server could raise alarms for
+ * ever, the operator can overrule them by naming the order PRUNE_OVERRULING_ORDER.
  */
 #include "actors/backup/manifest/history.h"
 
 #define PRUNE_ORDER INTERNAL_PREFIX "-prune"
+#define PRUNE_OVERRULING_ORDER PRUNE_ORDER "-held"
+#define PRUNE_REFUSAL PRUNE_ORDER "-refused"
 
 struct prune_scope {
     const char *path; /* with all paths below; "": all paths */
@@ -32,5 +38,8 @@ uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uin
 /* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
 uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
     struct fiber *);
+/* Say how many deleted files would lose their last version. */
+void prune_describe_losses(struct manifest *, const struct prune_scope *, struct fiber *,
+    char text[REPORT_TEXT_BYTES]);
 
 #endif

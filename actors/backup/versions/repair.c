@@ -125,7 +125,7 @@ repair_version(struct job *job, bool may_give_up, struct report *report)
     outcome = repair(job, prior, report);
     job_drop_source(job);
     if (may_give_up && outcome == REFUSED && report->cause == CAUSE_DAMAGED &&
-        expiry_free_content(job, prior)) {
+        expiry_free_content(job, prior, false)) {
         manifest_want_segment(&job->backup->manifest);
         return DONE;
     }

@@ -86,7 +86,7 @@ upkeep_schedule(struct backup *self)
 
     if (!expiry->is_due && !has_task)
         return false;
-    if (clock_ms() < expiry->next_ms) {
+    if (clock_ms() < expiry->next_ms && (upkeep_is_running(self) || !prune_is_preview(self))) {
         host_wake_at(self->host, expiry->next_ms);
         return false;
     }

@@ -61,6 +61,7 @@ void prune_ask(struct backup *, const struct message_access *);
 void prune_watch(struct backup *); /* for an order at a worker */
 void prune_run(struct job *);      /* in the job of the upkeep */
 void prune_drop(struct backup *);
+bool prune_is_preview(const struct backup *); /* several of these follow each other at once */
 
 /* repair.c */
 /* Repair the prior at the task's path. */
@@ -122,8 +123,8 @@ bool expiry_has_reviews(struct backup *, const struct retention *); /* that are 
 void expiry_review_all(struct job *);
 /* Read the item into job->old, when no other job uses its file. False: no item, or cancelled. */
 bool expiry_await_item(struct job *, const char *path);
-/* Remove content, unless a present file or the recovery point may need that content. */
-bool expiry_free_content(struct job *, const struct item *prior);
+/* Remove content, unless a present file or the recovery point may need it. See struct prior_facts. */
+bool expiry_free_content(struct job *, const struct item *prior, bool is_last_resort);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);

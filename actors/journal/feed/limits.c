@@ -16,8 +16,10 @@
 
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/backup/core/alarms.h"
 #include "actors/backup/core/presence.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/census.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -259,13 +261,31 @@ current_rate(const struct feed *feed)
             : LIMIT_BYTES];
 }
 
+/* Note that the backup gets these alarms. Return true if it has had other ones. */
+static bool
+note_alarms(struct journal *self, unsigned b, struct view alarms)
+{
+    uint8_t *known = self->feeds->at[b].alarms_hash, hash[CONTENT_HASH_BYTES];
+    bool is_new;
+
+    content_hash_of(alarms, hash);
+    is_new = memcmp(known, hash, sizeof hash) != 0;
+    memcpy(known, hash, sizeof hash);
+    return is_new;
+}
+
 void
 limits_send(struct journal *self, unsigned b)
 {
     const struct conf *conf = self->conf;
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
+    struct bytes alarms = censuses_pack_alarms(self);
+    const bool has_alarm = alarms.length > 0;
+    struct body body;
 
+    note_alarms(self, b, bytes_view(&alarms));
+    body_take(&body, &alarms);
     self->feeds->at[b].rate = current_rate(&self->feeds->at[b]);
     feed_post(self, b,
         (struct message){ .tag = TUNE,
@@ -284,8 +304,40 @@ limits_send(struct journal *self, unsigned b)
                 .rounds = conf->retry_quarantine_after_failures,
                 .quarantine_ms = conf->settings.quarantine_ms,
                 .probe_max_ms = conf->settings.breaker_max_ms,
-                .suspends_expiry = journal_has_folder_loss(self->catalog) } },
-        NULL);
+                .suspends_expiry = has_alarm } },
+        &body);
+}
+
+void
+limits_follow_alarms(struct journal *self)
+{
+    struct bytes alarms = censuses_pack_alarms(self);
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->feeds->at[b].assignment > 0 && note_alarms(self, b, bytes_view(&alarms)))
+            limits_send(self, b);
+    bytes_free(&alarms);
+}
+
+enum outcome
+limits_check_prune(struct journal *self, const char *path, uint64_t before_ns,
+    struct report *report)
+{
+    struct bytes alarms = censuses_pack_alarms(self);
+    struct message_alarm alarm;
+    const enum outcome outcome = alarms_hold(bytes_view(&alarms), path, before_ns, &alarm)
+        ? alarm_refuse(&alarm, before_ns != UINT64_MAX, report)
+        : DONE;
+
+    bytes_free(&alarms);
+    return outcome;
+}
+
+void
+limits_withhold_prune(struct journal *self, struct report *reason)
+{
+    if (reason->text[0] && limits_check_prune(self, "", UINT64_MAX, &(struct report){ 0 }) != DONE)
+        alarm_replace_advice(reason);
 }
 
 /*

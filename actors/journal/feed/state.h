@@ -101,14 +101,15 @@ struct feed {
     uint64_t behind_ms;   /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t received_ms; /* by journal_listening_ms() */
     uint64_t probe_ms;
-    char address[48];                     /* as in LAG */
-    struct version_usage versions;        /* as in PROGRESS */
-    struct lifecycle lifecycle;           /* the same */
-    struct report refusal;                /* the same */
-    bool is_lost_primary;                 /* the same */
-    bool awaits_report;                   /* after an ASSIGN; the cursor may differ */
-    struct report down;                   /* an empty text: the backup has reported no fault */
-    uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
+    char address[48];                        /* as in LAG */
+    struct version_usage versions;           /* as in PROGRESS */
+    struct lifecycle lifecycle;              /* the same */
+    struct report refusal;                   /* the same */
+    bool is_lost_primary;                    /* the same */
+    bool awaits_report;                      /* after an ASSIGN; the cursor may differ */
+    struct report down;                      /* an empty text: the backup has reported no fault */
+    uint64_t limits[LIMIT_NUMBERS], rate;    /* limits.c; the rate of the last TUNE */
+    uint8_t alarms_hash[CONTENT_HASH_BYTES]; /* of its body */
     struct backlog backlog;
     struct {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;

@@ -380,6 +380,7 @@ describe_copy(struct journal *self, const struct wait *wait, unsigned b, struct 
         *report = self->feeds->at[b].down;
     else
         *report = find_obstacle(self, wait, b).report;
+    limits_withhold_prune(self, report);
     return report->text[0] && wait->required > 0 ? "failed" : "pending";
 }
 

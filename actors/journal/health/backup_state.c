@@ -85,6 +85,7 @@ status_state(struct journal *self, unsigned b, const struct backlog *backlog, st
         *reason = limited;
     else
         report_set(reason, RETRY, CAUSE_NONE, "%s", backlog->reason);
+    limits_withhold_prune(self, reason);
     if (down)
         return STATE_DOWN;
     return is_paused ? STATE_PAUSED : open_state(self, b, backlog);

@@ -12,7 +12,7 @@
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the census      the files of the day, and the bursts that lost some; see rows/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
- *                     Meanwhile no version expires
+ *                     Meanwhile no version expires, and it holds some (backup/core/alarms.h)
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -181,7 +181,6 @@ alarm_of(struct journal *self, const struct watched_folder *folder)
     return catalog_number(self->catalog, folder->lost_key);
 }
 
-/* Store the alarm. If it begins or ends, tell the backups whether their versions may expire. */
 static void
 set_alarm(struct journal *self, const struct watched_folder *folder, uint64_t lost)
 {
@@ -189,12 +188,8 @@ set_alarm(struct journal *self, const struct watched_folder *folder, uint64_t lo
 
     catalog_note_number(self->catalog, folder->lost_key, lost);
     findings_mark_unsaved(self);
-    if (!turns)
-        return;
-    journal_commit_soon(self);
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (feed_of(self, b)->assignment > 0)
-            limits_send(self, b);
+    if (turns)
+        journal_commit_soon(self);
 }
 
 /* A watcher may send a move as a removal and an upload, so a loss counts once its work has settled. */
@@ -219,6 +214,7 @@ review_alarm(struct journal *self, struct watched_folder *folder, bool has_settl
         bursts_end_alarm(bursts);
         set_alarm(self, folder, 0);
     }
+    limits_follow_alarms(self);
 }
 
 static void
@@ -226,6 +222,7 @@ forget_loss(struct journal *self, const struct watched_folder *folder)
 {
     set_alarm(self, folder, 0);
     census_forget(self, folder->census);
+    limits_follow_alarms(self);
 }
 
 /* ---- the list of folders ----------------------------------------------------------------------- */

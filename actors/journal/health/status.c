@@ -158,9 +158,12 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
             : lacks ? feed_of(self, b)->down.text
                     : "" };
     char uri[URI_BYTES_MAX + 1] = "";
+    struct report reason;
 
     if (lacks)
         catalog_failed_get(self->catalog, self->ids[b], row->path, &failed);
+    report_set(&reason, RETRY, failed.cause, "%s", failed.reason);
+    limits_withhold_prune(self, &reason);
     return pack(p,
         &(struct message){ .tag = TARGET,
             .target = { .uri = view_of(path_to_uri_or_path(row->path, uri)),
@@ -173,7 +176,7 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
                 .failures = failed.failures,
                 .quarantined = failed.is_quarantined || failed.is_refused,
                 .in_sync = !lacks,
-                .reason = view_of(failed.reason),
+                .reason = view_of(reason.text),
                 .excluded = view_of(rule_of(self, b, row)) } });
 }
 

@@ -248,6 +248,15 @@ bursts_undo(const struct bursts *self, uint64_t alarm)
         .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm) };
 }
 
+uint64_t
+bursts_earliest_undo_ns(const struct bursts *self, uint64_t undo_ns)
+{
+    const bool has_other_loss = self->lost >= self->worst.lost + BURST_LARGE_FILES;
+
+    return has_other_loss && self->before_loss_ns > 0 ? MIN(undo_ns, self->before_loss_ns)
+                                                      : undo_ns;
+}
+
 /*
  * The times of the attack stay, because the undo may still be replacing its files. The alarm has not
  * waited for the young files of the smaller bursts, which in a slow attack came at any time.

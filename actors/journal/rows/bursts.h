@@ -78,6 +78,8 @@ void bursts_date(struct bursts *);
 /* Here and below, `alarm` is the largest number of lost files since the alarm began. */
 bool bursts_are_undone(const struct bursts *, uint64_t alarm);
 struct undo bursts_undo(const struct bursts *, uint64_t alarm);
+/* Return the time of the present undo, or the earlier one of an undo that may have to follow it. */
+uint64_t bursts_earliest_undo_ns(const struct bursts *, uint64_t undo_ns);
 void bursts_end_alarm(struct bursts *);
 void bursts_begin_day(struct bursts *, uint64_t now_ns); /* with a new census */
 

@@ -351,6 +351,23 @@ census_undo(struct journal *journal, const struct census *self, uint64_t alarm)
     return undo;
 }
 
+struct bytes
+censuses_pack_alarms(struct journal *journal)
+{
+    struct bytes alarms = { NULL, 0, 0 };
+
+    for (const struct census *self = journal->censuses; self; self = self->next) {
+        const uint64_t lost = number_of(journal, self, FOLDER_LOSSES);
+        const uint64_t undo_ns = census_undo(journal, self, lost).at_ns;
+        const struct message_alarm alarm = { view_of(self->path),
+            bursts_earliest_undo_ns(&self->bursts, undo_ns), undo_ns };
+
+        if (lost > 0 || census_count(self).is_large)
+            message_append(&(struct message){ .tag = FOLDER_ALARM, .alarm = alarm }, &alarms);
+    }
+    return alarms;
+}
+
 void
 census_list_losses(const struct census *self, char *list, size_t capacity)
 {

@@ -53,6 +53,12 @@ struct undo census_undo(struct journal *, const struct census *, uint64_t alarm)
 /* List the folder's top directories with lost files, a line each, the worst first. */
 void census_list_losses(const struct census *, char *list, size_t capacity);
 
+/*
+ * Return a packed FOLDER_ALARM for each alarm; the caller frees them. A large loss counts even before
+ * it has settled into an alarm, because an attack may fill a backup while it is still under way.
+ */
+struct bytes censuses_pack_alarms(struct journal *);
+
 void censuses_follow(struct journal *, const struct op *); /* before the rows get the change */
 void censuses_save(struct journal *, bool is_last);        /* for a checkpoint */
 uint64_t censuses_work(struct journal *);                  /* returns the next due time */

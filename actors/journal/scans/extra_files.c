@@ -18,7 +18,7 @@
  *
  * PRUNE also removes links, special files, and the files that a repair has set aside
  * (backends/place/aside.h), on the primary, too. And PRUNE gives up the damaged versions that have
- * no other copy.
+ * no other copy, but not during an alarm: a photo with one bad block beats ransomware's file.
  */
 
 #include "actors/journal/core/decide.h"
@@ -230,8 +230,12 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
     struct catalog_row row;
     unsigned place;
 
-    while (place_find(self, name, &place) &&
-        catalog_finding_next(self->catalog, place_id(self, place), &file)) {
+    if (!place_find(self, name, &place))
+        return DONE;
+    if (catalog_finding_count(self->catalog, place_id(self, place), FINDING_BAD_VERSION) > 0 &&
+        limits_check_prune(self, "", UINT64_MAX, report) != DONE)
+        return REFUSED;
+    while (catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))
             continue;
         if (catalog_row_get(self->catalog, file.path, &row) && file.kind != FINDING_SPECIAL &&

@@ -13,11 +13,15 @@
 #include "actors/backup/versions/prune.h"
 #include "actors/encryption/file_header.h"
 #include "actors/encryption/kit.h"
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/place.h"
 #include "backends/place/walk.h"
+#include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/moment.h"
+#include "base/names/shell.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +36,7 @@ static bool
 is_history(const struct journal *self, const char *path)
 {
     static const char *const paths[] = { MANIFEST_DIRECTORY, PRIOR_DIRECTORY, INDEX_DIRECTORY,
-        "/" INTAKE_NAME, "/" PRUNE_ORDER };
+        "/" INTAKE_NAME, "/" PRUNE_ORDER, "/" PRUNE_OVERRULING_ORDER, "/" PRUNE_REFUSAL };
 
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
         if (strcmp(path, paths[i]) == 0)
@@ -135,17 +139,43 @@ answer_prune(struct journal *self, struct step *step)
         NULL);
 }
 
+/* Only a worker's operator can prune there. A worker of 1.1 knows no alarms, so we check them first. */
+static enum outcome
+refer_to_worker(struct journal *self, const struct message_prune_versions *m, struct report *report)
+{
+    char *path = view_dup(m->uri), time[MOMENT_BYTES];
+
+    if (limits_check_prune(self, path, m->before_ns, report) == DONE)
+        report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "the server cannot remove the versions of '%.*s'. At the worker, run: " CMD
+            "sudo knarr-worker --config /etc/knarr/%.*s.conf --versions-before %s%s%s" CMD_END
+            " (or name its own file)",
+            VIEW(m->backup), VIEW(m->backup), moment_print(m->before_ns, time), *path ? " " : "",
+            *path ? shell_word(path).text : "");
+    free(path);
+    return REFUSED;
+}
+
+/* The router passes on the prunes that no backup of this process can answer, with a path as `uri`. */
 void
-on_prune_history(void *self, struct envelope *envelope)
+on_prune_history(void *arg, struct envelope *envelope)
 {
     const struct message_prune_versions *m = &envelope_message(envelope)->prune_versions;
+    struct journal *self = arg;
+    struct step step = { .run = m->is_dry ? step_measure_history : step_remove_history,
+        .ended = answer_prune,
+        .path = PRIOR_DIRECTORY,
+        .is_long = true,
+        .number = m->id };
 
-    primary_start(self,
-        (struct step){ .run = m->is_dry ? step_measure_history : step_remove_history,
-            .ended = answer_prune,
-            .path = PRIOR_DIRECTORY,
-            .is_long = true,
-            .number = m->id });
+    if (m->backup.length > 0)
+        step.outcome = refer_to_worker(self, m, &step.report);
+    else if (!m->is_dry)
+        step.outcome = limits_check_prune(self, "", UINT64_MAX, &step.report);
+    if (step.outcome == DONE)
+        primary_start(self, step);
+    else
+        answer_prune(self, &step);
 }
 
 /* ---- an audit ------------------------------------------------------------------------------- */

@@ -154,9 +154,9 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
         : memory_print("knarr backup prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
         "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
-        "encryption, run%s: " CMD "%s --versions-before %s --yes" CMD_END,
+        "encryption, first see what that would free%s: " CMD "%s --versions-before %s" CMD_END,
         asked->plain_versions, asked->plain_versions == 1 ? " is" : "s are",
-        has_worker ? " at the worker" : "", command, moment_print(plain_until_ns(self), time));
+        has_worker ? ", at the worker" : "", command, moment_print(plain_until_ns(self), time));
     free(command);
 }
 

@@ -4,8 +4,11 @@
  * as a backup.
  */
 
+#include "base/bytes.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
 #include "cli/commands/backup/extras.h"
+#include "cli/commands/backup/prune_preview.h"
 #include "cli/commands/commands.h"
 #include "cli/line/call.h"
 #include "cli/line/options.h"
@@ -213,6 +216,57 @@ remove_all(struct call *call, const char *name)
     return remove_extras(call, name, bytes);
 }
 
+static const char *
+path_of(const struct call *call)
+{
+    return call->count > 1 ? call->arguments[1] : NULL;
+}
+
+static bool
+measure_versions(void *context, uint64_t before_ns, struct prune_row *row)
+{
+    struct call *call = context;
+    struct knarr_result result;
+
+    knarr_prune_versions(call->knarr, call->arguments[0], path_of(call), before_ns, true, &result);
+    row->bytes = result.count;
+    snprintf(row->losses, sizeof row->losses, "%s", result.reason);
+    call->status = call_end(&result);
+    return call->status == EXIT_DONE;
+}
+
+static void
+add_word(struct bytes *command, const char *before, const char *word)
+{
+    bytes_add_text(command, before);
+    bytes_add_text(command, shell_word(word).text);
+}
+
+static void
+add_identity(struct bytes *command, const char *option, const char *name)
+{
+    if (name && strcmp(name, "default") != 0)
+        add_word(command, option, name);
+}
+
+static enum exit_code
+preview_versions(struct call *call, const char *name, uint64_t before_ns)
+{
+    struct bytes command = { NULL, 0, 0 };
+    bool is_printed;
+
+    add_word(&command, "knarr backup prune ", name);
+    if (path_of(call)) {
+        add_word(&command, " ", path_of(call));
+        add_identity(&command, " --account ", options.account);
+        add_identity(&command, " --user ", options.user);
+    }
+    is_printed = prune_preview_print(&(struct prune_preview){ name, bytes_text(&command),
+        options.versions_before, before_ns, measure_versions, call });
+    bytes_free(&command);
+    return is_printed ? EXIT_DONE : call->status;
+}
+
 static enum exit_code
 prune_versions(struct call *call, const char *name)
 {
@@ -226,16 +280,17 @@ prune_versions(struct call *call, const char *name)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    if (knarr_prune_versions(call->knarr, name, call->count > 1 ? call->arguments[1] : NULL,
-            before.first_ns, !options.yes, &result) != KNARR_DONE)
+    if (!options.yes && !options.json)
+        return preview_versions(call, name, before.first_ns);
+    if (knarr_prune_versions(call->knarr, name, path_of(call), before.first_ns, !options.yes,
+            &result) != KNARR_DONE)
         return call_end(&result);
     if (options.json)
         printf("{\"bytes\":%" PRIu64 ",\"removed\":%s}\n", result.count,
             options.yes ? "true" : "false");
     else
-        text_line(stdout, "%s up to %s of versions that ended before %s from '%s'%s",
-            options.yes ? "removed" : "would remove", size_text(result.count, size),
-            text_time(before.first_ns, time), name, options.yes ? "" : "; add --yes");
+        text_line(stdout, "removed up to %s of versions that ended before %s from '%s'",
+            size_text(result.count, size), text_time(before.first_ns, time), name);
     return call_end(&result);
 }
 

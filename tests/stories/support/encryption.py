@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import subprocess
 
 from support import backup, content_of
@@ -61,6 +62,9 @@ def follow_advice(site, output, **variables):
     for command in dict.fromkeys(re.findall(r"(?m)^  .*?: ((?:knarr|knarr-worker|rclone) .*)$", output)):
         if re.fullmatch(r"knarr backup prune \S+", command):  # only its list has the command that deletes
             command = re.search(r"knarr backup prune \S+ --yes", site.knarr(*command.split()[1:]))[0]
+        elif "--versions-before" in command:  # so has the preview, for exactly this time
+            name, *words = shlex.split(command)
+            command = re.search(r"knarr.* %s --yes" % re.escape(command.split()[-1]), site.knarr(*words, name=name))[0]
         done = subprocess.run(command, shell=True, capture_output=True, text=True, cwd=site.directory,
                               env={**site.environment(), **variables})
         assert done.returncode == 0 or command.endswith("knarr key encrypt"), (command, done.stdout, done.stderr)

@@ -74,8 +74,8 @@ def test_a_worker_keeps_versions(site):
     round_trip(site, "far")
     browse_the_past(site, "far")
     has(site.refused("backup", "prune", "far", "--versions-before", "0s", "--yes"), "knarr-worker --config /etc/knarr/far.conf --versions-before")
-    for more, left in ([], 4), (["--yes"], 1):
-        has(site.knarr("--config", worker.conf, "--versions-before", "0s", *more, name="knarr-worker"), "bytes of versions")
+    for more, words, left in ([], "all versions: up to", 4), (["--yes"], "bytes of versions", 1):
+        has(site.knarr("--config", worker.conf, "--versions-before", "0s", *more, name="knarr-worker"), words)
         assert len(versions(site, "seen/a")) == left
 
 
@@ -86,7 +86,7 @@ def test_the_status_admits_that_it_guesses_the_file_of_a_worker(site):
     site.write("a", "a", "--wait")
     worker.stop()
     Worker(site, backup=backup("far", site.path("far"), keep_days=2))
-    until(lambda: "--versions-before 2d --yes\n      (if its configuration is elsewhere" in site.knarr("status"), "the advice")
+    until(lambda: "--versions-before 2d\n      (if its configuration is elsewhere" in site.knarr("status"), "the advice")
 
 
 def test_a_prune_does_not_guess_whether_m_means_minutes_or_months(site):
@@ -501,7 +501,7 @@ def test_a_full_disk_names_the_command_that_frees_the_oldest_versions(site):
         has(site.knarr("status"), "KiB of versions, kept for 7 days")
         disk.fill()
         site.knarr("put", "-", "a", stdin=LARGE[:100000])
-        until(lambda: "knarr backup prune b --versions-before 1s" in site.knarr("status"), "the remedy is named")
+        until(lambda: "knarr backup prune b --versions-before 0s" in site.knarr("status"), "the remedy is named")
         assert json.loads(site.knarr("backup", "prune", "b", "--versions-before", second, "--json")) == {"bytes": 300000, "removed": False}
         assert site.run("cat", "a", "--at", first).stdout == LARGE[:300000]
         site.knarr("backup", "prune", "b", "--versions-before", second, "--yes")
@@ -533,7 +533,7 @@ def test_a_prune_of_a_path_frees_only_its_content_and_only_a_prune_shortens_the_
     site.configure([backup("b", site.path("b"), keep_days=2)])
     site.start()
     until(lambda: largest()[:1] == [("other", 3)], "the place is open")
-    has(site.knarr("status"), "kept for 7 days", "knarr backup prune b --versions-before 2d --yes")
+    has(site.knarr("status"), "kept for 7 days", "knarr backup prune b --versions-before 2d\n")
     for age, term in ("3d", 7), ("2d", 2):
         site.knarr("backup", "prune", "b", "--versions-before", age, "--yes")
         assert site.status("b")["keep_days"] == term
@@ -557,7 +557,7 @@ def test_a_pruned_time_is_refused_and_a_prune_can_end_the_versions(site):
     site.configure([backup("b", site.path("b"))])
     site.knarr("config", "reload")
     site.write("stays", "second", "--wait")
-    has(site.knarr("status"), "--versions-before 0d --yes")
+    has(site.knarr("status"), "--versions-before 0d\n")
     site.knarr("backup", "prune", "b", "--versions-before", "0d", "--yes")
     site.write("stays", "third", "--wait")
     assert site.status("b")["keep_days"] == 0
@@ -784,7 +784,7 @@ def test_only_root_and_the_servers_user_free_versions_and_the_log_names_the_user
     replace(site.path("worker.conf"), json.dumps({"server": "ipc://" + site.path("none"), "backup": keeping(site)}))
     for user in 0, 65534:
         start()
-        has(prune(4001).stdout.decode(), "would remove")
+        has(prune(4001).stdout.decode(), "would free")
         refuses(prune(4001, "--yes"))
         refuses(site.run("--config", "worker.conf", "--versions-before", "0s", "--yes", name="knarr-worker", user=4001, group=65534))
         frees(prune(user, "--yes"))

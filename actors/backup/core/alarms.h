@@ -1,0 +1,37 @@
+#ifndef ACTORS_BACKUP_CORE_ALARMS_H
+#define ACTORS_BACKUP_CORE_ALARMS_H
+/*
+ * alarms - which versions the alarm of a watched folder holds. All functions are pure.
+ *
+ * An alarm holds the versions of its folder that ended at or after its time. Otherwise:
+ *
+ *     1. Ransomware overwrites the folder, and its files fill the backup.
+ *     2. The user prunes the versions to make room.
+ *     3. Those were the last good copies, so the undo fails.
+ *
+ * The journal raises the alarms, and sends them to each backup in the body of a TUNE. The backup
+ * refuses, so the rule depends on no client and no advice. See tests/stories/files/held_story.py.
+ *
+ * `alarms` is always a sequence of packed FOLDER_ALARMs.
+ */
+#include "base/outcome.h"
+#include "transport/message.h"
+
+/*
+ * Return true if a prune of `path` up to this time would take held versions, and give the earliest
+ * alarm that holds some. An empty path means all paths.
+ */
+bool alarms_hold(struct view alarms, const char *path, uint64_t before_ns, struct message_alarm *);
+/* Return true if an undo would bring this old row back, so that it must not be thinned out. */
+bool alarms_need_row(struct view alarms, const struct message_item *old);
+
+/* Refuse a prune. With `has_time`, the prune takes a time, and we name the latest that is allowed. */
+enum outcome alarm_refuse(const struct message_alarm *, bool has_time, struct report *);
+
+/* The advice of a full backup begins with these words. */
+#define MAKE_ROOM "Give the backup more space"
+
+/* Replace the advice at the end of a full backup's reason by one that frees no versions. */
+void alarm_replace_advice(struct report *reason);
+
+#endif

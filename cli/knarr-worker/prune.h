@@ -1,0 +1,24 @@
+#ifndef CLI_KNARR_WORKER_PRUNE_H
+#define CLI_KNARR_WORKER_PRUNE_H
+
+/*
+ * prune - `knarr-worker --versions-before`.
+ *
+ * Only the operator of this machine frees versions, because the server may be hostile. The command
+ * measures them itself, and leaves their removal to the running worker
+ * (actors/backup/versions/prune.h).
+ */
+
+#include "conf/conf.h"
+
+struct prune_request {
+    const char *uri; /* or a path of the server; NULL: all paths */
+    const char *time;
+    bool removes; /* else only show the preview */
+    bool overrules_alarms;
+};
+
+/* Return the exit status. */
+int worker_prune(const struct conf *, const struct prune_request *);
+
+#endif

@@ -1,0 +1,68 @@
+/* Which prunes an alarm refuses, and which advice it withholds. */
+
+#include "actors/backup/core/alarms.h"
+
+#include "base/health/remedy.h"
+#include "tests/check.h"
+
+#include <string.h>
+
+static void
+a_prune_is_refused_by_the_earliest_alarm_that_it_touches(void)
+{
+    static const struct {
+        const char *path;
+        uint64_t before_ns, since_ns; /* of the refusing alarm; or 0 */
+    } rows[] = {
+        { "", 99, 0 },
+        { "", 100, 100 },
+        { "", 300, 100 },
+        { "/a", 300, 100 },
+        { "/a/photos", 199, 0 },
+        { "/a/photos/1.jpg", 200, 200 },
+        { "/a/photos2", 300, 0 },
+    };
+    struct bytes alarms = { NULL, 0, 0 };
+
+    message_append(&(struct message){ FOLDER_ALARM, .alarm = { view_of("/a/photos"), 200, 200 } },
+        &alarms);
+    message_append(&(struct message){ FOLDER_ALARM, .alarm = { view_of("/a/texts"), 100, 150 } },
+        &alarms);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct message_alarm alarm = { .since_ns = 0 };
+
+        check(alarms_hold(bytes_view(&alarms), rows[i].path, rows[i].before_ns, &alarm) ==
+            (rows[i].since_ns > 0));
+        check(alarm.since_ns == rows[i].since_ns);
+    }
+    bytes_free(&alarms);
+}
+
+static void
+the_advice_of_every_release_is_replaced(void)
+{
+    static const char *const reasons[] = {
+        "full. To see how much its versions take, run at the worker: knarr-worker --config f "
+        "--versions-before 1s. To free the oldest, choose an age, and add --yes",
+        "full. " ADVICE "To see how much its versions take, run at the worker: " CMD_AS_IS
+        "knarr-worker --config f --versions-before 1s" CMD_END
+        ". To free the oldest, choose an age",
+        "full. To free the oldest versions: shorten the bucket's lifecycle rule and keep_days",
+        "full. " ADVICE MAKE_ROOM ". Or, to give up the oldest versions, shorten the bucket's rule",
+    };
+    struct report reason;
+
+    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
+        report_set(&reason, RETRY, CAUSE_IO, "%s", reasons[i]);
+        alarm_replace_advice(&reason);
+        check(strcmp(reason.text, "full. " MAKE_ROOM ", or first undo the folder's loss") == 0);
+    }
+}
+
+static const struct test tests[] = {
+    { "a prune is refused by the earliest alarm that it touches",
+        a_prune_is_refused_by_the_earliest_alarm_that_it_touches },
+    { "the advice of every release is replaced", the_advice_of_every_release_is_replaced },
+};
+
+TEST_MAIN(tests)
