@@ -113,6 +113,21 @@ check_catalog(struct recovery *self)
         : DONE;
 }
 
+/*
+ * Return true if the earlier attempt was interrupted while it filled this primary. Such a place has
+ * an id, but only the last step of a recovery writes the workspace into its marker. The path alone
+ * proves nothing, because the operator may have mounted another disk there since.
+ * Test: recover_sweep_story.py.
+ */
+static bool
+is_partly_recovered(const struct recovery *self, const struct marker *found)
+{
+    const struct conf *earlier = self->attempt.conf;
+
+    return earlier && strcmp(earlier->primary.place, self->conf->primary.place) == 0 &&
+        found->id[0] && !found->workspace[0] && !found->name[0];
+}
+
 /* A primary may have survived its ov.conf. Only an ordinary recovery of the same files may use it. */
 static enum outcome
 check_primary(struct recovery *self)
@@ -129,6 +144,8 @@ check_primary(struct recovery *self)
         return check_catalog(self);
     if ((primary->bucket && !self->probe) ||
         place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
+        return DONE;
+    if (is_partly_recovered(self, &found.marker))
         return DONE;
     if (!found.marker.workspace[0] ||
         strcmp(found.marker.workspace, self->place.marker.workspace) != 0)

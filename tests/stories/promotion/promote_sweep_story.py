@@ -17,31 +17,11 @@ import tempfile
 
 import knarr
 from support import SEED, TIMEOUT_SECONDS, Site, content_of, encryption, has, until
-from support.processes import children
+from support.processes import children, has_ended, send, state_of
 from support.promotion import backups, is_healthy, two_backups
 
 JOBS = 8  # many runs only wait for one of the promotion's timeouts
 LARGE_BYTES = 100_000  # too large for the journal and the intake log
-
-
-def state_of(pid):
-    """Return the letter that ps shows. A process that has ended counts as a zombie."""
-    with contextlib.suppress(OSError):
-        return content_of("/proc/%d/stat" % pid).rpartition(b") ")[2][:1].decode()
-    return "Z"
-
-
-def has_ended(pid):
-    """The first thread of a process can be a zombie while the others still have its files open."""
-    with contextlib.suppress(OSError):
-        return state_of(pid) == "Z" and len(os.listdir("/proc/%d/task" % pid)) == 1
-    return True
-
-
-def send(how, pids):
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, how)
 
 
 class Run:

@@ -24,6 +24,26 @@ def children(pid):
         return []
 
 
+def state_of(pid):
+    """Return the letter that ps shows. A process that has ended counts as a zombie."""
+    with contextlib.suppress(OSError):
+        return content_of("/proc/%d/stat" % pid).rpartition(b") ")[2][:1].decode()
+    return "Z"
+
+
+def has_ended(pid):
+    """The first thread of a process can be a zombie while the others still have its files open."""
+    with contextlib.suppress(OSError):
+        return state_of(pid) == "Z" and len(os.listdir("/proc/%d/task" % pid)) == 1
+    return True
+
+
+def send(how, pids):
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, how)
+
+
 def ptrace(request, thread):
     if ctypes.CDLL(None, use_errno=True).ptrace(request, thread, None, None) != 0:
         raise OSError(ctypes.get_errno(), "ptrace")

@@ -1,0 +1,138 @@
+"""`knarr recover --location` can be interrupted at any step, and the same command finishes the work.
+
+The command sets the machine up, and its child copies the files. Each counts its own steps. KNARR_FAULT freezes a process at
+the chosen step, and the story then kills both, as a lost SSH session or a reboot would.
+"""
+
+import contextlib
+import itertools
+import os
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from support import SAMPLE_STEP, SEED, has, replace, until
+from support.buckets import bucket, objects, store
+from support.new_machine import burn, configure, copy_key, recover
+from support.processes import children, has_ended, send, state_of
+from support.promotion import fill, serves_files
+from support.versions import moment
+
+
+class Fire:
+    """A machine that has burnt, with the backup `a`. Each step begins with the state just after the fire."""
+
+    def __init__(self, site, *words, encrypts=False, primary_dir=None, service=None, goes_back=False):
+        self.site, self.service, self.goes_back = site, service, goes_back
+        if service:
+            site.primary = {"backend": "s3", "s3": store(service)["s3"]}
+        os.mkdir(site.path("disk"))
+        configure(site, encrypts=encrypts, knarr={"primary_dir": primary_dir} if primary_dir else {})
+        site.start()
+        fill(site)
+        site.in_sync()
+        self.words = ["--key", copy_key(site), *words]
+        if goes_back:
+            self.words += ["--at", moment(site)]
+            site.write("a", "ruined", "--wait")
+        burn(site)
+        subprocess.run(["cp", "-a", site.path("a"), site.path("saved")], check=True)
+
+    def reset(self):
+        site = self.site
+        for name in "a", "machine", "disk", ".openviking":
+            shutil.rmtree(site.path(name), ignore_errors=True)
+        os.mkdir(site.path("disk"))
+        subprocess.run(["cp", "-a", site.path("saved"), site.path("a")], check=True)
+        for key in sorted(objects(self.service, "openviking/"), reverse=True) if self.service else ():
+            self.service.ask("DELETE", "/%s/openviking/%s" % (self.service.bucket, key))
+
+    def interrupt(self, who, rule):
+        """Kill the command and its child once `who` has frozen. Return False if it has no such step."""
+        command = self.site.start_client("recover", "--location", self.site.path("a"), *self.words, KNARR_FAULT=rule + " do=freeze")
+
+        def frozen():
+            return [pid for pid in [command.pid, *children(command.pid)] if state_of(pid) == "T"]
+
+        while until(lambda: frozen() or command.poll() is not None, "a process freezes") and command.poll() is None:
+            pids = frozen()
+            if pids and (pids == [command.pid]) == (who == "command"):
+                everybody = [command.pid, *children(command.pid)]
+                send(signal.SIGKILL, everybody)
+                until(lambda: all(map(has_ended, everybody)), "the killed processes release their locks")
+                return True
+            send(signal.SIGCONT, pids)
+        assert command.returncode == 0, command.communicate()
+        return False
+
+    def finish(self):
+        """Repeat the command. If the files were already complete, --at takes them for a primary in use, and asks."""
+        site = self.site
+        is_complete = self.goes_back and any(
+            os.path.exists(site.path(state, "catalog.db")) and not os.path.exists(site.path(state, "recovering"))
+            for state in ("machine/data/.knarr", "disk/new/.knarr"))
+        if is_complete:
+            has(recover(site, *self.words, code=1), "add --overwrite")
+        said = recover(site, *self.words, *["--overwrite"] * is_complete)
+        assert "aside" not in said and "unknown" not in said, said
+        site.start()
+        serves_files(site)
+        site.write("afterwards", "x", "--wait")
+        site.knarr("verify", "--content")
+        assert site.stop() == 0
+
+    def try_step(self, who, rule):
+        self.reset()
+        try:
+            has_struck = self.interrupt(who, rule)
+            if has_struck:
+                self.finish()
+        except AssertionError as failure:
+            raise AssertionError("the %s, %s: %s" % (who, rule, failure)) from failure
+        return has_struck
+
+
+FIRES = {
+    "plain": lambda site, _: Fire(site),
+    "encrypted": lambda site, _: Fire(site, encrypts=True),
+    "dir": lambda site, _: Fire(site, "--dir", site.path("disk/new"), encrypts=True),
+    "primary_dir": lambda site, _: Fire(site, primary_dir=site.path("disk/primary")),
+    "consistent": lambda site, _: Fire(site, "--consistent"),
+    "at": lambda site, _: Fire(site, "--dir", site.path("disk/new"), encrypts=True, goes_back=True),
+    "trusted_kit": lambda site, _: Fire(site, "--trust-kit", goes_back=True),
+    "bucket": lambda site, stack: Fire(site, encrypts=True, service=stack.enter_context(bucket(site))),
+}
+AMID_FILES = "call=rename,link path=large when=1"
+
+
+@pytest.mark.parametrize("kind", FIRES)
+def test_a_recovery_on_a_new_machine_survives_a_kill_at_every_step(site, kind):
+    with contextlib.ExitStack() as stack:
+        fire = FIRES[kind](site, stack)
+        for who in "command", "child":
+            steps = itertools.count(1 + SEED % SAMPLE_STEP, SAMPLE_STEP)
+            struck = list(itertools.takewhile(lambda step: fire.try_step(who, "when=%d" % step), steps))
+            print("%4d steps of the %s" % (len(struck), who), flush=True)
+            assert struck
+
+
+@pytest.mark.parametrize("kind", ["primary_dir", "at"])
+def test_it_survives_a_sample_of_the_kills(site, kind):
+    fire = FIRES[kind](site, None)
+    assert fire.try_step("command", "call=rename path=ov.conf when=2")
+    assert fire.try_step("child", AMID_FILES)
+    assert fire.try_step("child", "call=point:recovery_committed")
+
+
+def test_other_files_at_the_path_of_an_interrupted_attempt_are_still_refused(site):
+    """The operator has interrupted the command to mount a disk, but has taken the wrong one."""
+    fire = FIRES["primary_dir"](site, None)
+    fire.reset()
+    assert fire.interrupt("child", AMID_FILES)
+    os.rename(site.path("disk/primary"), site.path("disk/hidden"))
+    os.mkdir(site.path("disk/primary"))
+    replace(site.path("disk/primary/thesis"), "mine")
+    has(recover(site, *fire.words, code=1), "has other files")
+    assert os.listdir(site.path("disk/primary")) == ["thesis"]
