@@ -246,6 +246,39 @@ mark_promoted(struct offline_recovery *self, const struct conf *conf,
 }
 
 /*
+ * Wait until the old server can no longer change a bucket that we have just fenced. A disk needs no
+ * wait, because it is locked. Without this (fence_story.py):
+ *
+ *     1. The old server reads the marker, which allows it changes for ten seconds.
+ *     2. We fence it, and read the manifest.
+ *     3. It stores another write in the bucket, and acknowledges it. The new server lacks that write.
+ *
+ * The old server may also have overwritten our marker with its own, so we look at it again.
+ */
+static enum outcome
+await_fence(struct offline_recovery *self, const struct conf *conf,
+    const struct conf_backend *bucket, struct report *report)
+{
+    const uint64_t until_ms = clock_ms() + BUCKET_FENCE_MS;
+    struct place place;
+    enum outcome outcome = DONE;
+
+    for (uint64_t now = clock_ms(); now < until_ms && outcome == DONE; now = clock_ms()) {
+        struct envelope *envelope;
+
+        outcome = server_receive(&self->server, (int) (until_ms - now), &envelope, report);
+        envelope_close(&envelope);
+    }
+    if (outcome == DONE)
+        outcome = place_inspect_timed(conf, bucket, PRIMARY_TIMEOUT_MS, &place, report);
+    if (outcome == DONE && place.marker.promoted_s != self->promoted_s)
+        return report_set(report, RETRY, CAUSE_CONFLICT,
+            "another server has written to %.200s just now. Stop it, and repeat this command",
+            bucket->place);
+    return outcome;
+}
+
+/*
  * Fence the old server before the first read, because it may return at any time. A backup that is
  * read-only, full or damaged cannot record the fence. That must not keep anybody from their files,
  * so we only stop if another attempt can succeed.
@@ -254,10 +287,12 @@ static enum outcome
 fence(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
-    const enum outcome outcome =
-        mark_promoted(self, conf, place_find_backup(conf, self->options->backup, report), report);
+    const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
+    const enum outcome outcome = mark_promoted(self, conf, backup, report);
 
-    if (outcome == DONE || report->cause == CAUSE_BUSY || report->cause == CAUSE_NETWORK ||
+    if (outcome == DONE)
+        return backup->bucket ? await_fence(self, conf, backup, report) : DONE;
+    if (report->cause == CAUSE_BUSY || report->cause == CAUSE_NETWORK ||
         report->cause == CAUSE_TIMEOUT)
         return outcome;
     self->options->fence_failure = *report;
@@ -346,25 +381,10 @@ begin_promotion(struct recovery_destination *target, struct report *report)
 
 /* Wait until the old server has stopped writing, and forget what the first run has salvaged. */
 static enum outcome
-await_fence(struct offline_recovery *self, struct report *report)
+prepare_second_run(struct offline_recovery *self, struct report *report)
 {
-    const uint64_t until_ms = clock_ms() + BUCKET_FENCE_MS;
-    const struct conf *conf = self->result;
-    struct place place;
-    enum outcome outcome = DONE;
+    const enum outcome outcome = await_fence(self, self->result, &self->result->primary, report);
 
-    for (uint64_t now = clock_ms(); now < until_ms && outcome == DONE; now = clock_ms()) {
-        struct envelope *envelope;
-
-        outcome = server_receive(&self->server, (int) (until_ms - now), &envelope, report);
-        envelope_close(&envelope);
-    }
-    if (outcome == DONE)
-        outcome = place_inspect_timed(conf, &conf->primary, PRIMARY_TIMEOUT_MS, &place, report);
-    if (outcome == DONE && place.marker.promoted_s != self->promoted_s)
-        return report_set(report, RETRY, CAUSE_CONFLICT,
-            "another server has written to %.200s just now. Stop it, and repeat this command",
-            conf->primary.place);
     catalog_close(&self->target.catalog);
     return outcome == DONE ? load_workspace(self, report) : outcome;
 }
@@ -570,7 +590,7 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
             &(struct report){ .cause = CAUSE_NONE });
     if (outcome == DONE)
         outcome = run(self, report);
-    if (self->awaits_fence && await_fence(self, report) == DONE)
+    if (self->awaits_fence && prepare_second_run(self, report) == DONE)
         outcome = run(self, report);
     stop(self);
     free(self);

@@ -343,8 +343,8 @@ announce_fence(struct recovery *self, const struct conf_backend *backup)
             backup->name);
     recovery_say(self,
         "This recovery fences the old server: as soon as it sees the backup '%s' again, it will "
-        "refuse all changes.",
-        backup->name);
+        "refuse all changes.%s",
+        backup->name, backup->bucket ? " To be sure of that, this command waits for 15 s." : "");
     fflush(recovery_out(self));
     return DONE;
 }

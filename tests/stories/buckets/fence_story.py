@@ -13,8 +13,6 @@ from support import MIB, Site, has, until
 from support.buckets import content, error, objects, store
 from support.trees import make
 
-FENCE_SECONDS = 10  # as promised in I13
-
 
 def marker(service):
     return content(service, ".knarr-place", "openviking/")
@@ -32,17 +30,32 @@ def test_an_idle_server_reads_the_marker_before_its_next_change(site):
         try:
             new.configure([store(service)])
             new.knarr("recover", "--from", "store", "--fence")
-            taken = time.monotonic()
             new.start()
             new.write("doc", "from the new server", "--wait")
             new.in_sync()
         finally:
             new.close()
         before = objects(service, "openviking/")
-        time.sleep(max(0, taken + FENCE_SECONDS - time.monotonic()))
         site.refused("write", "other", "--content", "from the old server", "--wait", "--timeout", "2")
         until(lambda: "server_replaced" in site.logged(), "the old server notices its successor")
         assert objects(service, "openviking/") == before
+
+
+def test_a_recovery_gets_every_write_that_the_living_old_server_has_acknowledged(site, service):
+    with contextlib.closing(Site(site.programs, tempfile.mkdtemp(dir=site.directory))) as new:
+        site.configure([store(service)])
+        site.start()
+        site.write("0", "x", "--wait")
+        new.configure([store(service)])
+        recovery = new.start_client("recover", "--from", "store", "--fence")
+        count = 1
+        while site.run("write", str(count), "--content", "x", "--wait", "--timeout", "20").returncode == 0:
+            count += 1
+        has(recovery.communicate()[0].decode(), "waits for 15 s")
+        assert recovery.returncode == 0
+        new.start()
+        assert [new.knarr("cat", str(number)) for number in range(count)] == ["x"] * count
+        new.write("doc", "from the new server", "--wait")
 
 
 @pytest.mark.parametrize("size", [4 * MIB, 9 * MIB], ids=["one request", "in parts"])
