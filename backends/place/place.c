@@ -109,12 +109,12 @@ read_guard(struct place *place, const struct backend_args *args, struct view gua
 }
 
 static bool
-has_guard(const struct backend_kind *kind, struct backend *backend)
+may_exist(const struct backend_kind *kind, struct backend *backend, const char *path)
 {
     struct report report;
     struct entry entry;
 
-    return backend_lookup(kind, backend, PLACE_GUARD, &entry, &report) == DONE ||
+    return backend_lookup(kind, backend, path, &entry, &report) == DONE ||
         report.cause != CAUSE_NOT_FOUND;
 }
 
@@ -127,14 +127,39 @@ place_is_own_name(const char *name)
     return path_is_internal(view_of(path));
 }
 
+struct emptiness {
+    const struct backend_kind *kind;
+    struct backend *backend;
+    bool doubts_directories;
+    bool is_empty;
+};
+
 static bool
 on_found(void *context, const char *name, const struct entry *entry)
 {
-    bool *is_empty = context;
+    struct emptiness *self = context;
+    char path[PATH_BYTES_MAX + 1];
 
-    (void) entry;
-    *is_empty = place_is_own_name(name);
-    return *is_empty;
+    snprintf(path, sizeof path, "/%s", name);
+    self->is_empty = place_is_own_name(name) ||
+        (entry->is_directory && self->doubts_directories &&
+            !may_exist(self->kind, self->backend, path));
+    return self->is_empty;
+}
+
+/*
+ * With versioning, MinIO still lists a directory after all of its objects have been deleted. So before
+ * we refuse an unmarked bucket because of a directory, we look it up, which takes a living object.
+ */
+static enum outcome
+find_whether_empty(const struct backend_kind *kind, struct backend *backend,
+    const struct backend_args *args, struct place *place, struct report *report)
+{
+    struct emptiness found = { kind, backend, args->bucket && !place->marker.id[0], true };
+    const enum outcome outcome = backend_each(kind, backend, "/", on_found, &found, report);
+
+    place->is_empty = found.is_empty;
+    return outcome;
 }
 
 static enum outcome
@@ -168,13 +193,13 @@ inspect(const struct backend_kind *kind, struct backend *backend, const struct b
     outcome = get(kind, backend, PLACE_GUARD, guard, sizeof guard, &got, report);
     if (outcome != DONE)
         return outcome;
-    if (has_guard(kind, backend))
+    if (may_exist(kind, backend, PLACE_GUARD))
         outcome = read_guard(place, args, (struct view){ guard, got }, report);
     /* A backup that has had changes needs no listing. */
     place->is_empty =
         args->is_primary || place->marker.seq == 0 || place->shape != shape_wanted(args);
     if (outcome == DONE && place->is_empty)
-        outcome = backend_each(kind, backend, "/", on_found, &place->is_empty, report);
+        outcome = find_whether_empty(kind, backend, args, place, report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && !args->bucket)
         outcome = DONE; /* a worker without its directory */
     /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
@@ -281,7 +306,7 @@ put_guard(const struct backend_kind *kind, struct backend *backend, struct fiber
     struct bytes guard = { NULL, 0, 0 };
     enum outcome outcome = DONE;
 
-    if (has_guard(kind, backend) && place->shape == wanted && !place->has_old_guard)
+    if (may_exist(kind, backend, PLACE_GUARD) && place->shape == wanted && !place->has_old_guard)
         return DONE;
     if (!place->is_empty && !place->has_old_guard)
         outcome = place_find_shape(kind, backend, fiber, args, place, report);

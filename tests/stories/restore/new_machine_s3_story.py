@@ -5,9 +5,10 @@ import os
 import signal
 import time
 
+from proxy import Proxy
 from services import Ceph
 from support import backup, content_of, has, tree, until
-from support.buckets import VERSIONING, set_up
+from support.buckets import VERSIONING, set_up, store
 from support.new_machine import RESOURCES, Region, burn, configure, copy_key
 from support.promotion import fill, serves_files
 from support.versions import moment
@@ -132,3 +133,32 @@ def test_to_compares_a_disk_with_a_bucket(site):
         has(said, "'cloud' has later changes")
         assert "later changes" not in recover(site, service, said.split("--location ")[1].split()[0], "--key", key, "--to", "new")
         assert tree(site.path("new", RESOURCES)) == {b"x": b"new", b"y.zip": b"new"}
+
+
+def list_like_minio(method, path):
+    """With versioning, MinIO still lists a directory after all of its objects have been deleted."""
+    def answer(ask):
+        status, _, body = ask()
+        ghost = b"<CommonPrefixes><Prefix>openviking/default/</Prefix></CommonPrefixes>"
+        return status, [], body if b"<CommonPrefixes>" in body else body.replace(b"</ListBucketResult>", ghost + b"</ListBucketResult>")
+
+    return answer if "delimiter=" in path and path.endswith("prefix=openviking%2F") else None
+
+
+def test_an_emptied_bucket_with_versioning_becomes_the_primary_but_one_with_a_file_does_not(site, service):
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    with Proxy(service) as proxy:
+        site.primary = {"backend": "s3", "s3": store(proxy)["s3"]}
+        configure(site, encrypts=True)
+        site.start()
+        fill(site)
+        command = "recover", "--location", site.path("a"), "--key", copy_key(site)
+        burn(site)
+        proxy.choose_fault = list_like_minio
+        for key in service.objects("openviking/").keys() - {RESOURCES + "/dir/b"}:
+            service.ask("DELETE", "/%s/openviking/%s" % (service.bucket, key))
+        has(site.refused(*command), "has other files")
+        service.ask("DELETE", "/%s/openviking/%s/dir/b" % (service.bucket, RESOURCES))
+        site.knarr(*command)
+        site.start()
+        serves_files(site)
