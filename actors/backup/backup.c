@@ -346,15 +346,21 @@ report_state(struct backup *self)
     host_wake_at(self->host, self->rounds.reported_ms + REPORT_MS);
 }
 
+static bool
+may_open(const struct backup *self)
+{
+    return self->phase == CLOSED && self->claim && !self->tune.paused &&
+        !accesses_delay_opening(self);
+}
+
 static void
 backup_after_batch(void *arg)
 {
     struct backup *self = arg;
-    const bool may_open = self->claim && !self->tune.paused && !self->accesses.answers.is_opening;
 
     if (host_is_stopping(self->host))
         return;
-    if (may_open && self->phase == CLOSED && clock_ms() >= self->open_ms) {
+    if (may_open(self) && clock_ms() >= self->open_ms) {
         if (self->assigned.receives)
             begin_session(self);
         else
@@ -369,7 +375,7 @@ backup_after_batch(void *arg)
         end_session(self);
         accesses_work(self);
     }
-    if (may_open && self->phase == CLOSED)
+    if (may_open(self))
         host_wake_at(self->host, self->open_ms);
     if (self->tune.paused && self->tune.travels && self->args.kind->directory)
         look_for_disk(self);

@@ -21,7 +21,7 @@ struct access {
     struct access *prev, *next;
     struct envelope *envelope;
     char *path, *to, *after;
-    bool is_running;
+    bool is_running, was_cancelled;
     uint64_t session, round; /* the request waits for this round */
     struct message_accessed answer;
     struct bytes found, body;
@@ -388,8 +388,10 @@ access_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
     else if (outcome == DONE)
         outcome = read_file(self, fiber, access, m, report);
     access->is_running = false;
-    if (fiber_is_cancelled(fiber))
+    if (fiber_is_cancelled(fiber)) {
+        access->was_cancelled = true;
         return outcome;
+    }
     if (outcome != DONE && has_met_old_mount(self, report)) {
         backup_fail(self, report);
         return outcome;
@@ -443,6 +445,23 @@ awaits_round(struct backup *self, const struct access *access)
         return false;
     rounds_want_segment(self);
     return true;
+}
+
+/*
+ * Return true if the next opening must wait, because it would cancel a request for the second time.
+ * Otherwise (a_drill_of_a_failing_bucket_ends in drill_story.py):
+ *
+ *     1. A bucket is down. A drill's request needs some seconds for its attempts.
+ *     2. The next probe is due earlier. It closes the handle, fails, and the request begins again.
+ *     3. The bucket's error messages count as signs of life, so the drill waits for ever.
+ */
+bool
+accesses_delay_opening(const struct backup *self)
+{
+    for (const struct access *access = self->accesses.open; access; access = access->next)
+        if (access->was_cancelled)
+            return true;
+    return self->accesses.answers.is_opening;
 }
 
 static void

@@ -15,6 +15,7 @@ void on_scan(void *, struct envelope *);
 /* access.c */
 void on_access(void *, struct envelope *);
 void accesses_work(struct backup *);
+bool accesses_delay_opening(const struct backup *);
 void accesses_drop(struct backup *);
 void bookmarks_drop(struct backup *);
 

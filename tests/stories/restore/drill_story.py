@@ -3,11 +3,13 @@
 import json
 import os
 import subprocess
+import time
 
 import pytest
 
+from proxy import Proxy
 from support import ROOT, backup, has, until
-from support.buckets import store
+from support.buckets import bucket, error, store
 from support.encryption import configure as encrypt
 from support.recovery import two
 from support.redirects import ZIP, await_released, extensions, redirecting
@@ -90,3 +92,20 @@ def test_a_worker_and_a_bucket_are_tested_alone_beside_a_server(site, service):
     os.remove(site.path("far/default/resources/a"))
     assert drill(site, "store") == {}
     assert drill(site, "far", code=1)["missing"] == ["a"]
+
+
+@pytest.mark.slow
+def test_a_drill_of_a_failing_bucket_ends(site):
+    """The probes of the backup follow each other faster than the drill's request can fail."""
+    def fail_slowly(ask):
+        time.sleep(0.5)
+        return error(403, "AccessDenied")
+
+    with bucket(site) as service, Proxy(service) as proxy:
+        site.configure([store(proxy)], sync_type="async")
+        site.start()
+        site.write("a", "x", "--wait")
+        proxy.choose_fault = lambda method, path: fail_slowly
+        site.write("b", "x")
+        until(lambda: "backup_down" in site.logged(), "the bucket is down")
+        has(site.refused("drill", "store"), "was not seen", "AccessDenied")
