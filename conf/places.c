@@ -88,11 +88,14 @@ void
 mounts_read(struct mounts *self)
 {
     FILE *table = fopen("/proc/self/mountinfo", "re");
-    char line[16384], device[32], root[4097], point[4097];
+    char line[16384], device[32], root[4097], point[4097], type[64];
 
     *self = (struct mounts){ NULL, 0 };
     while (table && fgets(line, sizeof line, table)) {
-        if (sscanf(line, "%*d %*d %31s %4096s %4096s", device, root, point) != 3)
+        const char *separator = strstr(line, " - "); /* after the optional fields */
+
+        if (sscanf(line, "%*d %*d %31s %4096s %4096s", device, root, point) != 3 || !separator ||
+            sscanf(separator, " - %63s", type) != 1)
             continue;
         unescape(root);
         unescape(point);
@@ -101,6 +104,7 @@ mounts_read(struct mounts *self)
             .device = memory_copy(device, strlen(device)),
             .root = memory_copy(root, strlen(root)),
             .point = memory_copy(point, strlen(point)),
+            .type = memory_copy(type, strlen(type)),
         };
     }
     if (table)
@@ -132,6 +136,7 @@ mounts_free(struct mounts *self)
         free(self->at[i].device);
         free(self->at[i].root);
         free(self->at[i].point);
+        free(self->at[i].type);
     }
     free(self->at);
     *self = (struct mounts){ NULL, 0 };

@@ -72,6 +72,7 @@ struct mount {
     char *device; /* "8:1" */
     char *root;   /* the mounted directory of the file system */
     char *point;  /* the mount point */
+    char *type;   /* "ext4", "fuse.mergerfs" */
 };
 
 struct mounts {

@@ -7,12 +7,17 @@
  *
  *     the lost files are                                        their removals
  *     -------------------------------------------------------   --------------
+ *     on a pool of disks, and at least 20                       are held
  *     less than a quarter of the files                          follow
  *     no more than the new files, as with a nightly dump        follow
  *     otherwise                                                 are held
  *
  * While something is held, each change of the folder causes another review. But the hold does not
  * end because it has shrunk below a quarter: the user may be fetching these very files.
+ *
+ * A pool that loses one of many disks loses only a small part of its files, and new files go on
+ * arriving at the other disks. So its hold lasts until the last file is back or accepted, also across
+ * a restart. Tests: pool_story.py.
  */
 
 #include "base/clock.h"
@@ -23,7 +28,8 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
-enum { HELD_FROM_PART = 4 };
+enum { HELD_FROM_PART = 4, HELD_FROM_POOL_FILES = 20 };
+enum { LOOK_MS = 2000 };   /* at least, between two looks for the files of a pool */
 enum { REST_FACTOR = 10 }; /* between two reviews, times the duration of a review */
 
 /* ---- sets of digests ------------------------------------------------------------------------- */
@@ -96,14 +102,6 @@ absences_note_new_file(struct watcher *self, const char *path)
         digests_add(&self->absences.sent_paths, path);
 }
 
-/* Let the ordinary work remove the path, or compare it if it is back. */
-static void
-release(struct watcher *self, struct watch_job *job)
-{
-    job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
-    job_drop(&self->absences.paths, job);
-}
-
 static void
 clear_review(struct absences *self)
 {
@@ -142,12 +140,24 @@ queue_returned(struct watcher *self)
         if (!copy_stat_local(&self->plan, &local) || local.is_special ||
             local.is_directory != job->is_directory || job_find(self->failed, job->path))
             continue;
-        if (local.is_directory && !copy_ignores(&self->plan, &local))
-            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
-        else
-            release(self, job);
+        job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
+        if (!local.is_directory || copy_ignores(&self->plan, &local))
+            job_drop(&self->absences.paths, job);
     }
     return self->paths[BACKGROUND];
+}
+
+/* A disk returns to its pool without an event, so we look for its files. Returns the next due time. */
+static uint64_t
+look_for_disk(struct watcher *self)
+{
+    const uint64_t began_ms = clock_ms();
+
+    if (began_ms >= self->absences.look_ms) {
+        queue_returned(self);
+        self->absences.look_ms = clock_ms() + MAX(LOOK_MS, REST_FACTOR * (clock_ms() - began_ms));
+    }
+    return self->absences.look_ms;
 }
 
 /* ---- a review -------------------------------------------------------------------------------- */
@@ -202,23 +212,56 @@ must_hold(struct absences *self, uint64_t lost)
     return self->most_held > 0;
 }
 
+static uint64_t
+count_lost(const struct absences *self, const struct watch_job *absent)
+{
+    return count_outside(bytes_view(&absent->digests), &self->review.present);
+}
+
+/*
+ * Compare the whole folder once more before we follow a small loss on a pool, and return true if that
+ * is still to come. We may have listed only one directory since a disk has dropped out.
+ */
+static bool
+compares_again(struct watcher *self, uint64_t lost_on_pool)
+{
+    struct absences *absences = &self->absences;
+
+    absences->has_compared_again =
+        !absences->has_compared_again && lost_on_pool > 0 && !self->has_pool_loss;
+    if (absences->has_compared_again) {
+        job_add(&self->listings[BACKGROUND], "");
+        absences->has_unreviewed = true;
+    }
+    return absences->has_compared_again;
+}
+
 static void
 end_review(struct watcher *self)
 {
     struct absences *absences = &self->absences;
-    const struct bytes *present = &absences->review.present;
-    uint64_t lost = 0;
-    bool holds;
+    uint64_t lost = 0, lost_on_pool = 0;
+    bool holds_all;
 
     digests_sort(&absences->review.present);
-    for (struct watch_job *job = absences->paths; job; job = job->hh.next)
-        lost += count_outside(bytes_view(&job->digests), present);
-    holds = must_hold(absences, lost);
+    for (struct watch_job *job = absences->paths; job; job = job->hh.next) {
+        lost += count_lost(absences, job);
+        if (sources_is_on_pool(self, job->path))
+            lost_on_pool += count_lost(absences, job);
+    }
+    if (lost_on_pool >= HELD_FROM_POOL_FILES)
+        sources_note_pool_loss(self, true);
+    if (compares_again(self, lost_on_pool))
+        return;
+    holds_all = must_hold(absences, lost);
     for (struct watch_job *job = absences->paths, *next; job; job = next) {
         next = job->hh.next;
-        job->is_held = holds && count_outside(bytes_view(&job->digests), present) > 0;
-        if (!job->is_held)
-            release(self, job);
+        job->is_held = count_lost(absences, job) > 0 &&
+            (holds_all || (self->has_pool_loss && sources_is_on_pool(self, job->path)));
+        if (job->is_held)
+            continue;
+        work_add_cleared(self, job->path, BACKGROUND);
+        job_drop(&absences->paths, job);
     }
     absences->due_ms = clock_ms() + REST_FACTOR * (clock_ms() - absences->review.began_ms);
     self->report_ms = 0;
@@ -230,6 +273,9 @@ awaits_seen_removal(const struct watcher *self)
 {
     for (const struct watch_job *job = self->absences.paths; job; job = job->hh.next)
         if (job_covering(self->paths[URGENT], job->path))
+            return true;
+    for (const struct watch_job *job = self->paths[URGENT]; job; job = job->hh.next)
+        if (job_covering(self->absences.paths, job->path))
             return true;
     return false;
 }
@@ -278,8 +324,10 @@ absences_step(struct watcher *self)
         return UINT64_MAX;
     if (!absences->paths)
         absences_clear(self);
+    if (!absences->paths && self->has_compared && !self->failed && !self->protected)
+        sources_note_pool_loss(self, false);
     if (!absences->has_unreviewed && !absences->is_outdated)
-        return UINT64_MAX;
+        return absences->paths && self->has_pool_loss ? look_for_disk(self) : UINT64_MAX;
     if (clock_ms() < absences->due_ms)
         return absences->due_ms;
     if (!queue_returned(self))

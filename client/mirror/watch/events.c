@@ -234,7 +234,9 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
         follow_rename(self, path, event, end);
     if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
         return;
-    if (event->mask & IN_ISDIR)
+    if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM)
+        work_add_cleared(self, path, URGENT); /* its files leave without events of their own */
+    else if (event->mask & IN_ISDIR)
         job_add(&self->paths[URGENT], path)->is_deep |= !(event->mask & IN_ATTRIB);
     else
         pace_note_event(self, path, file_event_of(event->mask));

@@ -177,7 +177,7 @@ protection_accept(struct watcher *self, uint64_t seen_hash)
     for (; accepted; job_drop(&accepted, accepted)) {
         job_drop(&self->protected, job_find(self->protected, accepted->path));
         job_drop(&self->absences.paths, job_find(self->absences.paths, accepted->path));
-        job_add(&self->paths[BACKGROUND], accepted->path)->is_deep = true;
+        work_add_cleared(self, accepted->path, BACKGROUND);
     }
     self->compare_ms = 0;
     self->has_compared = self->has_ever_compared = false;

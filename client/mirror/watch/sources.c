@@ -4,6 +4,9 @@
  * The sources are the top and each mount below it that is not excluded. The server stores their
  * identities as the baseline. If a source of the baseline is gone or has another identity, we
  * protect that path. The baseline takes the new state once nothing there is protected.
+ *
+ * A pool such as mergerfs hides its disks, so no identity changes when one of them drops out.
+ * absences.c deals with that, and the baseline only carries its hold across a restart.
  */
 
 #include "base/memory.h"
@@ -13,11 +16,12 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <mntent.h>
 #include <poll.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 #include <xxhash.h>
+
+#define POOL_LOSS "." /* a line of the baseline. It is no legal path, so knarr 1.1 ignores it */
 
 struct source {
     UT_hash_handle hh;
@@ -99,12 +103,37 @@ find_all(struct watcher *self)
     for (struct source *source = self->sources; source; source = source->hh.next)
         source->found = 0;
     find_source(self, "");
-    rewind(self->mount_table);
-    for (const struct mntent *mount = getmntent(self->mount_table); mount;
-         mount = getmntent(self->mount_table))
-        if (path_is_under(view_of(mount->mnt_dir), view_of(self->top)) &&
-            !strchr(mount->mnt_dir + length, '\n') && watch_may_read(self, mount->mnt_dir + length))
-            find_source(self, mount->mnt_dir + length);
+    mounts_free(&self->mounts);
+    mounts_read(&self->mounts);
+    for (size_t i = 0; i < self->mounts.count; i++) {
+        const char *point = self->mounts.at[i].point;
+
+        if (path_is_under(view_of(point), view_of(self->top)) && !strchr(point + length, '\n') &&
+            watch_may_read(self, point + length))
+            find_source(self, point + length);
+    }
+}
+
+/* The second type is that of Unraid's user shares. */
+bool
+sources_is_on_pool(const struct watcher *self, const char *path)
+{
+    char *absolute = places_below(self->top, path);
+    const struct mount *mount = mounts_find(&self->mounts, absolute);
+
+    free(absolute);
+    return mount &&
+        (strcmp(mount->type, "fuse.mergerfs") == 0 || strcmp(mount->type, "fuse.shfs") == 0);
+}
+
+void
+sources_note_pool_loss(struct watcher *self, bool has_loss)
+{
+    if (self->has_pool_loss == has_loss)
+        return;
+    self->has_pool_loss = has_loss;
+    self->has_new_baseline = true;
+    self->report_ms = 0;
 }
 
 /* A new mount hides no disk. But a top without a baseline may be any directory. */
@@ -213,7 +242,10 @@ sources_take_baseline(struct watcher *self, char *lines)
 
     sources_forget(self);
     while (folder_baseline_next(&lines, &identity, &path))
-        source_at(self, path)->baseline = identity;
+        if (strcmp(path, POOL_LOSS) == 0)
+            self->has_pool_loss = true;
+        else
+            source_at(self, path)->baseline = identity;
     self->has_new_baseline = false;
 }
 
@@ -223,6 +255,8 @@ sources_print_baseline(struct watcher *self)
 {
     struct bytes text = { NULL, 0, 0 };
 
+    if (self->has_pool_loss)
+        bytes_add_text(&text, "1 " POOL_LOSS "\n");
     for (int is_top = 1; is_top >= 0; is_top--)
         for (const struct source *source = self->sources; source; source = source->hh.next)
             if (source->baseline != 0 && (*source->path == '\0') == is_top) {

@@ -203,6 +203,15 @@ count_failed(const struct watcher *self, const struct watch_job **first)
     return count;
 }
 
+static const char *
+explain_difference(const struct watcher *self)
+{
+    if (self->protected)
+        return "is new or is not mounted, or the server was recovered";
+    return self->has_pool_loss ? "has lost many files, so a disk of its pool may have dropped out"
+                               : "has lost many files while it was not watched";
+}
+
 /*
  * Write the worst problem of the folder, and return its code; HEALTH_CODES: the folder is healthy.
  */
@@ -222,10 +231,7 @@ describe(const struct watcher *self, const struct message_folder_report *m,
         snprintf(text, FOLDER_TROUBLE_BYTES,
             "%.300s %s. The server keeps %" PRIu64
             " %s that the folder lacks or has changed, such as '%.*s'",
-            self->top,
-            self->protected ? "is new or is not mounted, or the server was recovered"
-                            : "has lost many files while it was not watched",
-            differing, differing == 1 ? "path" : "paths",
+            self->top, explain_difference(self), differing, differing == 1 ? "path" : "paths",
             (int) MIN(strcspn(m->held_paths.at, "\n"), 200), m->held_paths.at);
         /* A moved file looks lost until it has arrived under its new name. */
         if (first && !self->protected)
@@ -502,6 +508,7 @@ watcher_fini(struct watcher *self)
     }
     events_close(self);
     sources_forget(self);
+    mounts_free(&self->mounts);
     copy_plan_fini(&self->plan);
     wakeup_free(&self->wakeup);
     if (self->mount_table)

@@ -18,7 +18,7 @@
  *
  *     sources.c    notices that the top or a mount is not the directory that the copy belongs to
  *     protection.c removes and replaces nothing there until `accept`
- *     absences.c   holds the removals if a comparison misses a large part of the files
+ *     absences.c   holds the removals if a large part of the files is missing, or a disk of a pool
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
  * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
@@ -27,6 +27,7 @@
 
 #include "client/folder.h"
 #include "client/mirror/copy_plan.h"
+#include "conf/places.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -40,6 +41,7 @@ struct watch_job {
     UT_hash_handle hh;
     bool is_deep;           /* a directory also needs a listing */
     bool is_missing;        /* in `paths` and `large`: the server has lost the content */
+    bool is_cleared;        /* in `paths` and `listings`: what is gone here needs no review */
     bool is_held;           /* in `protected` and `absences`: the path waits for `accept` */
     bool is_directory;      /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
@@ -73,8 +75,10 @@ struct absences {
     struct bytes earlier_paths, earlier_hashes; /* of the files before the comparison */
     uint64_t most_held; /* lost files, since the hold has begun; 0: there is no hold */
     bool has_unreviewed;
-    bool is_outdated; /* the copy has changed since the last review */
-    uint64_t due_ms;  /* no review begins earlier */
+    bool is_outdated;        /* the copy has changed since the last review */
+    bool has_compared_again; /* since a review has found a small loss on a pool */
+    uint64_t due_ms;         /* no review begins earlier */
+    uint64_t look_ms;        /* when to look whether a pool has its files again */
     struct {
         struct watch_job *directories;      /* still to list; NULL: no review is under way */
         struct bytes present, at_new_paths; /* hashes */
@@ -142,8 +146,10 @@ struct watcher {
     struct wakeup *wakeup;
 
     /* sources.c */
-    FILE *mount_table;
+    FILE *mount_table; /* only tells when `mounts` is outdated */
+    struct mounts mounts;
     struct source *sources;
+    bool has_pool_loss;    /* absences.c holds files of a pool. The baseline records it */
     bool has_new_baseline; /* that the server lacks */
 
     /* protection.c */
@@ -193,6 +199,8 @@ void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
 bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
 /* Return true if a path from outside is legal, and neither it nor a parent is left out. */
 bool watch_may_read(struct watcher *, const char *path);
+/* Queue a path where the copy may lose whatever the folder lacks, even on a pool. */
+void work_add_cleared(struct watcher *, const char *path, enum priority);
 void work_send_missing(struct watcher *);
 void work_cancel(struct watcher *, const char *path); /* large uploads within the path */
 void work_retry(struct watcher *, bool retries_all);  /* queue the failed paths that are due */
@@ -231,6 +239,8 @@ void sources_read(struct watcher *, bool begins);          /* protects those in 
 void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
 char *sources_find_renamed_top(
     struct watcher *); /* beside its old path; or NULL. The caller frees it */
+bool sources_is_on_pool(const struct watcher *, const char *path); /* which need not exist */
+void sources_note_pool_loss(struct watcher *, bool has_loss);
 bool sources_have_within(const struct watcher *, const char *directory);
 void sources_review(struct watcher *); /* queues the changed ones, and updates the baseline */
 void sources_forget(struct watcher *);

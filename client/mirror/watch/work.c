@@ -149,6 +149,14 @@ watch_may_read(struct watcher *self, const char *path)
     return may_read;
 }
 
+void
+work_add_cleared(struct watcher *self, const char *path, enum priority priority)
+{
+    struct watch_job *job = job_add(&self->paths[priority], path);
+
+    job->is_deep = job->is_cleared = true;
+}
+
 /* If the folder lacks such a file, too, the comparison decides about its removal. */
 void
 work_send_missing(struct watcher *self)
@@ -430,6 +438,33 @@ clear_path(struct watcher *self, char *path, const struct copy_item *local)
     return remove_stored(self, &stored);
 }
 
+/*
+ * The same for a path that the folder lacks. On a pool, we follow only what an event explains: the
+ * removal of a file, or a directory that was moved away. Anything else is an absence, because of
+ * cases like these (pool_story.py):
+ *
+ *     1. A disk drops out, and leaves an empty directory behind. A cleanup job removes that.
+ *     2. A dying disk makes a directory unreadable. By the time of our retry, the disk is gone.
+ */
+static bool
+clear_gone_path(struct watcher *self, struct watch_job *job, enum priority priority)
+{
+    struct copy_item stored = { .path = job->path };
+    bool exists;
+
+    if (job->is_cleared || protection_covers(self, job->path) ||
+        !sources_is_on_pool(self, job->path))
+        return clear_path(self, job->path, NULL);
+    exists = copy_stat_remote(&self->plan, &stored);
+    free(stored.hash);
+    if (!exists || copy_ignores(&self->plan, &stored))
+        return !error_of(self);
+    if (priority == URGENT && !stored.is_directory)
+        return remove_stored(self, &stored);
+    absences_add(self, &stored);
+    return true;
+}
+
 /* Pass a local entry to the plan or to a queue. False: a listing or a lane continues the job. */
 static bool
 examine_local(struct watcher *self, struct watch_job *job, struct copy_item *item,
@@ -453,7 +488,8 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
         copy_plan_item(plan, item);
     plan->is_protected = plan->is_missing = false;
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
-        job_add(&self->listings[priority], job->path);
+        job_add(&self->listings[priority], job->path)->is_cleared |=
+            job->is_cleared && priority == URGENT;
         return false;
     }
     protection_note(self, job->path,
@@ -477,6 +513,10 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     if (waits_for_lane(self, job->path))
         return false;
     if (!watch_reaches(self, job->path)) {
+        sources_follow_mounts(self);
+        if (priority == URGENT && !protection_covers(self, job->path) &&
+            sources_is_on_pool(self, job->path))
+            clear_gone_path(self, job, priority); /* the parent's removal will not take it along */
         protection_pass_to_parent(self, job->path);
         return true;
     }
@@ -487,7 +527,7 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
         return examine_local(self, job, &item, priority);
     /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
     is_clear = (exists && !item.is_special && !item.is_secret) ||
-        (!error_of(self) && clear_path(self, job->path, NULL));
+        (!error_of(self) && clear_gone_path(self, job, priority));
     protection_note(self, job->path,
         (struct protection_look){ error_of(self) != NULL, .is_stored = !is_clear });
     return true;
@@ -527,11 +567,20 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
 struct listing {
     struct watcher *watcher;
     enum priority priority;
+    bool is_cleared;
 };
 
+/* A listing after an event stands for that event. But a pool may also have lost a disk meanwhile. */
+static bool
+explains_removal(const struct listing *listing, const char *path)
+{
+    return listing->priority == URGENT && !job_covering(listing->watcher->absences.paths, path) &&
+        (listing->is_cleared || !sources_is_on_pool(listing->watcher, path));
+}
+
 /*
- * Queue an entry that differs. Only a listing after an event stands for a change that the watcher has
- * seen. Any other entry that the folder lacks is an absence, unless the protection holds it anyway.
+ * Queue an entry that differs. An entry that the folder lacks is an absence, unless an event explains
+ * that, or the protection holds it anyway.
  *
  * A directory within an absence stays one until its own listing, even if it is back. Otherwise:
  *
@@ -548,7 +597,7 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     if (is_extra && excluded_take(self, item))
         return;
     if (is_extra && !protection_covers(self, item->path) &&
-        (listing->priority == BACKGROUND || job_covering(self->absences.paths, item->path))) {
+        !explains_removal(listing, item->path)) {
         absences_add(self, item);
         return;
     }
@@ -556,7 +605,10 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
         absences_add(self, item);
     if (is_extra || !item->is_new)
         protection_suspect(self, item->path);
-    if (item->is_directory || protection_covers(self, item->path) || !can_wait(self, item->path))
+    if (item->is_directory && listing->is_cleared)
+        work_add_cleared(self, item->path, listing->priority);
+    else if (item->is_directory || protection_covers(self, item->path) ||
+        !can_wait(self, item->path))
         job_add(&self->paths[listing->priority], item->path)->is_deep = true;
 }
 
@@ -571,7 +623,7 @@ list_directory(struct watcher *self, enum priority priority)
         item.is_directory) {
         events_watch(self, &item);
         copy_list_differences(&self->plan, &item, take_difference,
-            &(struct listing){ self, priority });
+            &(struct listing){ self, priority, self->listings[priority]->is_cleared });
         protection_note(self, item.path,
             (struct protection_look){ error_of(self) != NULL, &item, .is_listed = true });
         if (!error_of(self)) /* the entries that are still absent now stand for the directory */
