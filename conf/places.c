@@ -23,6 +23,19 @@ in_file_system(const struct mounts *mounts, const char *name)
         strcmp(below, "/") == 0 ? "" : below);
 }
 
+/* The mount table does not show whether such a program has its cache turned on. */
+static bool
+is_cloud_mount(const struct mount *mount)
+{
+    static const char *const types[] = { "fuse.rclone", "fuse.google-drive-ocamlfuse",
+        "fuse.onedriver", "fuse.s3ql" };
+
+    for (size_t i = 0; mount && i < sizeof types / sizeof *types; i++)
+        if (strcmp(mount->type, types[i]) == 0)
+            return true;
+    return false;
+}
+
 void
 resolved_path_init(struct resolved_path *self, const char *path, const char *home)
 {
@@ -33,6 +46,7 @@ resolved_path_init(struct resolved_path *self, const char *path, const char *hom
     home_name = mounts_resolve(&mounts, home, "/");
     self->name = mounts_resolve(&mounts, path, home_name);
     self->mounted = in_file_system(&mounts, self->name);
+    self->is_in_cloud_mount = is_cloud_mount(mounts_find(&mounts, self->name));
     free(home_name);
     mounts_free(&mounts);
 }
@@ -42,7 +56,7 @@ resolved_path_fini(struct resolved_path *self)
 {
     free(self->name);
     free(self->mounted);
-    *self = (struct resolved_path){ NULL, NULL };
+    *self = (struct resolved_path){ .name = NULL };
 }
 
 static enum relation

@@ -21,8 +21,9 @@
 #include <stddef.h>
 
 struct resolved_path {
-    char *name;    /* without symbolic links */
-    char *mounted; /* "/8:1/data/viking": the device, and the path in its file system */
+    char *name;             /* without symbolic links */
+    char *mounted;          /* "/8:1/data/viking": the device, and the path in its file system */
+    bool is_in_cloud_mount; /* which may confirm a file that is only in its local cache */
 };
 
 /*

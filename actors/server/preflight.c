@@ -88,8 +88,10 @@ preflight_assess(const struct conf *conf, const char *refusal)
     struct health_facts facts = rules_health_facts(conf, backups);
 
     facts.start_refusal = refusal;
-    for (size_t b = 0; b < conf->backup_count; b++)
+    for (size_t b = 0; b < conf->backup_count; b++) {
         backups[b].shares_disk =
             resolved_path_shares_disk(&conf->primary.resolved, &conf->backups[b].resolved);
+        backups[b].is_in_cloud_mount = conf->backups[b].resolved.is_in_cloud_mount;
+    }
     return health_assess(&facts);
 }

@@ -370,6 +370,9 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     if (backup->shares_disk)
         add(health, HEALTH_SAME_DISK, backup->name, NULL, "backup '%s' is on the primary's disk",
             backup->name);
+    if (backup->is_in_cloud_mount)
+        add(health, HEALTH_CLOUD_MOUNT, backup->name, NULL, "backup '%s' " CLOUD_MOUNT_TROUBLE,
+            backup->name);
 }
 
 /* ---- all backups together ------------------------------------------------------------------ */

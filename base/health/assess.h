@@ -35,6 +35,8 @@ const char *backup_state_name(enum backup_state);
 /* The purpose of an entry in the list of backups. Only PURPOSE_BACKUP protects files. */
 enum backup_purpose { PURPOSE_BACKUP, PURPOSE_CACHE, PURPOSE_READ_ONLY, PURPOSE_STANDBY };
 
+#define CLOUD_MOUNT_TROUBLE "is in a cloud mount, which may confirm files that the cloud never gets"
+
 struct file_facts {
     uint64_t count;
     const char *example; /* a URI */
@@ -63,6 +65,7 @@ struct backup_facts {
     bool is_incomplete;       /* a backup that is not filled yet; a standby that cannot lead */
     bool is_ahead;            /* a standby with acknowledged changes that the leader lacks */
     bool shares_disk;         /* with the primary */
+    bool is_in_cloud_mount;
 };
 
 /* The results of scans and reads at the primary or at a backup. */

@@ -2,6 +2,7 @@
 
 #include "backends/place/place.h"
 #include "base/clock.h"
+#include "base/health/assess.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/dial.h"
@@ -105,6 +106,19 @@ make_place(const struct joining *self, struct report *report)
             "%.200s does not belong to the user knarr; change the owner, or name a new directory",
             self->place);
     return DONE;
+}
+
+/* The server cannot see our mounts, so its status will have no note. */
+static void
+warn_of_cloud_mount(const char *place)
+{
+    struct resolved_path resolved;
+
+    resolved_path_init(&resolved, place, "/");
+    if (resolved.is_in_cloud_mount)
+        fprintf(stderr, "knarr-worker: warning: %s " CLOUD_MOUNT_TROUBLE "; %s\n", place,
+            health_kinds[HEALTH_CLOUD_MOUNT].remedy);
+    resolved_path_fini(&resolved);
 }
 
 static enum outcome
@@ -388,8 +402,10 @@ join(const struct invitation *invitation, const char *config, const char *direct
     outcome = self.text ? prepare(&self, report)
                         : report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
                               "give --config and --dir as paths in UTF-8, without '$' and '~'");
-    if (outcome == DONE)
+    if (outcome == DONE) {
+        warn_of_cloud_mount(self.place);
         outcome = enrol_and_save(&self, report);
+    }
     if (outcome == DONE)
         outcome = start(&self, report);
     free(self.config);

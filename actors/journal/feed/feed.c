@@ -51,28 +51,23 @@ feeds_check_promoted(struct journal *self, struct report *report)
     return DONE;
 }
 
-/*
- * Return true if the open backup is on the primary's disk. Each session may find another disk
- * mounted.
- */
-bool
-feed_shares_disk(struct journal *self, unsigned b)
+/* Each session may find another disk mounted. */
+void
+feed_examine_disk(struct journal *self, unsigned b)
 {
     const struct conf *conf = self->conf;
     struct feed_session *session = &self->feeds->at[b].session;
-    struct resolved_path primary, backup;
+    struct resolved_path primary = { .name = NULL }, backup;
 
-    if (!session->is_open || !conf->primary.resolved.name || !conf->backups[b].resolved.name)
-        return false;
-    if (!session->knows_disk) {
+    if (!conf->backups[b].resolved.name)
+        return;
+    if (conf->primary.resolved.name)
         resolved_path_init(&primary, conf->primary.resolved.name, conf->workspace);
-        resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
-        session->shares_disk = resolved_path_shares_disk(&primary, &backup);
-        session->knows_disk = true;
-        resolved_path_fini(&primary);
-        resolved_path_fini(&backup);
-    }
-    return session->shares_disk;
+    resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
+    session->shares_disk = resolved_path_shares_disk(&primary, &backup);
+    session->is_in_cloud_mount = backup.is_in_cloud_mount;
+    resolved_path_fini(&primary);
+    resolved_path_fini(&backup);
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */

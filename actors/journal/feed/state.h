@@ -61,7 +61,8 @@ struct feed_session {
     uint64_t explained_until;      /* for the FEED */
     bool is_open;                  /* the first cursor has come */
     bool has_newer;                /* as in PROGRESS */
-    bool knows_disk, shares_disk;  /* with the primary */
+    bool shares_disk;              /* with the primary */
+    bool is_in_cloud_mount;        /* as in struct resolved_path */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
     uint64_t folder_ns;            /* the same */

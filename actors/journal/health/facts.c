@@ -55,6 +55,7 @@ static void
 collect_backup(struct journal *self, unsigned b, struct collection *all)
 {
     const struct backlog *backlog = feed_backlog(self, b);
+    const struct feed_session *session = &feed_of(self, b)->session;
     struct backup_facts *backup = &all->backups[b];
 
     backup->state = status_state(self, b, backlog, &all->reasons[b]);
@@ -75,7 +76,8 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
     backup->is_ahead = leader_is_behind(self, b);
-    backup->shares_disk = feed_shares_disk(self, b);
+    backup->shares_disk = session->is_open && session->shares_disk;
+    backup->is_in_cloud_mount = session->is_open && session->is_in_cloud_mount;
 }
 
 static struct place_facts

@@ -28,12 +28,13 @@ config_advise_apply(void)
                 "knarr config apply --wait" CMD_END);
 }
 
-/* Print the verdict's note `same_disk` as a warning.  Needs no running server. */
+/* Print the verdict's notes `same_disk` and `cloud_mount` as warnings. Needs no running server. */
 static void
 warn_of_disk(const struct conf_backend *primary, const struct conf_backend *backup)
 {
     const struct backup_facts facts = { .name = backup->name,
-        .shares_disk = resolved_path_shares_disk(&primary->resolved, &backup->resolved) };
+        .shares_disk = resolved_path_shares_disk(&primary->resolved, &backup->resolved),
+        .is_in_cloud_mount = backup->resolved.is_in_cloud_mount };
     struct health health =
         health_assess(&(struct health_facts){ .backups = &facts, .backup_count = 1 });
 

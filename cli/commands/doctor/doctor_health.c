@@ -31,7 +31,7 @@ label_item(const struct health_item *item, char label[CHECK_LABEL_BYTES])
     if (strcmp(item->subject, "primary") == 0)
         return "Primary files";
     snprintf(label, CHECK_LABEL_BYTES, "Backup %s%s", item->subject,
-        code == HEALTH_SAME_DISK ? " disk" : "");
+        code == HEALTH_SAME_DISK || code == HEALTH_CLOUD_MOUNT ? " disk" : "");
     return label;
 }
 
