@@ -599,7 +599,7 @@ enum knarr_outcome knarr_reload(struct knarr *,
 /*
  * Let a backup use the current content of its directory or bucket, even with another disk or with files of
  * another server. No file is deleted. `forced`: accept even if redirected files on the old disk
- * are lost. The server also reloads the configuration.
+ * are lost, or if the backup moves to the primary's disk. The server also reloads the configuration.
  */
 enum knarr_outcome knarr_accept(struct knarr *, const char *backup, bool forced,
     struct knarr_result *);

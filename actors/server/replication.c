@@ -129,7 +129,8 @@ describe_next(void *context, struct catalog *catalog, uint64_t absent,
         return REFUSED;
     if (s->keeps_coverage && places_check_coverage(s->conf, s->conf->next, catalog, report) != DONE)
         return REFUSED;
-    if (s->accepted.name[0] && !*lost && acceptance_commit(&s->accepted, catalog, report) != DONE)
+    if (s->accepted.name[0] && !*lost &&
+        acceptance_commit(&s->accepted, s->conf->next, &s->places, catalog, report) != DONE)
         return REFUSED;
     places_read(s->conf->next, catalog, &s->places);
     describe_backups(s, s->conf->next, backups);

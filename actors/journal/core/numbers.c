@@ -13,6 +13,8 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 #define ACCEPTED "accepted/"
 #define SEEN_BY_RECOVERY "seen/"
 
+#define SHARED_DISK "shared_disk/" /* followed by the id of a place */
+
 /* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
 #define MAY_HAVE_MISSING "may_have_missing/"
 
@@ -81,6 +83,23 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
 
     return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0 ||
         journal_awaits_rejoin(catalog);
+}
+
+void
+journal_note_shared_disk(struct catalog *catalog, const char *place_id, bool has_shared)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    if (journal_has_shared_disk(catalog, place_id) != has_shared)
+        catalog_note_number(catalog, name_for_place(SHARED_DISK, place_id, name), has_shared);
+}
+
+bool
+journal_has_shared_disk(struct catalog *catalog, const char *place_id)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    return catalog_number(catalog, name_for_place(SHARED_DISK, place_id, name)) > 0;
 }
 
 void

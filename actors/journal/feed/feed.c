@@ -1,5 +1,6 @@
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/core/numbers.h"
 #include "backends/place/marker.h"
 #include "backends/place/ownership.h"
 #include "base/clock.h"
@@ -7,6 +8,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { FAILURE_LOG_MS = 1000, FAILURE_LOG_MAX_MS = 64000 }; /* between lines about a backup */
@@ -51,13 +53,14 @@ feeds_check_promoted(struct journal *self, struct report *report)
     return DONE;
 }
 
-/* Each session may find another disk mounted. */
+/* Each session may find another disk mounted. `backup accept` needs to know where the last one was. */
 void
-feed_examine_disk(struct journal *self, unsigned b)
+feed_examine_disk(struct journal *self, unsigned b, struct view place_id)
 {
     const struct conf *conf = self->conf;
     struct feed_session *session = &self->feeds->at[b].session;
     struct resolved_path primary = { .name = NULL }, backup;
+    char id[PLACE_ID_BYTES];
 
     if (!conf->backups[b].resolved.name)
         return;
@@ -66,6 +69,8 @@ feed_examine_disk(struct journal *self, unsigned b)
     resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
     session->shares_disk = resolved_path_shares_disk(&primary, &backup);
     session->is_in_cloud_mount = backup.is_in_cloud_mount;
+    snprintf(id, sizeof id, "%.*s", VIEW(place_id));
+    journal_note_shared_disk(self->catalog, id, session->shares_disk);
     resolved_path_fini(&primary);
     resolved_path_fini(&backup);
 }

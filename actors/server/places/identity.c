@@ -399,7 +399,8 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
 }
 
 static enum outcome
-check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, struct report *report)
+check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, const char *also,
+    struct report *report)
 {
     const struct sole_copies sole = find_sole_copies(catalog, row->id, NULL, 0);
     char *files;
@@ -408,9 +409,9 @@ check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, str
         return DONE;
     files = describe_sole(&sole);
     report_set(report, REFUSED, CAUSE_CONFLICT,
-        "the previous disk or bucket of '%s' has the only copy of %s. " ADVICE
+        "the previous disk or bucket of '%s' has the only copy of %s%s. " ADVICE
         "Bring it back, or give them up: " CMD "knarr backup accept %s --yes" CMD_END,
-        row->name, files, row->name);
+        row->name, files, also, row->name);
     free(files);
     return REFUSED;
 }
@@ -521,6 +522,11 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
         outcome = check_free(places, backend, &place.marker, report);
     if (outcome != DONE)
         return outcome;
+    if (!place.marker.id[0] && !self->is_forced && !self->awaits_mark &&
+        resolved_path_shares_disk(&conf->primary.resolved, &backend->resolved)) {
+        self->awaits_mark = true;
+        return DONE;
+    }
     self->is_own_place = has_place(places, self->name, &place.marker);
     if (is_in_use(self, &places->primary, &place.marker)) { /* the backup has the lock there */
         memcpy(self->place_id, place.marker.id, sizeof self->place_id);
@@ -550,16 +556,46 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
 }
 
 /*
+ * Refuse to move a backup to the primary's disk, unless it is new, or is known to have been there.
+ * The same --yes gives up redirected files, so the refusal must name those, too.
+ */
+static enum outcome
+check_move_to_primary_disk(struct catalog *catalog, const struct conf_backend *backup,
+    struct report *report)
+{
+    struct catalog_backup row = { .place_id = "" };
+    const bool is_known = catalog_backup_find(catalog, backup->name, &row);
+
+    if (row.place_id[0] ? journal_has_shared_disk(catalog, row.place_id)
+                        : !primary_has_older_backup(catalog, backup->name))
+        return DONE;
+    if (is_known &&
+        check_sole_copies(catalog, &row, ", and the new place is on the primary's disk", report) !=
+            DONE)
+        return REFUSED;
+    return report_set(report, REFUSED, CAUSE_CONFLICT,
+        "%.150s is on the primary's disk, so one disk failure would destroy both. " ADVICE
+        "If '%s' has a disk of its own, mount it. To give up that protection: " CMD
+        "knarr backup accept %s --yes" CMD_END,
+        backup->place, backup->name, backup->name);
+}
+
+/*
  * Record the place, and mark the backup as retired. A start or a reload then finds the backup in
  * the configuration, uses the backup again, and compares all files.
  */
 enum outcome
-acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct report *report)
+acceptance_commit(struct acceptance *self, const struct conf *conf,
+    const struct known_places *places, struct catalog *catalog, struct report *report)
 {
     struct catalog_backup row = { 0 }, accepted = { .retired = true };
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
     enum outcome outcome;
 
+    if (self->awaits_mark &&
+        (check_move_to_primary_disk(catalog, conf_find_backup(conf, self->name), report) != DONE ||
+            acceptance_mark(self, conf, places, report) != DONE))
+        return REFUSED;
     journal_note_may_have_missing(catalog, self->name, false);
     outcome = journal_note_accepted(catalog, self->place_id, report);
     if (outcome != DONE)
@@ -569,7 +605,7 @@ acceptance_commit(const struct acceptance *self, struct catalog *catalog, struct
     if (is_known && strcmp(row.place_id, self->place_id) == 0)
         return journal_accept_disk(catalog, &row, report);
     if (is_known && !self->is_forced)
-        outcome = check_sole_copies(catalog, &row, report);
+        outcome = check_sole_copies(catalog, &row, "", report);
     if (outcome == DONE && is_known)
         outcome = journal_retire_disk(catalog, &row, report);
     memcpy(accepted.name, self->name, sizeof accepted.name);
@@ -602,7 +638,7 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
     if (outcome == DONE)
         outcome = catalog_open(&catalog, directory, report);
     if (outcome == DONE)
-        outcome = acceptance_commit(&acceptance, catalog, report);
+        outcome = acceptance_commit(&acceptance, conf, places, catalog, report);
     catalog_close(&catalog);
     free(places);
     return outcome;

@@ -74,19 +74,25 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
  *
  *     acceptance_mark     writes the marker at the place
  *     acceptance_commit   updates and commits the catalog
+ *
+ * An unmarked directory on the primary's disk may be the mount point of a disk that is not mounted.
+ * Only the catalog can tell, so there the second step writes the marker, unless it refuses.
  */
 struct acceptance {
     char name[MARKER_NAME_BYTES];
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
     bool is_own_place;             /* the same: the backup had this place before */
-    bool is_forced;                /* even if redirected files are lost with the old place */
+    bool awaits_mark;              /* the same: it has left the marker to acceptance_commit */
+    bool
+        is_forced; /* even onto the primary's disk, or if redirected files are lost with the old place */
     bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
     bool is_served;  /* a server runs */
 };
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,
     struct report *);
-enum outcome acceptance_commit(const struct acceptance *, struct catalog *, struct report *);
+enum outcome acceptance_commit(struct acceptance *, const struct conf *,
+    const struct known_places *, struct catalog *, struct report *);
 /* Both steps, without a server. */
 enum outcome identity_accept(const struct conf *, const char *directory, const char *name,
     bool is_forced, struct report *);

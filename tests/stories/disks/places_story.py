@@ -11,9 +11,14 @@ import shutil
 import signal
 import subprocess
 
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, needs_no_worker, replace, tree, until
+import pytest
+
+from support import (MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, needs_no_worker, needs_private_mounts,
+                     replace, tree, until)
+from support.disks import Mounted
 from support.encryption import configure as encrypt
 from support.places import await_down, held, newer_is_set_aside, put_back, start_is_refused
+from support.redirects import await_released, extensions, rule
 
 QUICK = {"breaker_max_ms": 200, "quarantine_ms": 500}
 READS = {"operations": [{"operation": "read", "priority": 10}, {"operation": "write", "priority": 10}]}
@@ -318,6 +323,42 @@ def test_a_running_server_uses_a_new_disk_after_accept(site):
     assert tree(site.path("b/default/resources")) == {b"a": b"one", b"b": b"two"}
     has(site.refused("backup", "accept", "nobody"), "the configuration has no backup 'nobody'")
     assert content_of(site.path("old/default/resources/a")) == b"one"
+
+
+@pytest.mark.parametrize("is_served", [True, False])
+def test_accept_asks_before_it_moves_a_backup_from_its_own_disk_to_the_primarys(site, is_served):
+    needs_private_mounts()
+    needs_no_worker("the server does not see a worker's disks")
+    Mounted(site, "usb", 16 * MIB)
+    site.configure([backup("b", site.path("usb/knarr"))], knarr=QUICK)
+    site.start()
+    site.write("a", "one", "--wait")
+    subprocess.run(["umount", "--lazy", site.path("usb")], check=True)
+    if not is_served:
+        site.stop(signal.SIGKILL)
+    for _ in range(2):
+        has(site.refused("backup", "accept", "b"), "is on the primary's disk", "mount it", "give up", "knarr backup accept b --yes")
+    assert os.listdir(site.path("usb")) == []
+    has(site.run("backup", "accept", "b", "--yes").stderr.decode(), "warning", "is on the primary's disk")
+    if not is_served:
+        site.start()
+    site.in_sync()
+    assert tree(site.path("usb/knarr/default/resources")) == {b"a": b"one"}
+    os.rename(site.path("usb/knarr"), site.path("old"))
+    site.knarr("backup", "accept", "b")  # it is on that disk already
+
+
+def test_the_question_about_the_primarys_disk_names_the_redirected_files_that_yes_gives_up(site):
+    needs_private_mounts()
+    needs_no_worker("the server does not see a worker's disks")
+    Mounted(site, "usb", 16 * MIB)
+    site.configure([backup("b", site.path("usb/knarr"))], agfs={"redirects": [rule(extensions("zip"), "b")]})
+    site.start()
+    site.write("a.zip", "only there", "--wait")
+    await_released(site, "a.zip")
+    subprocess.run(["umount", "--lazy", site.path("usb")], check=True)
+    has(site.refused("backup", "accept", "b"), "1 redirected file", "a.zip", "on the primary's disk")
+    assert os.listdir(site.path("usb")) == []
 
 
 def leaves_out(site, count, *names):
