@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/path.h"
 #include "client/mirror/watch/watcher.h"
 
 #include <stdlib.h>
@@ -162,9 +163,30 @@ look_for_disk(struct watcher *self)
 
 /* ---- a review -------------------------------------------------------------------------------- */
 
+/*
+ * Let an absent directory stand for the absences below it. Otherwise it would seem to have lost no
+ * file of its own, and its removal would take the held ones along.
+ */
+static void
+merge_nested(struct absences *self)
+{
+    for (struct watch_job *job = self->paths, *next; job; job = next) {
+        char *parent = strchr(job->path, '/') ? view_dup(path_parent(view_of(job->path))) : NULL;
+        struct watch_job *outer = parent ? job_covering(self->paths, parent) : NULL;
+
+        next = job->hh.next;
+        if (outer) {
+            outer->is_held |= job->is_held;
+            job_drop(&self->paths, job);
+        }
+        free(parent);
+    }
+}
+
 static void
 begin_review(struct absences *self)
 {
+    merge_nested(self);
     self->has_unreviewed = self->is_outdated = false;
     self->review.began_ms = clock_ms();
     digests_sort(&self->sent_paths);

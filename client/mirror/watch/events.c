@@ -234,8 +234,9 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
         follow_rename(self, path, event, end);
     if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
         return;
-    if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM)
-        work_add_cleared(self, path, URGENT); /* its files leave without events of their own */
+    /* The files of a moved directory have no events of their own. But some of them may be held. */
+    if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM && !self->has_pool_loss)
+        work_add_cleared(self, path, URGENT);
     else if (event->mask & IN_ISDIR)
         job_add(&self->paths[URGENT], path)->is_deep |= !(event->mask & IN_ATTRIB);
     else

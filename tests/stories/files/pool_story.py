@@ -27,6 +27,11 @@ LARGE = {**numbered("shared", 50, "large"), **numbered("album", 25, "large"), **
 SMALL = {**numbered("shared", 5, "small"), **numbered("only", 5, "small"), **numbered("own/deep", 10, "small")}
 
 
+def throw_away(site, name):
+    os.makedirs(site.path("source/trash"), exist_ok=True)
+    rename(site, name, "trash/" + name)
+
+
 class Pool:
     """Two disks. The small one has 20 files, which are a sixth of all."""
 
@@ -67,7 +72,7 @@ def pooled(site, below=""):
         until(lambda: os.path.ismount(point) or process.poll() is not None, "the pool is mounted")
         if process.poll() is not None:
             raise LeftOut("needs FUSE")
-        serve(site, keeping(site), knarr=folder(site))
+        serve(site, keeping(site), knarr=folder(site, exclude=["/trash"]))
         pool.is_followed()
         yield pool
     finally:
@@ -129,6 +134,16 @@ def test_an_event_in_one_directory_explains_no_file_of_the_lost_disk(site, chang
         pool.is_held()
 
 
+@pytest.mark.parametrize("change", [lambda site: remove(site, "only"), lambda site: throw_away(site, "only")],
+                         ids=["removed", "moved to the trash"])
+def test_held_files_stay_if_their_directory_goes(site, change):
+    with pooled(site) as pool:
+        pool.drop_disk()
+        pool.is_held()
+        change(site)
+        pool.is_held()
+
+
 def test_removals_through_the_pool_and_a_few_beside_it_need_no_operator(site):
     with pooled(site) as pool:
         make(site, {**numbered("a/b", 25, "a"), **numbered("c/d", 25, "c"), **numbered("e", 25, "e"), **numbered("f", 25, "f")})
@@ -136,15 +151,12 @@ def test_removals_through_the_pool_and_a_few_beside_it_need_no_operator(site):
         for number in range(19):
             os.remove(site.path("large/shared/large-%d" % number))
         pool.is_followed()
-        os.mkdir(site.path("source/trash"))
-        site.knarr("config", "set", "knarr.folders[0].exclude", '["/trash"]')
-        site.in_sync()
         watcher = children(site.servers[-1].pid)
         send(signal.SIGSTOP, watcher)  # so it finds the directories gone when it reads the events of their files
         remove(site, "a", *numbered("e", 25, "e"))
-        rename(site, "c", "trash/c")
+        throw_away(site, "c")
         make(site, {"c/d/new": b"in a new directory of the old name"})
-        rename(site, "f", "trash/f")
+        throw_away(site, "f")
         send(signal.SIGCONT, watcher)
         remove(site, "album")
         site.in_sync()
