@@ -84,10 +84,11 @@ def make_room_as_advised(site):
 
 @pytest.mark.parametrize("how", ["disk", WORKER, "encrypted"])
 def test_after_an_attack_that_fills_the_backup_the_advice_leads_to_the_files_and_to_ok(site, how):
-    with Mounted(site, "far", 2 * MIB):
+    with Mounted(site, "far", 2 * MIB) as disk:
         prune = begin(site, how)
         attack(site)
         until(lambda: "No space" in site.knarr("status"), "the backup is full")
+        disk.fill()  # so that not even a segment of the manifest fits
         assert problems(site)[0] == "folder_lost_files"
         for words in ["status"], ["status", URI], ["status", "--json"], ["doctor"], ["wait", "--timeout", "1"]:
             done = site.run(*words)
