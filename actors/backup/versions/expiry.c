@@ -6,9 +6,8 @@
  * while an old row needs it, and becomes due when that row is removed.
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
- * It frees no other version within its term, and none that an alarm's undo needs.
- * Content that a renamed or failed file may need stays
- * even with a term of zero.
+ * It frees no other version within its term, and none that an alarm's undo needs. Content that a
+ * renamed or failed file may need stays even with a term of zero.
  */
 #include "actors/backup/versions/versions.h"
 

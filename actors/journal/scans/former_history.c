@@ -156,7 +156,7 @@ refer_to_worker(struct journal *self, const struct message_prune_versions *m, st
     return REFUSED;
 }
 
-/* The router passes on the prunes that no backup of this process can answer, with a path as `uri`. */
+/* Besides the primary's, we get the prunes for a worker: with its name, and a path as `uri`. */
 void
 on_prune_history(void *arg, struct envelope *envelope)
 {
