@@ -229,7 +229,8 @@ struct retries {
 struct pruning {
     struct prune *running; /* or NULL */
     uint64_t next_ms;      /* at a worker: the time for the next look for an order */
-    uint64_t checked_s;    /* we found no order when the directory had this mtime */
+    uint64_t mtime_s;      /* of the directory, at the last look */
+    unsigned looks;        /* that have found no order with this mtime */
     struct bytes alarms;   /* of the last TUNE: see alarms.h */
 };
 

@@ -380,7 +380,13 @@ read_order(struct backup *self, int directory, uid_t owner, bool overrules_alarm
     disk->close(file);
 }
 
-/* Look for an order. The kernel caches the time of an open directory, so the disk can sleep. */
+/*
+ * Look for an order. The kernel caches the time of an open directory, so the disk can sleep.
+ *
+ * An order may come too soon to change that time, so we trust it only after a few looks. Our clock
+ * cannot tell whether it is old enough, because a NAS stamps the directory by its own. See "the
+ * clock of its disk is behind" in tests/stories/versions/versions_story.py.
+ */
 void
 prune_watch(struct backup *self)
 {
@@ -393,10 +399,14 @@ prune_watch(struct backup *self)
         return;
     watch->next_ms = clock_ms() + WATCH_MS;
     directory = self->args.kind->directory(self->backend);
-    if (disk->stat(directory, &place) != 0 || (uint64_t) place.st_mtime == watch->checked_s)
+    if (disk->stat(directory, &place) != 0)
         return;
-    if ((uint64_t) place.st_mtime + COARSE_TIME_S < clock_wall_ns() / SECOND_NS)
-        watch->checked_s = (uint64_t) place.st_mtime;
+    if ((uint64_t) place.st_mtime != watch->mtime_s)
+        watch->looks = 0;
+    watch->mtime_s = (uint64_t) place.st_mtime;
+    if (watch->looks * WATCH_MS > COARSE_TIME_S * 1000)
+        return;
+    watch->looks++;
     read_order(self, directory, place.st_uid, false);
     if (!watch->running)
         read_order(self, directory, place.st_uid, true);

@@ -12,8 +12,8 @@ import time
 import pytest
 
 from services import free_ports
-from support import (AT_WORKERS, ROOT, backup, content_of, flaky, has, manifest, needs_no_worker, needs_root, replace, tree, until,
-                     without_checksums)
+from support import (AT_WORKERS, ROOT, LeftOut, backup, clocks, content_of, flaky, has, manifest, needs_no_worker, needs_root, replace,
+                     tree, until, without_checksums)
 from support.damage import rot
 from support.disks import Mounted
 from support.encryption import configure as encrypt
@@ -77,6 +77,18 @@ def test_a_worker_keeps_versions(site):
     for more, words, left in ([], "all versions: up to", 4), (["--yes"], "bytes of versions", 1):
         has(site.knarr("--config", worker.conf, "--versions-before", "0s", *more, name="knarr-worker"), words)
         assert len(versions(site, "seen/a")) == left
+
+
+def test_a_worker_finds_each_prune_although_the_clock_of_its_disk_is_behind(site):
+    """An order that follows at once leaves the time of the directory as it is."""
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    site.configure([FAR])
+    site.start()
+    worker = Worker(site, environment=clocks.fake_clock_environment(site, "+1h"), backup=backup("far", site.path("far"), keep_days=7))
+    site.write("a", "1", "--wait")
+    for _ in range(3):
+        site.knarr("--config", worker.conf, "--versions-before", "1d", "--yes", name="knarr-worker")
 
 
 def test_the_status_admits_that_it_guesses_the_file_of_a_worker(site):
