@@ -77,9 +77,10 @@ static const struct command setup_commands[] = {
         "knarr backup rescue old-disk", CONNECTS, 1, 2, .run = run_backup_rescue,
         .options = backup_rescue_options,
         .details =
-            "A primary that returns after a loss may have writes that no backup got. Once they\n"
-            "are copied, that disk sets them aside. DIR is on this machine, and must not exist\n"
-            "yet. By default it is knarr-rescued-NAME-TIME in the current directory." },
+            "A disk that returns after a loss may have writes that the server lacks. Once they\n"
+            "are copied, it sets them aside. NAME is 'primary' if a recovery has kept them.\n"
+            "DIR is on this machine, and must not exist yet. By default it is\n"
+            "knarr-rescued-NAME-TIME in the current directory." },
     { "backup invite", "NAME", "Print an invitation for the worker of a backup",
         "knarr backup invite office --host hq.example.com", 0, 1, 1, .run = run_backup_invite,
         .options = backup_invite_options,

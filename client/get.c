@@ -82,6 +82,7 @@ send_read(struct get *self)
                 .offset = part->offset,
                 .length = part->length,
                 .version = self->version,
+                .as_stored = self->options->consistency == KNARR_AS_STORED,
             },
         };
     self->next += part->length;

@@ -241,7 +241,8 @@ enum knarr_consistency {
     KNARR_ANY,        /* any backup that serves reads, however old */
     KNARR_NO_OLDER,   /* no source that lacks a change older than stale_ms */
     KNARR_PRIMARY,    /* only the primary */
-    KNARR_UNCHECKED   /* like KNARR_PRIMARY, and damaged bytes are delivered, too */
+    KNARR_UNCHECKED,  /* like KNARR_PRIMARY, and damaged bytes are delivered, too */
+    KNARR_AS_STORED   /* only with `backup`: the bytes of a damaged copy, not even decrypted */
 };
 
 /* NULL is the same as a zeroed struct. */

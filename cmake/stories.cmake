@@ -203,6 +203,7 @@ story(promote_sweep_loss sweeps BUSY FILE promote_sweep OPTIONS -k after_a_loss)
 story(promote_sweep_errors sweeps BUSY FILE promote_sweep OPTIONS -k an_error)
 story(promote_sweep_planned sweeps BUSY FILE promote_sweep OPTIONS -k "not (sample or after_a_loss or an_error)")
 story(failback quick SLOW stories)
+story(unreplicated quick SLOW stories)
 story(way_back stories)
 story(promoted stories)
 story(promote_warnings stories)
@@ -316,7 +317,7 @@ program_test(arm64_release arm64_dist BUSY ${CMAKE_SOURCE_DIR}/cmake/build-root.
 # The stories about backups again, with every backup at a worker (tests/stories/support/site.py).
 foreach(name append catalog clock cursor damage disk encryption file_system idle limits config_apply
              outage pause places policy read redirect redirect_map reload findings repair replica recover
-             recover_others explained snapshot times versions recovery_point neighbours failback)
+             recover_others explained snapshot times versions recovery_point neighbours failback unreplicated)
   story(at_workers/${name} workers FILE ${name} ENV KNARR_STORY_WORKERS=1 OPTIONS -k "not [bucket]")
 endforeach()
 story(at_workers/attributes workers FILE attributes ENV KNARR_STORY_WORKERS=1 OPTIONS -m "not slow")

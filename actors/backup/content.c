@@ -133,6 +133,17 @@ note_repair(struct job *job, const struct verification *wrong)
         !(wrong->hash && content_hash_is(wrong->hash, old->stored.hash));
 }
 
+static char *
+name_aside(const struct verification *wrong, enum disposal disposal)
+{
+    switch (disposal) {
+    case DISPOSAL_SET_ASIDE_NEWER: return aside_name_of_newer(wrong);
+    case DISPOSAL_SET_ASIDE_UNREPLICATED:
+        return aside_name_of_unreplicated(wrong->path, wrong->entry.version);
+    default: return aside_name_of(wrong);
+    }
+}
+
 /*
  * We wait until the manifest lists the new name. For a newer file, a full place cannot skip that:
  *
@@ -146,7 +157,7 @@ content_set_aside(struct job *job, const struct verification *wrong, enum dispos
 {
     struct backup *self = job->backup;
     const bool is_newer = disposal == DISPOSAL_SET_ASIDE_NEWER;
-    char *name = is_newer ? aside_name_of_newer(wrong) : aside_name_of(wrong);
+    char *name = name_aside(wrong, disposal);
     char *listed = memory_print("%s%s", is_newer ? NEWER_ITEMS : "", name);
     struct copy unknown = { .exists = true, .stored.size = wrong->entry.size };
     enum outcome outcome =

@@ -658,6 +658,15 @@ catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
     catalog_run_or_break(self, statement);
 }
 
+void
+catalog_forget_numbers(struct catalog *self, const char *beginning)
+{
+    sqlite3_stmt *statement = catalog_begin(self, NUMBER_FORGET);
+
+    catalog_bind_text(statement, 1, beginning);
+    catalog_run_or_break(self, statement);
+}
+
 bool
 catalog_has_numbers(struct catalog *self, const char *beginning)
 {

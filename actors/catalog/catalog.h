@@ -174,6 +174,7 @@ void catalog_note_secret(struct catalog *, const char *name, struct view);
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
 void catalog_numbers(struct catalog *, const char *beginning,
     void (*each)(void *context, const char *rest), void *context);
+void catalog_forget_numbers(struct catalog *, const char *beginning);
 bool catalog_has_numbers(struct catalog *, const char *beginning); /* any such number */
 
 /* Backups: add and update commit at once, together with the rest of the transaction. */

@@ -46,8 +46,9 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(COMMIT, "COMMIT")                                                                    \
     STATEMENT(NUMBER_GET, "SELECT value FROM number WHERE name = ?1")                              \
     STATEMENT(NUMBER_PUT, "INSERT OR REPLACE INTO number VALUES (?1, ?2)")                         \
+    STATEMENT(NUMBER_FORGET, "DELETE FROM number WHERE name >= ?1 AND name < ?1 || x'ff'")         \
     STATEMENT(NUMBER_ALL,                                                                          \
-        "SELECT name FROM number WHERE substr(name, 1, length(?1)) = ?1 AND value <> 0")           \
+        "SELECT name FROM number WHERE name >= ?1 AND name < ?1 || x'ff' AND value <> 0")          \
     STATEMENT(BYTES_GET, "SELECT value FROM bytes WHERE name = ?1")                                \
     STATEMENT(BYTES_PUT, "INSERT OR REPLACE INTO bytes VALUES (?1, ?2)")                           \
     STATEMENT(BACKUP_ADD, "INSERT INTO backup (name, place_id, retired) VALUES (?1, ?2, ?3)")      \

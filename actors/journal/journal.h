@@ -124,10 +124,17 @@ enum outcome journal_expect_recovered(struct catalog *, uint64_t passed_seq, str
 uint64_t journal_passed_seq(struct catalog *);
 /* The same after a promotion. Its rows are complete, so the next start scans nothing. */
 void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
+/*
+ * Record that a backup which the recovery could not read may have versions of the path that the history
+ * lacks, from this seq on; 0: it has none. We remember that until all backups are compared.
+ */
+void journal_note_lacking(struct catalog *, const char *path, uint64_t seq);
+uint64_t journal_lacking_seq(struct catalog *, const char *path);
 /* Record whether files are missing because the primary cannot store them. The caller commits. */
 void journal_note_refusals(struct catalog *, bool has_refusals);
 /* Hide the rows that exist now, until they are put again: their files are missing. */
 void journal_hide_rows(struct catalog *);
+uint64_t journal_hidden_position(struct catalog *); /* the last one; or 0 */
 struct hidden_row {
     uint64_t position, until; /* set `until` to the last hidden position */
     char path[PATH_BYTES_MAX + 1];

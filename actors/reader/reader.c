@@ -17,6 +17,7 @@
 #include "actors/reader/source.h"
 #include "actors/reader/supply.h"
 #include "actors/scan/scan.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -252,6 +253,7 @@ struct read {
     struct source_options options;
     struct source_receipt receipt;
     struct reading reading;
+    bool as_stored;
     char path[];
 };
 
@@ -282,18 +284,31 @@ send_content(struct reader *self, struct read *read, enum outcome outcome,
         &body);
 }
 
+/* An unreplicated file has no row, so only the primary can answer. */
+static enum outcome
+read_file(struct reader *self, struct fiber *fiber, struct read *read, struct report *report)
+{
+    const struct blocking primary = source_primary(&self->sources, fiber);
+
+    if (path_is_unreplicated(read->path))
+        return read->as_stored ? encrypted_read_damaged(primary, &read->reading, report)
+                               : blocking_read(primary, &read->reading, report);
+    if (readable_path(view_of(read->path), report) != DONE)
+        return REFUSED;
+    return source_read(&self->sources, fiber, &read->options, &read->reading, &read->receipt,
+        report);
+}
+
 static enum outcome
 read_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
 {
     struct reader *self = owner;
     struct read *read = arg;
-    enum outcome outcome = readable_path(view_of(read->path), report);
+    enum outcome outcome;
 
     read->reading.into = self->spare ? self->spare : memory_resize(NULL, CHUNK_BYTES);
     self->spare = NULL;
-    if (outcome == DONE)
-        outcome = source_read(&self->sources, fiber, &read->options, &read->reading, &read->receipt,
-            report);
+    outcome = read_file(self, fiber, read, report);
     if (!fiber_is_cancelled(fiber))
         send_content(self, read, outcome, report);
     if (self->spare)
@@ -320,6 +335,7 @@ begin_read(struct reader *self, const struct message_read_request *m)
     struct read *read = memory_new(sizeof *read + m->path.length + 1);
 
     read->request = m->request;
+    read->as_stored = m->as_stored;
     read->sender = m->kind == READER_READ ? "router" : "journal";
     read->options = (struct source_options){ .choice = choice_of(m),
         .asks_backups = m->asks_backups,

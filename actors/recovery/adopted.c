@@ -94,19 +94,11 @@ set_version_aside(const struct attempt *wanted)
 {
     struct recovery_run *run = wanted->run;
     char *name = aside_name(wanted->path, wanted->version->seq);
-    struct attempt attempt = { run, wanted->fiber, wanted->path, wanted->version, .writes = true,
-        .substitute = name };
-    const struct change directory = { .kind = MKDIR,
-        .path = ASIDE_DIRECTORY,
-        .seq = ++run->number,
-        .mode = ASIDE_MODE };
-    struct report report;
+    struct attempt attempt = { run, wanted->fiber, wanted->path, .version = wanted->version };
     bool is_refused;
-    const enum outcome outcome = blocking_change(
-        source_place(&run->sources[SOURCE_PRIMARY], attempt.fiber), &directory, NULL, &report);
 
-    if (run_check(run, outcome, &report) && fetch_anywhere(&attempt)) {
-        destination_record_aside(run, name, attempt.row.size);
+    if (aside_fetch(&attempt, name)) {
+        aside_record(run, name, attempt.row.size);
         summary_note(run, NOTE_SUPERSEDED, attempt.path, NULL);
     }
     is_refused = attempt.refusal != NULL;

@@ -157,6 +157,76 @@ bring_newest(struct choice *self)
     return NULL;
 }
 
+/* ---- the candidates ------------------------------------------------------------------------ */
+
+/* Load the candidates of the attempt's path. Returns their number. */
+static size_t
+choice_init(struct choice *self)
+{
+    struct bytes found = { NULL, 0, 0 };
+    size_t count;
+
+    inventory_candidates(self->attempt.run->inventory, self->attempt.path, &found);
+    count = found.length / sizeof *self->all;
+    self->all = (void *) found.at;
+    self->end = count > 0 ? self->all + count : self->all;
+    return count;
+}
+
+static void
+choice_fini(struct choice *self)
+{
+    for (struct candidate *candidate = self->all; candidate < self->end; candidate++)
+        free(candidate->packed);
+    free(self->all);
+    free(self->attempt.refusal);
+}
+
+/*
+ * Keep the newest content that a merged fork has for the path, although a change of the primary's own
+ * has won. `taken` is the version that came back, or NULL. Otherwise:
+ *
+ *     1. Only a backup that is away has the last append to a log, and the primary dies.
+ *     2. After the recovery, a client appends to the log again.
+ *     3. The operator adds the changes of that backup. The new append wins, and replaces the only
+ *        copy of the earlier one.
+ *
+ * Test: recover_from_keeps_the_writes_that_it_passes_over, in unreplicated_story.py.
+ */
+static void
+keep_passed_over(const struct choice *self, const struct candidate *taken)
+{
+    const struct recovery_run *run = self->attempt.run;
+
+    if (!run_has_merged_fork(run) || !run_writes(run) || (taken && taken->rank != RANK_OWN))
+        return;
+    for (const struct candidate *later = self->all; later < self->end; later++) {
+        if (later->rank != RANK_LATER || later->row.kind != PUT)
+            continue;
+        if (taken && taken->row.hash.length > 0 && view_equal(taken->row.hash, later->row.hash))
+            return;
+        if (unreplicated_keep_version(&self->attempt, later))
+            return;
+    }
+}
+
+/* Do the same for the paths below a file, which must go. */
+static void
+keep_displaced(const struct attempt *file)
+{
+    char path[PATH_BYTES_MAX + 1];
+
+    snprintf(path, sizeof path, "%s/", file->path);
+    while (inventory_next_path(file->run->inventory, PATHS_ALL, path) &&
+        path_is_under(view_of(path), view_of(file->path))) {
+        struct choice below = { .attempt = { file->run, file->fiber, .path = path } };
+
+        choice_init(&below);
+        keep_passed_over(&below, NULL);
+        choice_fini(&below);
+    }
+}
+
 /* ---- the result ---------------------------------------------------------------------------- */
 
 /* Return true for a file after the base that its backup has neither copied nor failed to copy. */
@@ -248,6 +318,8 @@ note_lacking_version(struct choice *self, const struct candidate *taken)
         summary_note(run, NOTE_EXCLUDED, attempt->path, NULL);
         return;
     }
+    if (run_writes(run))
+        unreplicated_note_lacking(attempt, taken);
     is_under_way = is_pending(self);
     if (is_under_way)
         run->under_way++;
@@ -288,6 +360,7 @@ note_file(const struct choice *self)
         summary_note(run, NOTE_RETURNED, attempt->path, NULL);
     if (inventory_wants_below(run->inventory, attempt->path, 0)) {
         summary_note(run, NOTE_DISPLACED, attempt->path, NULL);
+        keep_displaced(attempt);
         inventory_drop_below(run->inventory, attempt->path);
     }
 }
@@ -299,8 +372,8 @@ pick_for_sample(struct recovery_run *run)
     return run->turn++ % run->stride == 0;
 }
 
-/* Bring back a wanted path, or save it for a drill's sample. Returns true if it has come back. */
-static bool
+/* Bring back a wanted path, or save it for a drill's sample. Returns what has come back, or NULL. */
+static const struct candidate *
 choose(struct choice *self)
 {
     struct recovery_run *run = self->attempt.run;
@@ -309,7 +382,7 @@ choose(struct choice *self)
     assert(self->all < self->end);
     if (run_is_sampling(run) && self->all->row.kind == PUT && pick_for_sample(run)) {
         inventory_add_later(run->inventory, self->attempt.path);
-        return false;
+        return NULL;
     }
     self->was_removed = self->all->row.kind == REMOVE;
     taken = bring_newest(self);
@@ -323,7 +396,9 @@ choose(struct choice *self)
         note_file(self);
     if (self->lacking && run->outcome == DONE)
         note_lacking_version(self, taken);
-    return taken != NULL;
+    else if (taken && self->attempt.writes) /* an earlier recovery may have missed this content */
+        journal_note_lacking(run->destination->catalog, self->attempt.path, 0);
+    return taken;
 }
 
 /* Return true if the best row is the one that failed in the drill's first pass. */
@@ -339,19 +414,16 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
 {
     struct recovery_run *run = owner;
     struct choice self = { .attempt = { .run = run, .fiber = fiber, .path = path } };
-    struct bytes found = { NULL, 0, 0 };
-    bool has_come_back = false;
-    size_t count;
+    const size_t count = choice_init(&self);
+    const struct candidate *taken = NULL;
 
     (void) report;
-    inventory_candidates(run->inventory, path, &found);
-    count = found.length / sizeof *self.all;
-    self.all = (void *) found.at;
-    self.end = count > 0 ? self.all + count : self.all;
     if (recovery_wants_path(self.all, count) && (!run->is_recheck || has_failed_before(&self)))
-        has_come_back = choose(&self);
+        taken = choose(&self);
     else if (run_writes(run))
         destination_remove_row(run, path);
+    if (count > 0 && self.all->rank == RANK_OWN)
+        keep_passed_over(&self, taken);
     /*
      * A promotion must stop wanting a path that did not come back. Otherwise:
      *
@@ -359,12 +431,9 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
      *     2. Some row still lists a file in it, whose content we cannot find.
      *     3. The last walk keeps the directory for the sake of that file, and gives it a row.
      */
-    if (!has_come_back && run_is_in_place(run))
+    if (!taken && run_is_in_place(run))
         inventory_drop(run->inventory, path);
-    for (size_t i = 0; i < count; i++)
-        free(self.all[i].packed);
-    bytes_free(&found);
-    free(self.attempt.refusal);
+    choice_fini(&self);
     free(path);
     return DONE;
 }

@@ -19,18 +19,10 @@
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
-#include "backends/place/aside.h"
-#include "backends/place/verification.h"
 #include "backends/place/walk.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
-
-static struct blocking
-primary_of(const struct recovery_run *self, struct fiber *fiber)
-{
-    return source_place(&self->sources[SOURCE_PRIMARY], fiber);
-}
 
 /*
  * Return true if the path must be exactly as it was at some time, so no other file may stay there.
@@ -47,24 +39,43 @@ change_primary(struct recovery_run *self, struct fiber *fiber, struct change cha
 {
     assert(self->destination->catalog); /* no change precedes destination_begin() */
     change.seq = ++self->number;
-    return blocking_change(primary_of(self, fiber), &change, NULL, report);
+    return blocking_change(run_primary(self, fiber), &change, NULL, report);
 }
 
-/* Return true if the primary has something at the path. A failure ends the run. */
-static bool
-lookup_primary(struct recovery_run *self, struct fiber *fiber, struct lookup *here)
+bool
+destination_has(struct recovery_run *self, struct fiber *fiber, struct lookup *here)
 {
     struct report report;
     enum outcome outcome;
 
     if (self->destination->place.is_empty)
         return false;
-    outcome = blocking_lookup(primary_of(self, fiber), here, &report);
+    outcome = blocking_lookup(run_primary(self, fiber), here, &report);
     if (outcome == DONE || report.cause == CAUSE_DAMAGED)
         return true;
     if (!cause_is_absent(report.cause) && report.cause != CAUSE_INVALID_PATH)
         run_check(self, outcome, &report);
     return false;
+}
+
+enum outcome
+destination_walk(struct recovery_run *self, struct blocking primary, const char *path,
+    walk_callback *callback, struct report *report)
+{
+    enum outcome outcome = DONE;
+    struct walk walk;
+
+    walk_init(&walk, primary.kind, primary.backend, path);
+    walk.fiber = primary.fiber;
+    walk.reads_ahead = !path[1];
+    walk.shows_internal = path_is_internal(view_of(path));
+    while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
+        outcome = callback(self, &walk, report);
+    if (walk.outcome != DONE)
+        *report = walk.report;
+    unlisted_note_partial(self, &walk);
+    walk_fini(&walk);
+    return outcome == DONE ? walk.outcome : outcome;
 }
 
 /* Return true if the primary has the files of another workspace than the sources. */
@@ -116,103 +127,13 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
     return outcome == DONE ? destination->begin(destination, report) : outcome;
 }
 
-/* ---- setting aside ------------------------------------------------------------------------- */
-
-/* Return a free name. A promotion prefers the one under which it can find the content again. */
-static char *
-choose_aside_name(struct recovery_run *self, struct fiber *fiber, const char *path)
-{
-    char *name = run_is_in_place(self) ? in_place_aside_name(self, path) : NULL;
-
-    if (name && !lookup_primary(self, fiber, &(struct lookup){ .path = name }))
-        return name;
-    free(name);
-    return aside_name(path, ++self->number);
-}
-
-void
-destination_record_aside(struct recovery_run *self, const char *name, uint64_t size)
-{
-    struct catalog_finding finding = { .kind = FINDING_ASIDE,
-        .size = size,
-        .since_ns = clock_wall_ns() };
-
-    strcpy(finding.path, name);
-    catalog_finding_put(self->destination->catalog, 0, &finding);
-}
-
-static enum outcome
-set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
-    const struct entry *entry, struct report *report)
-{
-    char *name = choose_aside_name(self, fiber, path);
-    const enum outcome outcome = aside_link(primary_of(self, fiber), "primary", ++self->number,
-        &(struct verification){ .path = path, .entry = *entry }, name, report);
-
-    if (outcome == DONE) {
-        destination_record_aside(self, name, entry->size);
-        summary_note(self, NOTE_SET_ASIDE, path, NULL);
-    }
-    free(name);
-    return outcome;
-}
-
-enum outcome
-destination_walk(struct recovery_run *self, struct blocking primary, const char *path,
-    walk_callback *callback, struct report *report)
-{
-    enum outcome outcome = DONE;
-    struct walk walk;
-
-    walk_init(&walk, primary.kind, primary.backend, path);
-    walk.fiber = primary.fiber;
-    walk.reads_ahead = !path[1];
-    while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
-        outcome = callback(self, &walk, report);
-    if (walk.outcome != DONE)
-        *report = walk.report;
-    unlisted_note_partial(self, &walk);
-    walk_fini(&walk);
-    return outcome == DONE ? walk.outcome : outcome;
-}
-
-static enum outcome
-set_file_aside(struct recovery_run *self, struct walk *walk, struct report *report)
-{
-    return walk->entry.is_directory
-        ? DONE
-        : set_aside(self, walk->fiber, walk->path, &walk->entry, report);
-}
-
-/*
- * The flush makes the second name durable before the caller replaces the first. Without it:
- *
- *     1. We link the old file to its name aside, and replace it.
- *     2. The power fails. The replacement has reached the disk, but the link has not.
- *     3. The old bytes are gone.
- */
-enum outcome
-destination_make_way(struct recovery_run *self, struct fiber *fiber, const char *path,
-    struct report *report)
-{
-    struct lookup here = { .path = path };
-    enum outcome outcome;
-
-    if (self->destination->extraction || !lookup_primary(self, fiber, &here)) {
-        *report = self->report;
-        return self->outcome;
-    }
-    outcome = here.entry.is_directory
-        ? destination_walk(self, primary_of(self, fiber), path, set_file_aside, report)
-        : set_aside(self, fiber, path, &here.entry, report);
-    return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
-}
+/* ---- making way ---------------------------------------------------------------------------- */
 
 /* Set aside whatever lies at the path, and remove it. */
 static enum outcome
 take_away(struct recovery_run *self, struct fiber *fiber, const char *path, struct report *report)
 {
-    const enum outcome outcome = destination_make_way(self, fiber, path, report);
+    const enum outcome outcome = aside_make_way(self, fiber, path, report);
 
     return outcome == DONE
         ? change_primary(self, fiber, (struct change){ .kind = REMOVE_TREE, .path = path }, report)
@@ -231,10 +152,10 @@ clear_directory(struct attempt *attempt, struct view directory)
     struct lookup here = { .path = path };
     struct report report;
 
-    while (path[1] && !lookup_primary(attempt->run, attempt->fiber, &here))
+    while (path[1] && !destination_has(attempt->run, attempt->fiber, &here))
         path[path_parent(view_of(path)).length] = '\0';
     if (path[1] && !here.entry.is_directory)
-        run_check(attempt->run, destination_make_way(attempt->run, attempt->fiber, path, &report),
+        run_check(attempt->run, aside_make_way(attempt->run, attempt->fiber, path, &report),
             &report);
     free(path);
     return attempt->run->outcome == DONE;
@@ -433,7 +354,7 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
         return adopted_keeps_file(attempt, &here->entry);
     if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
         return false;
-    outcome = blocking_read(primary_of(run, attempt->fiber), &first, &report);
+    outcome = blocking_read(run_primary(run, attempt->fiber), &first, &report);
     return recovery_keeps_other_file(run->destination,
         &(struct other_file_facts){ .version_seq = attempt->version->seq,
             .version_mtime_ns = attempt->version->mtime_ns,
@@ -498,7 +419,7 @@ put_on_primary(struct attempt *attempt)
 {
     struct attributes attributes = { .length = 0 };
     struct lookup here = { .path = attempt->path, .attributes = &attributes };
-    const bool is_occupied = lookup_primary(attempt->run, attempt->fiber, &here);
+    const bool is_occupied = destination_has(attempt->run, attempt->fiber, &here);
     uint64_t content_id = NO_CONTENT_ID;
 
     /* Only a drill skips files. */
@@ -640,12 +561,12 @@ destination_put_missing(struct attempt *attempt)
     struct recovery_run *run = attempt->run;
     struct catalog *catalog = run->destination->catalog;
     const bool is_occupied =
-        lookup_primary(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
+        destination_has(run, attempt->fiber, &(struct lookup){ .path = attempt->path });
     const bool has_other_version = is_on_a_backup(attempt);
     const enum missing_action action =
         recovery_decide_missing(&(struct missing_facts){ .is_occupied = is_occupied,
             .may_have_copy = attempt->may_have_copy || has_other_version,
-            .lacks_backup = run->summary.counts[NOTE_BACKUP] + run->summary.counts[NOTE_UNSEEN] > 0,
+            .lacks_backup = run_lacks_backup(run),
             .lacks_size = attempt->version->size > INT64_MAX,
             .wants_point = is_exact(run, attempt->path) && !attempt->refusal });
     struct catalog_row row;
@@ -720,7 +641,7 @@ handle_leftovers(struct recovery_run *self, struct fiber *fiber, struct report *
     if (self->destination->place.is_empty || self->destination->extraction)
         return DONE;
     if (!run_is_in_place(self))
-        return destination_walk(self, primary_of(self, fiber), "/", handle_leftover, report);
+        return destination_walk(self, run_primary(self, fiber), "/", handle_leftover, report);
     return in_place_renew_rows(self, fiber, handle_leftover, report);
 }
 
@@ -782,6 +703,8 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0)
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
+    if (outcome == DONE)
+        outcome = unreplicated_conclude(self, fiber, report);
     destination->is_complete = recovery_is_complete(self->summary.counts);
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
@@ -789,5 +712,5 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     history_conclude(self);
     note_backups(self);
     adopted_conclude(self);
-    return outcome == DONE ? blocking_flush(primary_of(self, fiber), report) : outcome;
+    return outcome == DONE ? blocking_flush(run_primary(self, fiber), report) : outcome;
 }

@@ -220,14 +220,14 @@ write_all(struct transfer *self, struct report *report)
         .mtime_ns = copy_mtime_ns(attempt->row.mtime_ns),
         .attributes = attempt_stored_attributes(attempt),
         .etag = &attempt->etag };
-    upload_start(&self->upload, source_place(&run->sources[SOURCE_PRIMARY], attempt->fiber));
+    upload_start(&self->upload, run_primary(run, attempt->fiber));
     outcome = pass_all(self, report);
     if (outcome != DONE)
         return upload_end(&self->upload, outcome, report);
     if (self->upload.outcome == DONE) {
         assert(
             self->upload.written == attempt->row.size); /* the old file yields only to all bytes */
-        outcome = destination_make_way(run, attempt->fiber, self->upload.change.path, report);
+        outcome = aside_make_way(run, attempt->fiber, self->upload.change.path, report);
     }
     if (outcome != DONE) {
         if (report->cause != CAUSE_INVALID_PATH)

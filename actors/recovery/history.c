@@ -232,6 +232,20 @@ handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_g
     return DONE;
 }
 
+/*
+ * Each recovery begins a new epoch. A marker that knows the end of its last run is from a recovery
+ * after which no server has started, and so has no writes of its own.
+ */
+bool
+history_has_former_primary(const struct recovery_run *self)
+{
+    const struct place *place = &self->destination->place;
+    const struct server_run *last = marker_last_run(&place->marker);
+
+    return last && last->until == 0 &&
+        MAX(last->since, place->seq) >> EPOCH_SHIFT < last_seq_of(self->line) >> EPOCH_SHIFT;
+}
+
 /* ---- the base ------------------------------------------------------------------------------ */
 
 /*

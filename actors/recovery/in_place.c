@@ -297,8 +297,7 @@ show_unlisted_rows(struct recovery_run *self, struct fiber *fiber, uint64_t unti
     while (outcome != RETRY) {
         if (!journal_next_hidden_row(catalog, &hidden))
             return DONE;
-        outcome =
-            blocking_lookup(source_place(&self->sources[SOURCE_PRIMARY], fiber), &found, report);
+        outcome = blocking_lookup(run_primary(self, fiber), &found, report);
         if (outcome == DONE && catalog_row_get(catalog, hidden.path, &row) &&
             found.entry.is_directory == (row.kind == MKDIR))
             renew_row(catalog, &row);

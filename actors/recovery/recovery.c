@@ -317,6 +317,7 @@ run_free(struct recovery_run **run)
     inventory_free(&self->inventory);
     summary_fini(&self->summary);
     bytes_free(&self->disk_keys);
+    bytes_free(&self->stages);
     free(self);
     *run = NULL;
 }

@@ -16,6 +16,9 @@
  *     choice.c       chooses the version of one path
  *     fetch.c        finds and verifies content
  *     destination.c  writes the primary and its rows
+ *     aside.c        keeps the files that make way
+ *     unreplicated.c keeps and reports the answered writes that we pass over
+ *     stages.c       finds such writes in the stages of a primary
  *     limits.c       what the destination cannot store, and whether the files fit
  *     in_place.c     for a promotion: keeps the files that the manifest vouches for
  *     adopted.c      a primary that has survived its machine
@@ -169,6 +172,7 @@ enum note_kind {
     NOTE_UNCERTAIN,
     NOTE_OCCUPIED,
     NOTE_PARTIAL,
+    NOTE_UNREPLICATED,
     NOTE_FAULTS, /* the kinds above fail the command */
     NOTE_DAMAGED = NOTE_FAULTS,
     NOTE_ARCHIVED,
@@ -246,6 +250,7 @@ struct recovery_run {
     bool has_missed_copy;       /* a backup may hold some other lacking file after all */
     uint64_t expected_count;    /* missing files that no further recovery needs to look for */
     uint64_t stored_bytes;      /* of all files that a promoted backup has */
+    struct bytes stages;        /* the entries for the list of stages.h */
     bool has_right_key;         /* the key has opened a file, although a guard is foreign */
 
     struct fibers steps, jobs; /* one fiber takes the steps, and starts the jobs */
@@ -267,6 +272,12 @@ static inline struct blocking
 source_place(const struct recovery_source *source, struct fiber *fiber)
 {
     return (struct blocking){ source->place.kind, source->place.backend, fiber };
+}
+
+static inline struct blocking
+run_primary(const struct recovery_run *self, struct fiber *fiber)
+{
+    return source_place(&self->sources[SOURCE_PRIMARY], fiber);
 }
 
 /* Return the index of a backup in the configuration. */
@@ -307,6 +318,13 @@ static inline bool
 run_will_recheck(const struct recovery_run *self)
 {
     return self->is_beside_server && !self->is_recheck;
+}
+
+/* Return true if some backup was not read completely. */
+static inline bool
+run_lacks_backup(const struct recovery_run *self)
+{
+    return self->summary.counts[NOTE_BACKUP] + self->summary.counts[NOTE_UNSEEN] > 0;
 }
 
 static inline bool
@@ -456,6 +474,8 @@ enum outcome history_choose(struct recovery_run *, struct report *); /* sets `li
 uint64_t history_verified_seq(const struct recovery_run *, const struct recovery_source *);
 enum rank history_rank(const struct recovery_run *, unsigned source, uint64_t seq, enum row_role,
     struct view path);
+/* Return true if the primary is a disk that an earlier recovery has replaced. */
+bool history_has_former_primary(const struct recovery_run *);
 bool history_may_lack_older_file(const struct recovery_run *);
 void history_conclude(struct recovery_run *); /* sets the destination's marker */
 
@@ -517,15 +537,28 @@ bool destination_put_file(struct attempt *);
 void destination_put_directory(struct attempt *);
 void destination_put_missing(struct attempt *);
 void destination_remove_row(struct recovery_run *, const char *path);
-void destination_record_aside(struct recovery_run *, const char *name, uint64_t size);
-/* Set aside whatever lies at the path. */
-enum outcome destination_make_way(struct recovery_run *, struct fiber *, const char *path,
-    struct report *);
+/* Return true if the primary has something at the path. A failure ends the run. */
+bool destination_has(struct recovery_run *, struct fiber *, struct lookup *);
 enum outcome destination_finish(struct recovery_run *, struct fiber *, struct report *);
 
 typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct report *);
 enum outcome destination_walk(struct recovery_run *, struct blocking, const char *path,
     walk_callback *, struct report *);
+
+/* aside.c */
+/* Set aside whatever lies at the path. */
+enum outcome aside_make_way(struct recovery_run *, struct fiber *, const char *path,
+    struct report *);
+/* Copy the attempt's version to this name. Returns false if it is not found, or is refused. */
+bool aside_fetch(struct attempt *, const char *name);
+void aside_record(struct recovery_run *, const char *name, uint64_t size); /* as a finding */
+
+/* unreplicated.c */
+/* Keep a version of the attempt's path. Returns false if no source has its content. */
+bool unreplicated_keep_version(const struct attempt *, const struct candidate *);
+/* Record that the attempt's content is lacking. `stand_in` has come back instead; or is NULL. */
+void unreplicated_note_lacking(const struct attempt *, const struct candidate *stand_in);
+enum outcome unreplicated_conclude(struct recovery_run *, struct fiber *, struct report *);
 
 /* limits.c */
 /*

@@ -11,6 +11,7 @@
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "actors/recovery/kit_search.h"
+#include "actors/recovery/stages.h"
 #include "base/bucket/escaping.h"
 #include "base/health/remedy.h"
 #include "base/names/uri.h"
@@ -744,6 +745,8 @@ add_record(void *run, const struct catalog_row *row, const char *stage, struct v
     char path[32];
     struct report report;
 
+    if (stage)
+        stages_list_add(&self->stages, stage, "");
     snprintf(path, sizeof path, "/%" PRIu64, row->seq);
     run_check(self,
         blocking_change(journal->place,

@@ -38,6 +38,9 @@ static const struct {
         "in these directories, MinIO cannot list names whose leading dots are followed by a blank "
         "or a non-ASCII character. If you had such files, recover from a backup, too, or download "
         "them by name with an S3 client" },
+    [NOTE_UNREPLICATED] = { "unreplicated",
+        "these writes from before a loss may exist nowhere else, so they were kept aside. Once the "
+        "server runs, copy them into a new directory: " CMD "knarr backup rescue primary" CMD_END },
     [NOTE_DAMAGED] = { "damaged",
         "these copies are damaged or unreadable. See " CMD "knarr verify --repair" CMD_END },
     [NOTE_ARCHIVED] = { "archived",

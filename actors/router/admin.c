@@ -31,6 +31,13 @@ require_backup(struct request *r, struct view name)
     return false;
 }
 
+/* The same, but the primary counts, too. */
+static bool
+require_place(struct request *r, struct view name)
+{
+    return view_is(name, r->router->conf->primary.name) || require_backup(r, name);
+}
+
 void
 on_retry_sync(void *arg, struct envelope *envelope)
 {
@@ -80,7 +87,7 @@ on_findings(void *arg, struct envelope *envelope)
     const struct message_findings *m = &envelope_message(envelope)->findings;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->place, r->router->conf->primary.name) || require_backup(r, m->place)))
+    if (r && require_place(r, m->place))
         send_journal(r->router,
             &(struct message){ .tag = FINDINGS, .findings = { r->number, m->place, m->after } },
             NULL);
@@ -170,7 +177,7 @@ on_prune(void *arg, struct envelope *envelope)
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (view_is(m->backup, r->router->conf->primary.name) || require_backup(r, m->backup)))
+    if (r && require_place(r, m->backup))
         send_journal(r->router,
             &(struct message){
                 .tag = PRUNE_FILES,
@@ -185,7 +192,7 @@ on_rescued(void *arg, struct envelope *envelope)
     const struct message_rescued *m = &envelope_message(envelope)->rescued;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && require_backup(r, m->backup))
+    if (r && require_place(r, m->backup))
         send_journal(r->router,
             &(struct message){ .tag = RESCUED, .rescued = { r->number, m->backup, m->path } },
             NULL);

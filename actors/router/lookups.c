@@ -52,16 +52,24 @@ lookup_for_client(struct request *r, struct entry *entry, struct attributes *att
 }
 
 static void
+send_entry(struct request *r, const struct message *entry)
+{
+    char packed[HEADER_BYTES_MAX];
+    struct body body;
+
+    body_copy(&body, (struct view){ packed, message_pack(entry, packed, sizeof packed) });
+    request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
+}
+
+static void
 answer_stat(struct request *r)
 {
-    char uri[URI_BYTES_MAX + 1] = "viking://", packed[HEADER_BYTES_MAX];
+    char uri[URI_BYTES_MAX + 1] = "viking://";
     struct report report;
     struct entry entry;
-    struct body body;
     struct attributes attributes;
     const enum outcome outcome = lookup_for_client(r, &entry, &attributes, &report);
     struct message message;
-    size_t length;
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
@@ -74,9 +82,24 @@ answer_stat(struct request *r)
         message.entry.hash = content_hash_view(r->file.recorded.hash);
         message.entry.since_ns = r->session && r->session->revision >= 1 ? r->file.since_ns : 0;
     }
-    length = message_pack(&message, packed, sizeof packed);
-    body_copy(&body, (struct view){ packed, length });
-    request_end(r, &(struct message){ .tag = PAGE, .page = { .id = r->id, .count = 1 } }, &body);
+    send_entry(r, &message);
+}
+
+static void
+describe_unreplicated(struct request *r)
+{
+    struct attributes attributes = { .length = 0 };
+    struct lookup found = { .path = r->path, .attributes = &attributes };
+    struct report report;
+    const enum outcome outcome = request_lookup_stored(r, &found, &report);
+    struct message message = entry_message(r->path, &found.entry);
+
+    if (outcome != DONE) {
+        request_failed(r, outcome, &report);
+        return;
+    }
+    entry_add_details(&message, r->path, &found.entry, &attributes);
+    send_entry(r, &message);
 }
 
 /* ---- lookups that other actors answer ------------------------------------------------- */
@@ -158,11 +181,28 @@ begin_read_copy(struct request *r, const struct message_read_copy *m)
         return;
     }
     r->tag = READ;
-    read_begin(r,
-        &(struct message_read){ .offset = m->offset,
-            .length = m->length,
-            .version = m->version,
-            .consistency = PRIMARY_ONLY });
+    r->version = m->version;
+    if (path_is_unreplicated(r->path))
+        send_read_request(r,
+            &(struct message_read_request){ .kind = READER_READ,
+                .offset = m->offset,
+                .limit = m->length,
+                .as_stored = m->as_stored });
+    else
+        read_begin(r,
+            &(struct message_read){ .offset = m->offset,
+                .length = m->length,
+                .version = m->version,
+                .consistency = PRIMARY_ONLY });
+}
+
+static void
+begin_list_copy(struct request *r, const struct message_list_copy *m)
+{
+    if (view_is(m->backup, "primary") && path_is_unreplicated(r->path))
+        request_run(r, describe_unreplicated);
+    else
+        named_reads_list(r, m);
 }
 
 /* Pass a request on with the router's number. Every request begins with its id. */
@@ -182,7 +222,7 @@ begin(struct request *r, const struct message *message)
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
-    case LIST_COPY: named_reads_list(r, &message->list_copy); break;
+    case LIST_COPY: begin_list_copy(r, &message->list_copy); break;
     case LIST_PAST: pass_on(r, "journal", *message); break;
     case READ_PAST: pass_on(r, "verifier", *message); break;
     case LIST: begin_list(r, message); break;
@@ -216,17 +256,19 @@ wait_for_turn(struct request *r, const struct message *message)
     DL_APPEND2(r->session->waiting, r, lookup_prev, lookup_next);
 }
 
-/* Take a path as the backup names it, not a URI. False: the request was refused and answered. */
+/*
+ * Take a path as the backup names it, not a URI. An unreplicated file is a client's, although its name
+ * is internal. False: the request was refused and answered.
+ */
 static bool
 copy_path(struct request *r, struct view path)
 {
     const char *flaw = path_flaw(path);
     struct report report;
 
-    if (!flaw && !path_is_internal(path)) {
-        r->path = view_dup(path);
+    r->path = view_dup(path);
+    if (!flaw && !path_is_internal(view_of(path_origin(r->path))))
         return true;
-    }
     report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the path %s",
         flaw ? flaw : "is reserved by knarr");
     request_answer(r, REFUSED, &report);

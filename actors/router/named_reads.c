@@ -42,7 +42,8 @@ named_reads_read(struct request *r, const struct message_read_copy *m)
             .read_backup = { .request = r->number,
                 .path = view_of(r->path),
                 .offset = m->offset,
-                .length = m->length },
+                .length = m->length,
+                .as_stored = m->as_stored },
         });
 }
 

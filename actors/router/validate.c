@@ -73,6 +73,12 @@ request_lookup_attributes(struct request *r, struct entry *entry, struct attribu
 }
 
 enum outcome
+request_lookup_stored(struct request *r, struct lookup *lookup, struct report *report)
+{
+    return resume(r, blocking_lookup(suspend(r), lookup, report), report);
+}
+
+enum outcome
 request_has_children(struct request *r, bool *has_names, struct report *report)
 {
     struct children children = { .limit = 1, .has_more = true };

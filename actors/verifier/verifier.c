@@ -28,7 +28,7 @@ enum {
 /* A READ_BACKUP. */
 struct backup_read {
     uint64_t request, offset, length, content_id;
-    bool is_for_reader, shows_damage;
+    bool is_for_reader, shows_damage, as_stored;
     struct fingerprint wanted;
     struct body other_paths; /* as in LOCATED */
     char path[];
@@ -113,6 +113,8 @@ read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_r
     const bool is_located = read->content_id || body_view(&read->other_paths).length > 0;
     enum outcome outcome;
 
+    if (read->as_stored)
+        return encrypted_read_damaged(place, reading, report);
     if (!fingerprint_is_known(&read->wanted))
         return blocking_read(place, reading, report);
     outcome = read_verified(&self->verified, place, reading, &read->wanted,
@@ -386,6 +388,7 @@ on_read_backup(void *self, struct envelope *envelope)
         .content_id = m->content_id,
         .is_for_reader = m->for_reader,
         .shows_damage = m->shows_damage,
+        .as_stored = m->as_stored,
         .wanted = fingerprint_from(m->wanted) };
 
     start_read(self, m->backup, &read, m->path, envelope);

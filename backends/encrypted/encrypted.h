@@ -41,6 +41,11 @@ const struct backend_kind *encrypted_kind(const struct backend_kind *);
 
 /* Return the place that has the stored bytes: the wrapped place, or else the place itself. */
 struct blocking encrypted_unwrap(struct blocking);
+/*
+ * Read the stored bytes of a damaged file in any place, without checking or decrypting them. Refuse
+ * a file whose header no key opens, because that file may be intact, and merely lack its root key.
+ */
+enum outcome encrypted_read_damaged(struct blocking, struct reading *, struct report *);
 /* Look up in any place. `is_outdated`: a new file would get another form or another key. */
 enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdated,
     struct report *);

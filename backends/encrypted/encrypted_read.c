@@ -551,3 +551,36 @@ encrypted_read(struct backend *self, struct fiber *fiber, struct reading *readin
     return read_plain((struct content){ .place = self, .fiber = fiber, .reading = reading },
         report);
 }
+
+static enum outcome
+check_key(struct blocking place, const char *path, struct report *report)
+{
+    char header[CIPHER_HEADER];
+    struct reading first = { .path = path,
+        .into = header,
+        .length = sizeof header,
+        .shows_damage = true };
+    enum outcome outcome = blocking_read(encrypted_unwrap(place), &first, report);
+    struct file_key key;
+
+    if (outcome != DONE || first.got < sizeof header ||
+        !cipher_is_encrypted((struct view){ header, first.got }))
+        return outcome;
+    outcome = file_key_unwrap(place.backend->args.keys, path, header, &key, report);
+    file_key_erase(&key);
+    return outcome == DONE
+        ? DONE
+        : damaged(&(struct content){ .place = place.backend, .reading = &first }, report);
+}
+
+enum outcome
+encrypted_read_damaged(struct blocking place, struct reading *reading, struct report *report)
+{
+    const struct blocking stored = encrypted_unwrap(place);
+    const bool may_be_encrypted = stored.backend != place.backend &&
+        (!place.backend->args.is_plain || place.backend->args.allows_other);
+    const enum outcome outcome = may_be_encrypted ? check_key(place, reading->path, report) : DONE;
+
+    reading->shows_damage = true;
+    return outcome == DONE ? blocking_read(stored, reading, report) : outcome;
+}

@@ -12,13 +12,28 @@
 
 enum { PAGE_NAMES = 256 };
 
+/* A path that is too long keeps its name, and its account, on which the file's key depends. */
+static char *
+name_with_id(const char *prefix, const char *path, uint64_t version)
+{
+    const bool fits = strlen(prefix) + strlen(path) + sizeof "0123456789abcdef" <= PATH_BYTES_MAX;
+    const uint64_t id = XXH3_64bits_withSeed(path, strlen(path), version);
+    const int account_bytes = fits ? 0 : 1 + (int) strcspn(path + 1, "/");
+
+    return memory_print("%s%016" PRIx64 "%.*s%s", prefix, id, account_bytes, path,
+        fits ? path : strrchr(path, '/'));
+}
+
 char *
 aside_name(const char *path, uint64_t version)
 {
-    const bool fits = strlen(path) + sizeof ASIDE_DIRECTORY "/0123456789abcdef" <= PATH_BYTES_MAX;
-    const uint64_t id = XXH3_64bits_withSeed(path, strlen(path), version);
+    return name_with_id(ASIDE_DIRECTORY "/", path_origin(path), version);
+}
 
-    return memory_print(ASIDE_DIRECTORY "/%016" PRIx64 "%s", id, fits ? path : strrchr(path, '/'));
+char *
+aside_name_of_unreplicated(const char *path, uint64_t version)
+{
+    return name_with_id(UNREPLICATED_PREFIX, path, version);
 }
 
 /* Name the copy by its version and bytes. Without hard links, two files may get one version. */

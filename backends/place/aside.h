@@ -5,11 +5,17 @@
  *
  * Before knarr replaces a file by its own decision, the file gets a second name:
  *
- *     a newer version on a backup    PATH.aside-TIME          `recover --unlisted` brings the file
- *     any other wrong copy           /.knarr-aside/ID/PATH    no client and no recovery sees it
+ *     a newer version on a backup    PATH.aside-TIME
+ *     an unreplicated write          /.knarr-aside/unreplicated-ID/PATH
+ *     any other wrong copy           /.knarr-aside/ID/PATH
  *
- * TIME and ID follow from the file, so a repetition makes no further name. Both kinds of name stay
- * until `knarr backup prune` (actors/journal/scans/extra_files.c).
+ * TIME and ID follow from the file, so a repetition makes no further name. `recover --unlisted`
+ * brings the first kind to the primary, and no client or recovery sees the last kind. Both stay until
+ * `knarr backup prune` (actors/journal/scans/extra_files.c).
+ *
+ * An unreplicated file may be an answered write that the history lacks. Its name says so, and thus
+ * outlasts a lost catalog or a promotion. No prune removes it, but `knarr backup rescue` reads it,
+ * and then turns it into the last kind.
  */
 #include "backends/place/verification.h"
 #include "base/names/path.h"
@@ -20,6 +26,7 @@ enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a privat
 
 /* Return the second name for a file. The caller frees the name. */
 char *aside_name(const char *path, uint64_t version);
+char *aside_name_of_unreplicated(const char *path, uint64_t version);
 char *aside_name_of(const struct verification *wrong);
 char *aside_name_of_newer(const struct verification *newer);
 

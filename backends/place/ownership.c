@@ -320,10 +320,10 @@ ownership_decide_start(const struct known_primary *known, const char *where,
     by_age = decide_by_age(known, place);
     if (by_age != START_REFUSE)
         return by_age;
-    return REFUSE_START(
-        "the files at %.200s are older than the journal: was a snapshot restored? " ADVICE
-        "To get the newer files from the backups: " CMD "knarr recover" CMD_END
-        ". Without a backup: " CMD "knarr backup accept primary" CMD_END,
+    return REFUSE_START("the files at %.200s are older than the journal: was a snapshot restored, "
+                        "or has an old disk returned? " ADVICE
+                        "To get the newer files from the backups: " CMD "knarr recover" CMD_END
+                        ". Without a backup: " CMD "knarr backup accept primary" CMD_END,
         where);
 }
 

@@ -1,6 +1,7 @@
 #include "base/crypto/keys.h"
 
 #include "base/memory.h"
+#include "base/names/path.h"
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
@@ -153,9 +154,10 @@ keys_provider(const struct keys *keys)
 struct view
 keys_account(const char *path)
 {
-    const size_t length = strcspn(path + 1, "/");
+    const char *first = path_origin(path) + 1;
+    const size_t length = strcspn(first, "/");
 
-    return path[1 + length] == '/' ? (struct view){ path + 1, length } : view_of("_system");
+    return first[length] == '/' ? (struct view){ first, length } : view_of("_system");
 }
 
 /* ---- account keys --------------------------------------------------------------------- */

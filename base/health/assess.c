@@ -454,8 +454,7 @@ static const char *const finding_phrases[HEALTH_CODES] = {
     [HEALTH_KEY_MISSING] = "encrypted with a root key that the server does not have",
     [HEALTH_VERSIONS_DAMAGED] = "damaged among the kept versions",
     [HEALTH_FILES_LOST] = "that the primary has lost",
-    [HEALTH_FILES_UNREPLICATED] =
-        "from its time as the primary that may never have been replicated",
+    [HEALTH_FILES_UNREPLICATED] = "from before a loss that may exist nowhere else",
     [HEALTH_FILES_UNKNOWN] = "that the primary never had",
     [HEALTH_FILES_ARCHIVED] = "archived",
     [HEALTH_FILES_SET_ASIDE] = "set aside by a repair or a restore",

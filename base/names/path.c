@@ -153,3 +153,19 @@ path_is_internal(struct view path)
     }
     return false;
 }
+
+const char *
+path_origin(const char *path)
+{
+    const size_t length = strlen(UNREPLICATED_PREFIX);
+    const char *origin =
+        strncmp(path, UNREPLICATED_PREFIX, length) == 0 ? strchr(path + length, '/') : NULL;
+
+    return origin && !path_is_internal(view_of(origin)) ? origin : path;
+}
+
+bool
+path_is_unreplicated(const char *path)
+{
+    return path_origin(path) != path;
+}

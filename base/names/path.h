@@ -16,6 +16,8 @@
 #include "base/view.h"
 
 #define INTERNAL_PREFIX ".knarr"
+/* With an id and a client's path, this names an unreplicated file: see backends/place/aside.h. */
+#define UNREPLICATED_PREFIX "/" INTERNAL_PREFIX "-aside/unreplicated-"
 
 enum { PATH_BYTES_MAX = 4000, NAME_BYTES_MAX = 255 };
 
@@ -39,5 +41,10 @@ bool name_is_internal(struct view name, bool is_at_root);
 bool name_belongs_to_system(struct view name);
 /* False for the names that an unused disk may have at its root, such as lost+found. */
 bool name_shows_use(const char *name);
+
+/* Return true for a name that begins with UNREPLICATED_PREFIX, and ends with a client's path. */
+bool path_is_unreplicated(const char *path);
+/* Return that client's path, which is a part of the argument. Any other path is its own origin. */
+const char *path_origin(const char *path);
 
 #endif

@@ -341,6 +341,8 @@ on_summary(void *context, const char *text)
         sim_trace("the recovery says %s", text);
     if (json_object_get(notes, "missing") || json_object_get(notes, "older"))
         self->excused |= ~self->pending->seen; /* an unread backup may have these files */
+    if (json_object_get(notes, "unreplicated"))
+        self->excused |= 1; /* the primary */
     if (json_object_get(notes, "unlisted") && may_have_unlisted_files())
         self->excused = ~0U; /* a recovery that leaves files out explains no other file */
     if (json_object_get(notes, "older") || json_object_get(notes, "backups"))

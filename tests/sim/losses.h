@@ -30,7 +30,10 @@ void losses_plug_in(void);                   /* all disks */
 
 /* Note a client's change. A recovery point with it shows that an absent backup is behind. */
 void losses_note_change(uint64_t began_ns, uint64_t seq);
-/* Return true if the backup may have files that a recovery has missed, so it needs `knarr backup accept`. */
+/*
+ * Return true if the place may have files that a recovery has missed, so it needs `knarr backup accept`
+ * or `knarr backup rescue`. The primary is place 0.
+ */
 bool losses_excuse(unsigned backup);
 /*
  * Add a write to the script for each file that a recovery has named as missing, because its row may

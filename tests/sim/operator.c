@@ -27,7 +27,8 @@ enum {
     READBACK_MS = 600000, /* for clients to read every file */
     STATUS_ID = 1,
     CONFIG_APPLY_ID = 2,
-    REMEDY_ID = 3,  /* of a PRUNE or an ACCEPT */
+    FINDINGS_ID = 3,
+    REMEDY_ID = 4,  /* of a PRUNE, an ACCEPT or a RESCUED */
     SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
 };
 
@@ -37,6 +38,7 @@ static enum {
     REPAIRING,
     APPLYING_CONFIG,
     CHECKING,
+    RESCUING,
     RESTING,
     READING_BACK
 } task;                                  /* READING_BACK: the backups are complete */
@@ -46,6 +48,7 @@ static uint64_t opened_ns;               /* every healthy place is open by then 
 static bool is_config_applied;
 static uint64_t verify_id = REMEDY_ID; /* of the last VERIFY */
 static bool is_asking;
+static char rescued_place[16];
 static unsigned failed_scans;
 
 void
@@ -113,6 +116,11 @@ operator_poll(void)
     case SCANNING:
     case REPAIRING:
     case CHECKING: send_verify(VERIFY_REPORT); break;
+    case RESCUING:
+        sim_send(view_of("op"),
+            &(struct message){ FINDINGS, .findings = { FINDINGS_ID, view_of(rescued_place) } },
+            NULL);
+        break;
     case APPLYING_CONFIG: send_config_apply(false); break;
     case RESTING:
         if (sim_now_ns() > since_ns + REST_MS * (uint64_t) MS_NS) {
@@ -332,6 +340,43 @@ on_status(struct envelope *envelope)
     }
 }
 
+/* Begin to rescue the unreplicated files of a place, if a recovery explains why it has some. */
+static bool
+begin_rescue(const struct message_verified *m)
+{
+    const unsigned place = view_is(m->place, "primary") ? 0 : settings_backup_of(m->place);
+
+    if (!losses_excuse(place) ||
+        !memmem(m->findings.at, m->findings.length, "backup rescue", strlen("backup rescue")))
+        return false;
+    snprintf(rescued_place, sizeof rescued_place, "%.*s", VIEW(m->place));
+    begin_task(RESCUING);
+    return true;
+}
+
+static void
+on_findings(struct view findings)
+{
+    bool has_any = false;
+    struct message m;
+
+    while (message_next(&findings, &m))
+        if (view_is(m.finding.kind, "unreplicated")) {
+            sim_send(view_of("op"),
+                &(struct message){ RESCUED,
+                    .rescued = { REMEDY_ID, view_of(rescued_place), m.finding.path } },
+                NULL);
+            has_any = true;
+            break; /* one request with this id at a time */
+        }
+    if (!has_any) {
+        begin_task(AWAITING);
+    } else if (sim_now_ns() - since_ns > PROGRESS_MS * (uint64_t) MS_NS) {
+        world_fail("I16 rescue", "%s still has unreplicated files", rescued_place);
+        run_end(END_BROKEN);
+    }
+}
+
 /*
  * Check the result of the last scan.  At rest, every finding is a defect: of the replication, or of
  * the scan.
@@ -344,6 +389,8 @@ check_verified(struct view places)
 
     while (message_next(&places, &m)) {
         place = m.tag == VERIFIED ? m.verified.place : place;
+        if (m.tag == VERIFIED && begin_rescue(&m.verified))
+            return;
         if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
             world_fail("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
                 VIEW(m.verified.unseen));
@@ -427,6 +474,8 @@ operator_receive(struct envelope *envelope)
         on_status(envelope);
     else if (is_asking && (m->tag == PAGE || m->tag == ANSWER) && m->ping.id == verify_id)
         on_verified(envelope);
+    else if (task == RESCUING && m->tag == PAGE && m->page.id == FINDINGS_ID)
+        on_findings(body_view(envelope_body(envelope)));
     else if (task == APPLYING_CONFIG && m->tag == ANSWER && m->answer.id == CONFIG_APPLY_ID)
         on_config_applied(&m->answer);
     else if (task == READING_BACK && readback_receive(envelope))

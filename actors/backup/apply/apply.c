@@ -49,6 +49,7 @@
 #include "actors/backup/versions/versions.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
+#include "backends/place/walk.h"
 #include "backends/request.h"
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
@@ -193,6 +194,31 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     return DONE;
 }
 
+/* On a lost primary, any file that no row has removed may be an unreplicated write. */
+static enum outcome
+set_unreplicated_aside(struct job *job, struct report *report)
+{
+    const struct blocking place = job_place(job);
+    enum outcome outcome = DONE;
+    struct walk walk;
+
+    walk_init(&walk, place.kind, place.backend, job->item.path);
+    walk.fiber = place.fiber;
+    while (outcome == DONE && walk_next(&walk) == WALK_ENTRY)
+        if (!walk.entry.is_directory)
+            outcome = content_set_aside(job,
+                &(struct verification){ .path = walk.path, .entry = walk.entry },
+                DISPOSAL_SET_ASIDE_UNREPLICATED, report);
+    if (outcome == DONE && walk.outcome != DONE) {
+        outcome = walk.outcome;
+        *report = walk.report;
+    }
+    walk_fini(&walk);
+    return outcome == DONE
+        ? job_change(job, (struct change){ .kind = REMOVE_TREE, .path = job->item.path }, report)
+        : outcome;
+}
+
 /*
  * Remove a directory, because a file needs its path. Copies from before a recovery may still be in
  * it. They would normally go at the next recovery point, but that point needs the file, so we set
@@ -207,7 +233,7 @@ give_up_directory(struct job *job, struct report *report)
 
     if (outcome != REFUSED || report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
         return outcome;
-    outcome = DONE;
+    outcome = job->facts.lost_seq > 0 ? set_unreplicated_aside(job, report) : DONE;
     while (outcome == DONE && job_await_index(job) && manifest_next_page(manifest, &pages))
         while (outcome == DONE && item_pages_next(&pages))
             if (pages.item.row.series != manifest->head.series || pages.item.row.kind == NO_ROW)

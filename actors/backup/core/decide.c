@@ -47,11 +47,50 @@ is_first_pass(const struct row_facts *f)
     return f->head->compares && (is_older_than_series || is_from_scan || overtakes_pass);
 }
 
+/*
+ * Return true if the place is a lost primary, and we have not written the file at this path. Even a
+ * client's new change must then look first. We go by our own marker, because the server may not know:
+ *
+ *     1. The operator accepts the old disk. The power fails before the catalog has the findings.
+ *     2. Just after the start, before the next scan, a client writes the path of such a file.
+ *     3. We take the file for the version before, and replace the only copy of a write.
+ *
+ * Test: a_write_before_the_search_replaces_no_unreplicated_file, in unreplicated_story.py.
+ */
+static bool
+may_meet_unreplicated(const struct row_facts *f)
+{
+    return f->lost_seq > 0 && (row_meets_former_primary(f) || !f->old->copy.exists);
+}
+
+/*
+ * Return true if this change is a write that a recovery knew of, but could not get. The client of a later
+ * change has never seen it:
+ *
+ *     1. We acknowledge version 2 of /a. A slower backup has only announced it when the primary dies.
+ *     2. We are out of reach, so the recovery takes version 1. A client appends to that.
+ *     3. We return, and are not ahead of that history. We replace version 2 like any old copy.
+ *
+ * Test: a_returning_backup_keeps_what_the_recovery_has_missed, in unreplicated_story.py.
+ */
+static bool
+is_lacking(const struct row_facts *f, uint64_t seq)
+{
+    return f->lacking_seq > 0 && seq >= f->lacking_seq &&
+        seq >> EPOCH_SHIFT < f->row->seq >> EPOCH_SHIFT;
+}
+
+static bool
+has_lacking_copy(const struct row_facts *f)
+{
+    return f->old->copy.exists && is_lacking(f, f->old->copy.seq);
+}
+
 bool
 row_is_comparison(const struct row_facts *f)
 {
     return is_repair(f) || is_not_newer_than_copy(f) || is_config_apply(f) || is_first_pass(f) ||
-        row_precedes_demotion(f);
+        row_precedes_demotion(f) || may_meet_unreplicated(f) || has_lacking_copy(f);
 }
 
 /*
@@ -90,7 +129,8 @@ row_precedes_demotion(const struct row_facts *f)
 
 /*
  * A higher seq is not enough, because a recovery may have returned to a state before the file.
- * Later changes then have a new epoch, or the path has already seen a later change than this row.
+ * Later changes then have a new epoch, or the path has already seen a later change than this row. No
+ * client has seen the last files of a lost primary, so no change follows those.
  */
 bool
 row_follows_demotion(const struct row_facts *f)
@@ -98,8 +138,8 @@ row_follows_demotion(const struct row_facts *f)
     const uint64_t seq = f->row->seq;
     const bool has_same_epoch = seq >> EPOCH_SHIFT == f->demoted_seq >> EPOCH_SHIFT;
 
-    return row_meets_former_primary(f) && seq >= f->demoted_seq && has_same_epoch &&
-        seq >= f->old->row.seq;
+    return row_meets_former_primary(f) && f->lost_seq == 0 && seq >= f->demoted_seq &&
+        has_same_epoch && seq >= f->old->row.seq;
 }
 
 bool
@@ -302,9 +342,7 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
 static bool
 may_be_unreplicated(const struct row_facts *f, const struct occupant *here)
 {
-    const bool is_our_copy = !row_meets_former_primary(f) && f->old->copy.exists;
-
-    return f->lost_seq > 0 && is_unexplained(f, here) && !is_our_copy;
+    return may_meet_unreplicated(f) && is_unexplained(f, here);
 }
 
 /* Return true if the manifest alone shows that the path has no file. That saves a request. */
@@ -384,10 +422,12 @@ decide_removal(const struct row_facts *f, const struct occupant *here)
 enum disposal
 decide_disposal(const struct row_facts *f, const struct occupant *here)
 {
-    if (f->row->kind == REMOVE || f->row->kind == NO_ROW)
-        return decide_removal(f, here);
     if (awaits_config_apply(f, here))
         return DISPOSAL_NONE;
+    if (has_lacking_copy(f) && is_recorded_copy(f, here) && !here->is_right)
+        return DISPOSAL_SET_ASIDE_UNREPLICATED;
+    if (f->row->kind == REMOVE || f->row->kind == NO_ROW)
+        return decide_removal(f, here);
     if (here->is_right || !is_unexplained(f, here) ||
         (is_rolled_back(f) && can_become_version(f, here)))
         return DISPOSAL_DESTROY;
@@ -467,7 +507,7 @@ decide_explains_old_content(const struct row_facts *f, bool is_applied)
         return false;
     if (is_same_file)
         return is_applied;
-    return new->seq > old->seq && (is_next_change || client_knew_file);
+    return new->seq > old->seq && !is_lacking(f, old->seq) && (is_next_change || client_knew_file);
 }
 
 /* ---- priors -------------------------------------------------------------------------------- */

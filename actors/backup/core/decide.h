@@ -28,7 +28,8 @@
  * only if the file still has the recorded bytes. If a client's change overtakes the comparison, the
  * file at its path is simply the version before. But a *lost* primary may have writes that no backup
  * got. Whatever their times, and whatever clients have done since, they are held, or set aside beside
- * their paths, until they are rescued.
+ * their paths, until they are rescued. The same goes for a copy that a recovery has looked for in vain
+ * while we were away, once a client has changed its path.
  *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
  * content under a new name (moved.c), and the history may need it (prior.c).
@@ -44,6 +45,7 @@ struct row_facts {
     const struct item *old;             /* the manifest's item of the path */
     const struct message_segment *head; /* of the manifest */
     uint64_t demoted_seq, lost_seq;     /* as in the marker */
+    uint64_t lacking_seq;               /* as in LACKING; or 0 */
     bool is_volatile;                   /* the place is in memory, and so is only a cache */
 };
 
@@ -96,7 +98,8 @@ enum disposal {
     DISPOSAL_HOLD,    /* the same, and report a held file */
     DISPOSAL_DESTROY, /* replace or remove */
     DISPOSAL_SET_ASIDE,
-    DISPOSAL_SET_ASIDE_NEWER, /* beside its path, where the operator sees the file */
+    DISPOSAL_SET_ASIDE_NEWER,        /* beside its path, where the operator sees the file */
+    DISPOSAL_SET_ASIDE_UNREPLICATED, /* under a name that says so */
 };
 
 /* Choose what happens to an occupant that cannot serve as the row's copy. */

@@ -188,14 +188,18 @@ static struct job *
 receive(struct backup *self, uint64_t session, struct view item, struct envelope *envelope)
 {
     const bool is_row = envelope_message(envelope)->tag == OFFER;
+    struct message more;
     struct job *job;
 
     if (self->phase != FOLLOWING || session != self->session)
         return NULL;
     job = job_new(self, is_row ? ROW_JOB : TASK_JOB);
     body_move(&job->body, envelope_body(envelope));
-    if (item_next(&item, &job->item) && !(is_row && is_kept_content(job->item.row.path)))
+    if (item_next(&item, &job->item) && !(is_row && is_kept_content(job->item.row.path))) {
+        if (item.length > 0 && message_next(&item, &more) && more.tag == LACKING)
+            job->facts.lacking_seq = more.lacking.seq;
         return job;
+    }
     job_free(job);
     backup_fail(self,
         &(struct report){ CAUSE_INVALID_ARGUMENT, "the server has sent an invalid change" });

@@ -85,6 +85,25 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
         journal_awaits_rejoin(catalog);
 }
 
+uint64_t
+journal_lacking_seq(struct catalog *catalog, const char *path)
+{
+    char name[sizeof LACKING_FROM + PATH_BYTES_MAX];
+
+    snprintf(name, sizeof name, LACKING_FROM "%s", path);
+    return catalog_number(catalog, name);
+}
+
+void
+journal_note_lacking(struct catalog *catalog, const char *path, uint64_t seq)
+{
+    char name[sizeof LACKING_FROM + PATH_BYTES_MAX];
+
+    snprintf(name, sizeof name, LACKING_FROM "%s", path);
+    if (catalog_number(catalog, name) != seq)
+        catalog_note_number(catalog, name, seq);
+}
+
 void
 journal_note_shared_disk(struct catalog *catalog, const char *place_id, bool has_shared)
 {

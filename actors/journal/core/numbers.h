@@ -15,6 +15,7 @@
 #define NEXT_SCAN "scan"          /* the enum scan for the next start */
 #define RECOVERED "recovered"     /* not 0 from a recovery until the end of the next start */
 #define STOPPED "stopped"         /* the epoch of the last clean stop */
+#define LACKING_FROM "lacking:"   /* with a path: see journal_note_lacking() */
 #define LOST "lost"               /* the last position before the last scan that replaces rows */
 #define IMPORTED "adopted"        /* 1: the last import was complete */
 #define PLAIN_UNTIL "plain_until" /* the time since which rows need MACs; 0: always */

@@ -162,6 +162,16 @@ pack_redirect(struct journal *self, struct view path, struct bytes *packed)
     free(text);
 }
 
+static void
+pack_lacking(struct journal *self, const struct catalog_row *row, struct bytes *packed)
+{
+    const uint64_t seq =
+        self->lost_position > 0 ? journal_lacking_seq(self->catalog, row->path) : 0;
+
+    if (seq > 0)
+        message_append(&(struct message){ .tag = LACKING, .lacking = { seq } }, packed);
+}
+
 /*
  * Send one row with its hints. A failed row may still wait for the content of any earlier rename.
  */
@@ -175,6 +185,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     char former[PATH_BYTES_MAX + 1];
 
     pack_item(self, b, row, &item);
+    pack_lacking(self, row, &item);
     note_offer(feed, row->position, is_in_turn, take ? body_view(take).length : 0)->counts =
         feed_is_counted(self, b, row);
     m.session = feed->session.number;

@@ -188,6 +188,12 @@ journal_hide_rows(struct catalog *catalog)
     catalog_note_number(catalog, LOST, catalog_head(catalog));
 }
 
+uint64_t
+journal_hidden_position(struct catalog *catalog)
+{
+    return catalog_number(catalog, LOST);
+}
+
 enum outcome
 rebuild_rows(struct journal *self, struct report *report)
 {

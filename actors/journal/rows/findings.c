@@ -82,7 +82,10 @@ findings_set_ticket(struct journal *self, unsigned place, uint64_t ticket)
     self->findings->tickets[place] = ticket;
 }
 
-/* Record a finding. A scan that did not reach the content must not hide known damage. */
+/*
+ * Record a finding. A scan that did not reach the content must not hide known damage. Whether a
+ * file that is set aside is unreplicated shows in its name.
+ */
 void
 finding_note(struct journal *self, unsigned place, const char *path, enum finding_kind kind,
     uint64_t size)
@@ -95,6 +98,8 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
     if (finding.kind == FINDING_DAMAGED &&
         (kind == FINDING_UNREAD || kind == FINDING_ARCHIVED || kind == FINDING_NO_KEY))
         kind = FINDING_DAMAGED;
+    if (path_is_unreplicated(path))
+        kind = FINDING_UNREPLICATED;
     if (finding.kind != kind && is_fault(kind) &&
         catalog_finding_count(self->catalog, id, kind) < LOGGED_MAX)
         LOG(WARN, "finding", "place=%s kind=%s path=%s", place_name(self, place), kinds[kind].word,
@@ -139,7 +144,8 @@ bool
 finding_owner(struct journal *self, unsigned place, const char *path,
     char found[PATH_BYTES_MAX + 1])
 {
-    struct owner owner = { .holder = place_id(self, place), .path = strcpy(found, path) };
+    struct owner owner = { .holder = place_id(self, place),
+        .path = strcpy(found, path_origin(path)) };
 
     owner.content_id = redirected_id(view_of(path));
     if (owner.content_id == 0)

@@ -11,7 +11,8 @@
  *
  * If the place was the primary before a loss, its extra files are *unreplicated*: they may be answered
  * writes that no backup got. PRUNE leaves them alone. Once a client has copied such a file, it says
- * RESCUED, and the backup sets the file aside.
+ * RESCUED, and the place sets the file aside. Any place, also the primary, may have files whose names
+ * say that they are unreplicated (backends/place/aside.h).
  *
  * Extra files are neither served nor removed. An operator can remove the held files with PRUNE.
  * Files in the root belong to no account, and are never held.
@@ -97,6 +98,10 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
 {
     struct catalog_row row;
 
+    if (path_is_unreplicated(path) &&
+        catalog_finding_at(self->catalog, self->ids[backup], path_origin(path)) ==
+            FINDING_UNREPLICATED)
+        finding_clear(self, 1 + backup, path_origin(path)); /* the backup has moved the file */
     if (is_aside(view_of(path)))
         finding_note(self, 1 + backup, path, FINDING_ASIDE, size);
     else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
@@ -163,6 +168,7 @@ extras_give_up_missing(struct journal *self)
         if (may_have_lost_file(self, b))
             return;
     journal_note_refusals(self->catalog, false);
+    catalog_forget_numbers(self->catalog, LACKING_FROM);
     do {
         hidden.paths.length = 0;
         catalog_outline_after(self->catalog, hidden.after, add_hidden_row, &hidden);
@@ -283,6 +289,25 @@ on_prune_files(void *arg, struct envelope *envelope)
 
 /* ---- rescue --------------------------------------------------------------------------------- */
 
+/* Give a rescued file on the primary the name of an ordinary file that is set aside. */
+static enum outcome
+rename_rescued(struct journal *self, struct step *step)
+{
+    enum outcome outcome = step_lookup(step, step->path);
+    const struct entry entry = step->entry;
+    char *name = aside_name(step->path, entry.version);
+
+    if (outcome == DONE)
+        outcome = aside_link(step->place, "primary", primary_number(self),
+            &(struct verification){ .path = step->path, .entry = entry }, name, &step->report);
+    if (outcome == DONE)
+        finding_note(self, 0, name, FINDING_ASIDE, entry.size);
+    free(name);
+    if (outcome == DONE || is_absent(outcome, &step->report))
+        outcome = remove_aside(self, step);
+    return outcome == DONE ? step_flush(self, step) : outcome;
+}
+
 static enum outcome
 set_rescued_aside(struct journal *self, struct view name, const char *path, struct report *report)
 {
@@ -292,6 +317,10 @@ set_rescued_aside(struct journal *self, struct view name, const char *path, stru
     if (!place_find(self, name, &place) ||
         catalog_finding_at(self->catalog, place_id(self, place), path) != FINDING_UNREPLICATED)
         return DONE;
+    if (place == 0) {
+        offload_prune_primary(self, (struct step){ .run = rename_rescued, .path = path });
+        return DONE;
+    }
     if (!feed_of(self, place - 1)->session.is_open)
         return refuse_closed(self, place - 1, report);
     catalog_row_get(self->catalog, path, &row);

@@ -15,14 +15,15 @@ extra_is_unreplicated(const struct knarr_finding *file)
     return strcmp(file->kind, "unreplicated") == 0;
 }
 
-/* The server gives no client a file with an internal name. */
+/* The server gives no client a file with an internal name, unless it is unreplicated. */
 bool
 extra_can_be_rescued(const struct knarr_finding *file)
 {
     const bool is_extra = extra_is_unreplicated(file) || strcmp(file->kind, "unknown") == 0 ||
         strcmp(file->kind, "aside") == 0 || strcmp(file->kind, "lost") == 0;
 
-    return is_extra && !path_flaw(view_of(file->path)) && !path_is_internal(view_of(file->path));
+    return is_extra && !path_flaw(view_of(file->path)) &&
+        !path_is_internal(view_of(path_origin(file->path)));
 }
 
 struct remaining {

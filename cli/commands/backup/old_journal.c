@@ -1,5 +1,6 @@
 #include "cli/commands/backup/old_journal.h"
 
+#include "actors/recovery/stages.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
@@ -119,6 +120,34 @@ print_failure(const char *workspace, const char *why, const char *advice)
         workspace, mark ? (int) (mark - why) : (int) strlen(why), why, advice);
 }
 
+/* Without a journal, look for writes in the stages. The child's end releases the lock. */
+static enum exit_code
+keep_stages(const struct conf *conf, const struct conf_backend *old)
+{
+    struct blocking place = { backend_kind_of(conf, old), NULL, NULL };
+    struct backend_args args;
+    struct report report;
+    enum outcome outcome;
+    char *directory;
+
+    if (primary_lock(conf, old, &(struct workspace){ .primary = -1 }, &report) != DONE)
+        return EXIT_DONE; /* a server is using these stages, so the acceptance will refuse */
+    directory = conf->workspace ? places_below(conf->workspace, INTERNAL_PREFIX) : NULL;
+    backend_args_of(conf, old, &args);
+    args.must_exist = args.encrypted.allows_other = true;
+    outcome = place.kind->open(&place.backend, &args, &report);
+    if (outcome == DONE)
+        outcome = stages_keep(&(struct stage_search){ place, conf->keys, .directory = directory },
+            &report);
+    place.kind->close(&place.backend);
+    free(directory);
+    if (outcome == DONE)
+        return EXIT_DONE;
+    return call_failed("%s" STAGE_DIRECTORY " may have the last writes of this former primary, but "
+                       "cannot be searched: %s",
+        old->place, report.text);
+}
+
 /* If we cannot look at the place, the acceptance itself will name the cause. */
 static bool
 is_former_primary(const struct conf *conf, const struct conf_backend *backup, struct place *place)
@@ -147,7 +176,7 @@ replay_in_child(void *name)
         return EXIT_DONE;
     workspace = find_workspace(backup->place, &place.marker);
     if (!workspace || strcmp(workspace, conf->workspace) == 0)
-        return EXIT_DONE;
+        return keep_stages(conf, backup);
     if (replay(conf, workspace, backup->place, place.shape, &report) != DONE)
         return print_failure(workspace, report.text,
             options.yes ? ""
@@ -200,7 +229,7 @@ replay_in_child_of_worker(void *context)
         return EXIT_DONE;
     workspace = find_workspace(primary, &place.marker);
     if (!workspace)
-        return EXIT_DONE;
+        return keep_stages(worker, worker->backups);
     if (place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED) {
         settings = admin_load(NULL, true, &(enum exit_code){ EXIT_DONE });
         if (!settings || !settings->keys)

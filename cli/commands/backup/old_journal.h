@@ -8,7 +8,8 @@
  *     2. The disk drops out, and a backup that lacks the write takes over.
  *     3. The disk returns. We search its files, find nothing unreplicated, and say OK.
  *
- * So we start the old server for a moment, without backups or clients.
+ * So we start the old server for a moment, without backups or clients. If its journal is gone, we can
+ * still find the large writes (actors/recovery/stages.h).
  */
 
 #include "cli/line/call.h"

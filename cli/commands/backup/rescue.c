@@ -1,14 +1,16 @@
 /*
- * rescue - copies the files that only one backup has into a new local directory.
+ * rescue - copies the files that only one place has into a new local directory.
  *
  * A primary that returns after a loss may have answered writes that no backup got. Clients have gone
  * on without them, so only a person can tell where they belong. Once our copies are durable, the
- * backup sets its own aside, and the alarm ends.
+ * place sets its own aside, and the alarm ends. A power cut may have torn such a file. No other copy
+ * could repair it, so we deliver its bytes as they are, in a directory of their own.
  *
  * We also copy files that the primary has lost, because its disk may be unable to store them. They
  * stay on the backup, so that a recovery can still bring them to a better disk.
  */
 
+#include "backends/place/marker.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
@@ -31,6 +33,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define DAMAGED_DIRECTORY "damaged"
+
 static int is_forced;
 
 struct rescue {
@@ -39,7 +43,7 @@ struct rescue {
     char *directory;
     int top;                    /* the open directory */
     struct bytes paths, copied; /* each with a NUL */
-    uint64_t count, failed, unreplicated, lost;
+    uint64_t count, failed, damaged, unreplicated, lost;
 };
 
 static void
@@ -82,6 +86,30 @@ belongs_to_sudo_user(int directory)
     struct stat status;
 
     return uid && fstat(directory, &status) == 0 && status.st_uid == strtoul(uid, NULL, 10);
+}
+
+/*
+ * Return true if the directory belongs to a primary or a backup. Our copies would be extra files there,
+ * and a prune would remove them together with the originals.
+ */
+static bool
+is_inside_place(const char *path)
+{
+    char *copy = view_dup(view_of(path)), *parent = realpath(dirname(copy), NULL);
+    bool is_inside = false;
+
+    for (char *end = parent ? strchr(parent, '\0') : NULL; end && !is_inside;
+         end = strrchr(parent, '/')) {
+        char *marker;
+
+        *end = '\0';
+        marker = memory_print("%s" PLACE_MARKER, parent);
+        is_inside = access(marker, F_OK) == 0;
+        free(marker);
+    }
+    free(parent);
+    free(copy);
+    return is_inside;
 }
 
 /* Create and open the directory. It is private, because the files arrive decrypted. -1: see errno. */
@@ -127,35 +155,72 @@ make_way(struct tree_file file)
     return error;
 }
 
+/*
+ * Choose where a file goes, and create its directories. Several files may have one origin, and then
+ * all but the first go below a directory with a number. Returns 0 or an errno; free `target->path`.
+ */
+static int
+choose_target(const struct rescue *self, const char *below, const char *origin,
+    struct tree_file *target)
+{
+    char number[TEXT_FIELD_BYTES] = "";
+
+    for (unsigned tries = 1;; tries++) {
+        char *shown = memory_print("%s%s%s%s", self->directory, below, number, origin);
+        int error;
+
+        *target = (struct tree_file){ self->top, shown + strlen(self->directory) + 1, shown };
+        error = make_way(*target);
+        if ((error != EEXIST && error != ENOTDIR) || tries == self->count)
+            return error;
+        snprintf(number, sizeof number, "/%u", tries + 1);
+        free(shown);
+    }
+}
+
 /* ---- the files ------------------------------------------------------------------------------- */
 
-static enum exit_code
-copy_file(const struct rescue *self, const char *path, struct tree_file target)
+static void
+download(const struct rescue *self, const struct knarr_entry *entry,
+    enum knarr_consistency consistency, struct knarr_result *result)
 {
-    const struct knarr_read_options from_backup = { .backup = self->backup };
-    const int error = make_way(target);
+    const struct knarr_read_options from_place = { consistency, .backup = self->backup };
+    const char *below = consistency == KNARR_AS_STORED ? "/" DAMAGED_DIRECTORY : "";
     struct knarr *knarr = self->call->knarr;
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
-    struct described copy = { .entry.mode = 0600 };
-    struct knarr_result result = { .outcome = KNARR_DONE };
+    struct tree_file target;
+    const int error = choose_target(self, below, path_origin(entry->uri), &target);
 
+    knarr_result_clear(result);
     if (error) {
-        local_refuse(&result, target.path, "written", error);
-    } else if (knarr_describe_copy(knarr, self->backup, path, described_take, &copy, &result) ==
-        KNARR_DONE) {
-        struct knarr_entry entry = copy.entry;
-
-        entry.uri = path;
-        entry.attributes = copy.attributes;
-        knarr_result_clear(&result);
-        if (symlink_is_marked(&entry) &&
-            symlink_get(knarr, self->backup, &entry, target, &frontend, &result) == KNARR_DONE)
-            return call_end(&result);
-        knarr_result_clear(&result); /* a disk without links gets a file with the link's target */
-        progress_begin(&progress, local_name(path), entry.size);
-        target_copy(knarr, &entry, target, &from_backup, &frontend, &result);
+        local_refuse(result, target.path, "written", error);
+    } else if (!symlink_is_marked(entry) ||
+        symlink_get(knarr, self->backup, entry, target, &frontend, result) != KNARR_DONE) {
+        knarr_result_clear(result); /* a disk without links gets a file with the link's target */
+        progress_begin(&progress, local_name(entry->uri), entry->size);
+        target_copy(knarr, entry, target, &from_place, &frontend, result);
         progress_end(&progress);
+    }
+    if (result->outcome == KNARR_DONE)
+        text_line(stdout, "%s", target.path);
+    free((char *) target.path);
+}
+
+static enum exit_code
+copy_file(struct rescue *self, const char *path)
+{
+    struct described copy = { .entry.mode = 0600 };
+    struct knarr_result result;
+
+    knarr_describe_copy(self->call->knarr, self->backup, path, described_take, &copy, &result);
+    copy.entry.uri = path;
+    copy.entry.attributes = copy.attributes;
+    if (result.outcome == KNARR_DONE)
+        download(self, &copy.entry, KNARR_CONFIGURED, &result);
+    if (result.outcome != KNARR_DONE && strcmp(result.cause, cause_name(CAUSE_DAMAGED)) == 0) {
+        download(self, &copy.entry, KNARR_AS_STORED, &result);
+        self->damaged += result.outcome == KNARR_DONE;
     }
     return call_end(&result);
 }
@@ -164,20 +229,14 @@ static void
 copy_files(struct rescue *self)
 {
     for (size_t at = 0; at < self->paths.length; at += strlen(self->paths.at + at) + 1) {
-        const char *path = self->paths.at + at;
-        char *shown = memory_print("%s%s", self->directory, path);
-
-        if (copy_file(self, path, (struct tree_file){ self->top, path + 1, shown }) == EXIT_DONE) {
-            text_line(stdout, "%s", shown);
-            add_path(&self->copied, path);
-        } else {
+        if (copy_file(self, self->paths.at + at) == EXIT_DONE)
+            add_path(&self->copied, self->paths.at + at);
+        else
             self->failed++;
-        }
-        free(shown);
     }
 }
 
-/* Let the backup set these files aside. The server ignores those that are not unreplicated. */
+/* Let the place set these files aside. The server ignores those that are not unreplicated. */
 static enum exit_code
 confirm(const struct rescue *self, const struct bytes *paths)
 {
@@ -199,6 +258,11 @@ rescue_files(struct rescue *self)
 {
     const uint64_t count = self->count;
 
+    if (is_inside_place(self->directory))
+        return call_failed(
+            "%s would be inside a primary or a backup, where a prune could remove it. "
+            "Name a directory elsewhere: " CMD "knarr backup rescue %s DIR" CMD_END,
+            self->directory, shell_word(self->backup).text);
     self->top = create_top(self->directory);
     if (self->top < 0)
         return call_failed("cannot create the directory %s: %s. Name a new one: " CMD
@@ -211,6 +275,11 @@ rescue_files(struct rescue *self)
         "Copied %" PRIu64 " of %" PRIu64 " file%s into %s. They are not backed up "
         "there, so put back those that you need.",
         count - self->failed, count, count == 1 ? "" : "s", self->directory);
+    if (self->damaged > 0)
+        call_notice(
+            "%" PRIu64 " of them %s damaged, as happens when the power fails during a write. "
+            "%s/" DAMAGED_DIRECTORY " has the bytes as they were stored, not even decrypted",
+            self->damaged, self->damaged == 1 ? "is" : "are", self->directory);
     if (confirm(self, is_forced ? &self->paths : &self->copied) != EXIT_DONE)
         return EXIT_FAILED;
     if (self->failed > 0 && !is_forced)

@@ -193,6 +193,20 @@ only_a_repeated_row_is_done_at_once(void)
         expect(row_is_done(facts_of(rows[i].flags)), rows[i].wanted, rows[i].reason);
 }
 
+/* The first recovery point makes the time of the demotion known, although the search goes on. */
+static void
+no_change_explains_the_file_of_a_lost_primary(void)
+{
+    struct row_facts facts = *facts_of(HAD_FILES | OLD_SERIES);
+    const struct occupant hashed = occupant_of(0), unknown = occupant_of(FOREIGN);
+
+    facts.demoted_seq = 15;
+    check(row_follows_demotion(&facts) && decide_disposal(&facts, &hashed) == DISPOSAL_DESTROY);
+    facts.lost_seq = 12;
+    check(!row_follows_demotion(&facts));
+    check(decide_disposal(&facts, &unknown) == DISPOSAL_SET_ASIDE_NEWER);
+}
+
 /* A path that had failed before the recovery gets its row twice: in turn, and as a retry. */
 static void
 a_repeated_hidden_row_reports_its_file_again(void)
@@ -464,6 +478,8 @@ static const struct test tests[] = {
     { "only a repeated row is done at once", only_a_repeated_row_is_done_at_once },
     { "a repeated hidden row reports its file again",
         a_repeated_hidden_row_reports_its_file_again },
+    { "no change explains the file of a lost primary",
+        no_change_explains_the_file_of_a_lost_primary },
     { "only an unchanged object is left to the scan",
         only_an_unchanged_object_is_left_to_the_scan },
     { "a file is hashed if the hash matters", a_file_is_hashed_if_the_hash_matters },

@@ -194,13 +194,13 @@ def test_a_disk_without_unreplicated_files_becomes_an_ordinary_backup(site):
 @pytest.mark.slow
 def test_a_file_that_cannot_be_copied_stays_until_it_is_given_up(site):
     begin(site, is_encrypted=True)
-    for name in "good", "torn":
+    for name in "good", "locked":
         site.write(name, "late")
     recover(site)
-    encryption.damage(stored(site, "home", "torn"), os.path.getsize(stored(site, "home", "torn")) - 1)
+    encryption.damage(stored(site, "home", "locked"), 20)  # in its wrapped key, so it seems to need another root key
     bring_back(site)
     site.in_sync()
-    has(site.refused("backup", "rescue", "home", "first"), "torn", "--force")
+    has(site.refused("backup", "rescue", "home", "first"), "locked", "--force")
     assert os.listdir(stored(site, "first")) == ["good"]
     expect(site, "files_unreplicated", "home", "1 file")
     site.knarr("backup", "rescue", "home", "second", "--force")

@@ -279,8 +279,8 @@ def test_a_workspace_from_a_snapshot_keeps_its_own_later_changes(site):
     site.knarr("rm", "-r", ROOT + "d")
     assert site.stop() == 0
     has(site.knarr("recover", code=1), "recovered 0 files", "To add them: knarr recover --from b")
-    has(site.knarr("recover", "--from", "b"), "recovered 2 files, 8 B")
-    has(site.knarr("recover", "--from", "b"), "recovered 0 files")
+    has(site.knarr("recover", "--from", "b", code=1), "recovered 3 files", "unreplicated (1)", ROOT + "later/c")
+    has(site.knarr("recover", "--from", "b", code=1), "recovered 0 files", "unreplicated (1)")
     whole = {path: content for path, content in whole.items() if not path.startswith(b"default/resources/d")}
     assert tree(site.path("data/viking")) == {**whole, b"default/resources/later/c": b"today"}
     site.start()

@@ -1,0 +1,298 @@
+"""A place returns with writes that a recovery passes over, or that have no path yet. They stay until the user has them."""
+
+import os
+import shutil
+import signal
+
+import pytest
+
+from support import ROOT, content_of, encryption, has, replace, until
+from support.expect import needs_no_worker
+from support.health import codes, disk, ends_ok, expect, follow
+from support.places import start_is_refused
+from support.promotion import is_healthy, stored
+
+LARGE = "large " * 50000  # goes through a stage
+WITH_ENCRYPTION = pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
+
+
+def begin(site, *names, is_encrypted=False, agfs=None):
+    """Write these files to the backups "a" and "b". Then "a" begins to lag."""
+    encryption.configure(site, disk(site, "a"), disk(site, "b"), on=is_encrypted, agfs=agfs)
+    site.start()
+    for name in "same", *names:
+        site.write(name, "old")
+    site.in_sync()
+    site.knarr("backup", "pause", "a")
+
+
+def put(site, name, content, *more):
+    site.knarr("put", "-", name, *more, stdin=content.encode())
+
+
+def rescue(site, place, count):
+    """Follow the advice, after a prune that must spare the files. Returns {path in the new directory: content}."""
+    remedy = expect(site, "files_unreplicated", place, ": %d file" % count)
+    site.knarr("backup", "prune", place, "--yes")
+    site.knarr("verify", code=1)
+    follow(site, remedy, "knarr backup rescue " + place, "out")
+    assert "files_unreplicated" not in codes(site)
+    paths = [os.path.join(directory, name) for directory, _, names in os.walk(site.path("out")) for name in names]
+    return {os.path.relpath(path, site.path("out")).replace("default/resources/", ""): content_of(path).decode("latin-1") for path in paths}
+
+
+def ends_well(site, place):
+    site.in_sync()
+    site.knarr("backup", "prune", place, "--yes")
+    site.knarr("verify", "--content")
+    is_healthy(site)
+
+
+# ---- a backup returns with later writes ------------------------------------------------------------
+
+
+def lose_primary_while_b_is_away(site):
+    site.knarr("wait", "--on", "b")
+    site.stop(signal.SIGKILL)
+    shutil.rmtree(site.path("data"))
+    os.rename(site.path("b"), site.path("away"))
+    site.run("recover")
+    site.start()
+
+
+def bring_b_back(site):
+    os.rename(site.path("away"), site.path("b"))
+    until(lambda: "knarr recover --from b" in site.knarr("status"), "the advice")
+    assert site.stop() == 0
+
+
+@WITH_ENCRYPTION
+def test_recover_from_keeps_the_writes_that_it_passes_over(site, is_encrypted):
+    begin(site, "appended", "removed", "repeated", "untouched", is_encrypted=is_encrypted)
+    site.write("appended", " late", "--append")
+    late = ["removed", "repeated", "untouched", "to-directory", "to-file/x"]
+    for name in late:
+        put(site, name, LARGE if name == "removed" else "late")
+    lose_primary_while_b_is_away(site)
+    site.write("appended", " new", "--append")
+    site.knarr("backup", "pause", "a")  # keeps the tombstone
+    site.knarr("rm", "removed")
+    for name in "to-directory/x", "to-file":
+        site.write(name, "new")
+    site.write("repeated", "late")
+    bring_b_back(site)
+    for _ in "first", "again":
+        has(site.knarr("recover", "--from", "b", code=1), "unreplicated (4)", ROOT + "appended", "knarr backup rescue primary")
+    site.start()
+    site.knarr("backup", "resume", "a")
+    site.in_sync()
+    assert [site.knarr("cat", name) for name in ("appended", "untouched")] == ["old new", "late"]
+    assert rescue(site, "primary", 4) == {"appended": "old late", "removed": LARGE, "to-directory": "late", "to-file/x": "late"}
+    ends_well(site, "primary")
+
+
+def pass_over_one_write(site, name="log", **more):
+    begin(site, name, **more)
+    site.write(name, "late")
+    lose_primary_while_b_is_away(site)
+    site.write(name, "new")
+    bring_b_back(site)
+
+
+@pytest.mark.slow
+def test_redirected_content_that_is_passed_over_is_kept(site):
+    pass_over_one_write(site, "x.zip", agfs={"redirects": [{"type": "FileExtensionPolicy", "extensions": ["zip"], "target": ["a", "b"]}]})
+    site.knarr("recover", "--from", "b", code=1)
+    site.start()
+    assert rescue(site, "primary", 1) == {"x.zip": "late"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_write_that_was_passed_over_outlasts_the_catalog_and_a_promotion(site, is_encrypted):
+    needs_no_worker("a worker's backup is promoted on its own machine")
+    pass_over_one_write(site, is_encrypted=is_encrypted)
+    site.knarr("recover", "--from", "b", code=1)
+    site.start()
+    site.in_sync()
+    assert site.stop() == 0
+    site.rebuild_catalog(code=1)
+    site.start()
+    expect(site, "files_unreplicated", "primary")
+    site.in_sync()
+    site.knarr("promote", "a", "--yes")
+    site.in_sync()
+    assert rescue(site, "former-primary", 1) == {"log": "late"}
+    ends_well(site, "former-primary")
+
+
+@pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_returning_backup_keeps_what_the_recovery_has_missed(site, is_encrypted):
+    names = ["appended", "removed", "outdated"]
+    begin(site, *names, is_encrypted=is_encrypted)
+    site.knarr("backup", "limit", "a", "1K")
+    site.knarr("backup", "resume", "a")
+    for name in "appended", "removed":
+        put(site, name, LARGE)
+    site.knarr("wait", "--on", "b")
+    until(lambda: "older (2)" in site.run("drill", "a").stdout.decode() or "pending (2)" in site.run("drill", "a").stdout.decode(), "'a' has announced both")
+    lose_primary_while_b_is_away(site)
+    for name in "appended", "outdated":
+        site.write(name, " new", "--append")
+    site.knarr("rm", "removed")
+    os.rename(site.path("away"), site.path("b"))
+    site.in_sync()
+    assert rescue(site, "b", 2) == {"appended": LARGE, "removed": LARGE}
+    ends_well(site, "b")
+
+
+# ---- the old disk returns at its old path ------------------------------------------------------------
+
+
+def unplug_primary(site, how=signal.SIGTERM):
+    site.stop(how)
+    os.rename(site.path("data/viking"), site.path("home"))
+
+
+def recover_and_resume(site):
+    site.run("recover")
+    site.start()
+    for name in "a", "b":
+        site.knarr("backup", "resume", name)
+    site.in_sync()
+
+
+def plug_in_at_old_path(site):
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data/viking"))
+    os.rename(site.path("home"), site.path("data/viking"))
+
+
+@WITH_ENCRYPTION
+def test_the_old_disk_at_its_old_path_keeps_both_texts(site, is_encrypted):
+    begin(site, "thesis", "removed", is_encrypted=is_encrypted)
+    site.knarr("backup", "pause", "b")
+    for name in "thesis", "removed", "added":
+        site.write(name, "late")
+    unplug_primary(site)
+    recover_and_resume(site)
+    site.write("other", "new")
+    site.knarr("rm", "removed")
+    site.in_sync()
+    site.knarr("backup", "pause", "a")
+    site.write("removed", "new")  # a path that the recovery knows, and empties
+    site.knarr("rm", "removed")
+    plug_in_at_old_path(site)
+    start_is_refused(site, "has an old disk returned?", "knarr recover")
+    has(site.knarr("recover", code=1), "unreplicated (2)", ROOT + "thesis", "knarr backup rescue primary")
+    site.start()
+    site.knarr("backup", "resume", "a")
+    assert [site.knarr("cat", name) for name in ("thesis", "added", "other")] == ["old", "late", "new"]
+    assert rescue(site, "primary", 2) == {"thesis": "late", "removed": "late"}
+    ends_well(site, "primary")
+
+
+@pytest.mark.slow
+def test_a_snapshot_of_the_primary_has_no_unreplicated_files(site):
+    begin(site, "thesis")
+    assert site.stop() == 0
+    shutil.copytree(site.path("data/viking"), site.path("home"))
+    site.start()
+    site.write("thesis", "new", "--acks", "1")
+    plug_in_at_old_path(site)
+    site.knarr("recover")
+    site.start()
+    site.knarr("backup", "resume", "a")
+    ends_ok(site, "files_set_aside")
+
+
+# ---- stages --------------------------------------------------------------------------------------------
+
+
+def cut_power_after_large_writes(site, is_encrypted):
+    """Both writes are answered and lie in their stages, but their links were not durable. Only "copied" has reached a backup."""
+    begin(site, "torn", is_encrypted=is_encrypted)
+    assert site.stop() == 0
+    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
+    site.start()
+    put(site, "copied", LARGE.upper(), "--acks", "1")
+    site.knarr("wait", "--on", "b")
+    site.knarr("backup", "pause", "b")
+    put(site, "photo", LARGE, "--account", "ann")
+    site.stop(signal.SIGKILL)
+    os.remove(stored(site, "data/viking", "copied"))
+    os.remove(site.path("data/viking/ann/resources/photo"))
+
+
+def accept_old_disk(site):
+    site.run("backup", "add", "home", site.path("home"))
+    until(lambda: "knarr backup accept home" in site.knarr("status"), "the advice to accept the disk")
+    site.knarr("backup", "accept", "home")
+    site.in_sync()
+
+
+@WITH_ENCRYPTION
+def test_the_last_large_write_is_rescued_from_its_stage(site, is_encrypted):
+    needs_no_worker("the old disk is accepted on the server's machine")
+    cut_power_after_large_writes(site, is_encrypted)
+    os.rename(site.path("data/viking"), site.path("home"))
+    torn = stored(site, "home", "torn")
+    before = os.stat(torn)
+    os.truncate(torn, 1)
+    os.utime(torn, ns=(before.st_atime_ns, before.st_mtime_ns))
+    rest = content_of(torn).decode("latin-1")
+    recover_and_resume(site)
+    accept_old_disk(site)
+    rescued = rescue(site, "home", 2)
+    assert rescued.pop("ann/resources/photo") == LARGE
+    assert [(name.split(".aside-")[0], content) for name, content in rescued.items()] == [("damaged/torn", rest)]
+    ends_well(site, "home")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_stage_is_kept_if_the_primary_survives_its_workspace(site, is_encrypted):
+    cut_power_after_large_writes(site, is_encrypted)
+    shutil.rmtree(site.path("data/.knarr"))
+    has(site.knarr("recover", code=1), "unreplicated (1)", "unnamed-")
+    site.start()
+    assert list(rescue(site, "primary", 1).values()) == [LARGE]
+    ends_well(site, "primary")
+
+
+@pytest.mark.slow
+def test_a_stage_is_kept_if_the_old_disk_returns_at_its_old_path(site):
+    cut_power_after_large_writes(site, False)
+    os.rename(site.path("data/viking"), site.path("home"))
+    recover_and_resume(site)
+    plug_in_at_old_path(site)
+    site.knarr("recover", code=1)
+    site.start()
+    assert rescue(site, "primary", 1) == {"ann/resources/photo": LARGE}
+
+
+# ---- a lost primary as a backup ----------------------------------------------------------------------
+
+
+def bring_back_as_backup(site, *names):
+    begin(site)
+    site.knarr("backup", "pause", "b")
+    for name in names:
+        site.write(name, "late")
+    unplug_primary(site)
+    shutil.rmtree(site.path("data"))
+    recover_and_resume(site)
+    accept_old_disk(site)
+
+
+def test_a_write_before_the_search_replaces_no_unreplicated_file(site):
+    needs_no_worker("the old disk is accepted on the server's machine")
+    bring_back_as_backup(site, "found", "directory/x")
+    replace(stored(site, "home", "unreported"), "late")  # as if a power cut had taken its finding
+    for name in "unreported", "directory":
+        site.write(name, "new", "--wait")
+    expect(site, "files_unreplicated", "home", "3 files")
+    has(site.refused("backup", "rescue", "home", stored(site, "home", "out")), "inside a primary or a backup")
+    rescued = rescue(site, "home", 3)
+    assert {name.split(".aside-")[0]: content for name, content in rescued.items()} == dict.fromkeys(["found", "directory/x", "unreported"], "late")
+    ends_well(site, "home")
