@@ -206,7 +206,7 @@ static const struct command check_commands[] = {
         .details = "It only writes test files, and works with or without a running server." },
     { "verify", "[PATH]", "Look for missing or damaged copies, and repair them",
         "knarr verify\n"
-        "knarr verify photos --repair",
+        "knarr verify photos --repair --on usb",
         TAKES_PATHS, 0, 1, .run = run_verify, .options = verify_options },
     { "drill", "[NAME]", "Test that you could recover from the backups",
         "knarr drill\n"

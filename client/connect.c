@@ -188,7 +188,7 @@ greet(struct knarr *self, struct report *report)
             .is_watcher = self->is_watcher,
             .is_monitor = self->is_monitor,
             .knows_marks = result_keeps_marks || self->is_monitor,
-            .revision = 1,
+            .revision = 2,
             .machine = self->machine,
         },
     };

@@ -52,9 +52,24 @@ find_marked(struct marked *marked, struct message *message)
     }
 }
 
-/* Append the message with its texts edited. Without `trusted`, they lose their marks. */
+/* What happens to each text with marks; see base/health/remedy.h. */
+struct edit {
+    const char *const *trusted; /* or NULL */
+    bool removes_places, removes_marks;
+};
+
+static char *
+edit_text(char *text, struct edit edit)
+{
+    if (edit.trusted)
+        remedy_restrict(text, edit.trusted);
+    if (edit.removes_places)
+        remedy_without_places(text);
+    return edit.removes_marks ? remedy_plain(text) : text;
+}
+
 static void
-append_edited(struct bytes *out, struct message message, const char *const *trusted)
+append_edited(struct bytes *out, struct message message, struct edit edit)
 {
     char *copies[FIELDS_MAX];
     struct marked marked;
@@ -62,8 +77,7 @@ append_edited(struct bytes *out, struct message message, const char *const *trus
     find_marked(&marked, &message);
     for (size_t i = 0; i < marked.count; i++) {
         copies[i] = view_dup(*marked.texts[i]);
-        *marked.texts[i] =
-            view_of(trusted ? remedy_restrict(copies[i], trusted) : remedy_plain(copies[i]));
+        *marked.texts[i] = view_of(edit_text(copies[i], edit));
     }
     message_append(&message, out);
     for (size_t i = 0; i < marked.count; i++)
@@ -78,21 +92,21 @@ has_inner_sentences(enum message_tag tag)
 }
 
 static void
-edit_body(struct body *body, const char *const *trusted)
+edit_body(struct body *body, struct edit edit)
 {
     struct view rest = body_view(body);
     struct bytes edited = { NULL, 0, 0 };
     struct message inner;
 
     while (rest.length > 0 && message_next(&rest, &inner))
-        append_edited(&edited, inner, trusted);
+        append_edited(&edited, inner, edit);
     bytes_add(&edited, rest); /* malformed: the receiver will notice */
     body_clear(body);
     body_take(body, &edited);
 }
 
-struct envelope *
-marks_restrict(const struct message **message, struct body **take_body, const char *const *trusted)
+static struct envelope *
+edit_message(const struct message **message, struct body **take_body, struct edit edit)
 {
     struct message copy = **message;
     const bool is_in_body =
@@ -104,7 +118,7 @@ marks_restrict(const struct message **message, struct body **take_body, const ch
     find_marked(&marked, &copy);
     if (marked.count == 0 && !is_in_body)
         return NULL;
-    append_edited(&header, copy, trusted);
+    append_edited(&header, copy, edit);
     envelope = envelope_open(bytes_view(&header), view_of(""), *take_body);
     bytes_free(&header);
     if (!envelope) /* too long, so nobody can send it */
@@ -112,12 +126,28 @@ marks_restrict(const struct message **message, struct body **take_body, const ch
     *message = envelope_message(envelope);
     *take_body = envelope_body(envelope);
     if (is_in_body)
-        edit_body(*take_body, trusted);
+        edit_body(*take_body, edit);
     return envelope;
 }
 
 struct envelope *
 marks_remove(const struct message **message, struct body **take_body)
 {
-    return marks_restrict(message, take_body, NULL);
+    return edit_message(message, take_body, (struct edit){ .removes_marks = true });
+}
+
+struct envelope *
+marks_adapt(const struct message **message, struct body **take_body, bool knows_marks,
+    uint64_t revision)
+{
+    const struct edit edit = { .removes_places = revision < 2, .removes_marks = !knows_marks };
+
+    return edit.removes_places || edit.removes_marks ? edit_message(message, take_body, edit)
+                                                     : NULL;
+}
+
+struct envelope *
+marks_restrict(const struct message **message, struct body **take_body, const char *const *trusted)
+{
+    return edit_message(message, take_body, (struct edit){ .trusted = trusted });
 }

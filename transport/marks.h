@@ -21,6 +21,10 @@
  */
 struct envelope *marks_remove(const struct message **, struct body **take_body);
 
+/* The same for a client, as its GREET demands. An earlier command also gets only options that it knows. */
+struct envelope *marks_adapt(const struct message **, struct body **take_body, bool knows_marks,
+    uint64_t revision);
+
 /* The same for a peer that may be hostile, but with remedy_restrict(). */
 struct envelope *marks_restrict(const struct message **, struct body **take_body,
     const char *const *trusted);

@@ -222,13 +222,14 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
                           "Move them away, or run: " CMD "knarr backup prune %s" CMD_END,
                 name, path_excerpt(finding.path).text, shell_word(name).text);
         if (is_repaired && (finding.kind <= FINDING_NO_KEY || finding.kind == FINDING_ARCHIVED))
-            return REFUSE("'%s' has no good copy of %s. See " CMD "knarr verify --repair" CMD_END,
-                name, path_excerpt(finding.path).text);
+            return REFUSE("'%s' has no good copy of %s. See " CMD
+                          "knarr verify --repair --on %s" CMD_END,
+                name, path_excerpt(finding.path).text, shell_word(name).text);
     }
     if (catalog_finding_count(self->catalog, 0, FINDING_ADDED) > 0 ||
         catalog_finding_count(self->catalog, 0, FINDING_CHANGED) > 0)
         return REFUSE("another program has added or changed files on the primary, and '%s' does "
-                      "not have them. To list them: " CMD "knarr verify" CMD_END
+                      "not have them. To list them: " CMD "knarr verify --on primary" CMD_END
                       ". To keep them: " CMD "knarr verify --adopt" CMD_END,
             name);
     return DONE;

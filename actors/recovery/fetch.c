@@ -261,6 +261,8 @@ note_failure(const struct transfer *self, bool is_recorded, const struct report 
         summary_note(run, NOTE_ARCHIVED, self->reading.path, self->source->name);
     else if (self->source->answers)
         summary_note(run, NOTE_DAMAGED, attempt->path, report->text);
+    if (!run->is_beside_server && self->source->backup && self->source->backup->bucket)
+        run->summary.has_unreported_objects |= report->cause == CAUSE_DAMAGED;
     if (run->is_recheck && self->source->answers && self->source->backup && is_bad)
         host_post(run->host, "journal",
             &(struct message){ .tag = BAD_COPY,

@@ -13,6 +13,7 @@
 #include "actors/journal/journal.h"
 #include "actors/policy/rules.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
 
 #include <sys/param.h>
 
@@ -35,8 +36,8 @@ note_rollbacks(struct recovery_run *self)
                 (source->recovery_ns > 0 || !source->is_filling))
                 summary_warn(self,
                     "'%s' lacks changes that it once had, so it was rolled back, or is another "
-                    "disk. To bring it up to date: " CMD "knarr verify --repair" CMD_END,
-                    source->name);
+                    "disk. To bring it up to date: " CMD "knarr verify --repair --on %s" CMD_END,
+                    source->name, shell_word(source->name).text);
 }
 
 static bool

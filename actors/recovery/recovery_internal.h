@@ -212,6 +212,7 @@ struct summary {
     uint64_t moment_ns, recovery_ns;
     bool has_right_key_copy;
     bool has_refusals; /* some paths are missing because the destination cannot store them */
+    bool has_unreported_objects; /* damaged ones in a bucket, of which no running server learns */
     uint64_t began_ms, planned_ms, fetched_ms; /* the start, and the ends of two steps */
     int log;                                   /* RECOVERY_LOG, or -1 */
     uint64_t log_bytes, name_bytes;

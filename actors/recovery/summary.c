@@ -6,6 +6,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "base/disk.h"
+#include "base/health/assess.h"
 #include "base/health/remedy.h"
 #include "base/names/uri.h"
 
@@ -258,6 +259,9 @@ meaning_of(const struct summary *self, size_t kind)
     if (kind == NOTE_MISSING && self->has_refusals)
         return "those with a reason cannot be stored here, so recover them to another disk. Any "
                "others have no intact copy";
+    if (kind == NOTE_DAMAGED && self->has_unreported_objects)
+        return "these copies are damaged or unreadable. See " CMD "knarr verify --repair" CMD_END
+               ". To find damage in a bucket, add --content and --on NAME" DOWNLOADS_BUCKET;
     return kinds[kind].meaning;
 }
 

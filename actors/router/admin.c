@@ -216,11 +216,11 @@ on_verify(void *arg, struct envelope *envelope)
     const struct message_verify *m = &envelope_message(envelope)->verify;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && request_optional_path(r, m->uri))
+    if (r && (!m->skips_primary || require_backup(r, m->only)) && request_optional_path(r, m->uri))
         send_journal(r->router,
             &(struct message){ .tag = VERIFY,
-                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"),
-                    m->only } },
+                .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"), m->only,
+                    m->skips_primary, m->spares_buckets } },
             NULL);
 }
 

@@ -72,7 +72,8 @@ void
 session_send(struct router *self, struct session *session, const struct message *message,
     struct body *take_body)
 {
-    struct envelope *plain = session->knows_marks ? NULL : marks_remove(&message, &take_body);
+    struct envelope *plain =
+        marks_adapt(&message, &take_body, session->knows_marks, session->revision);
     struct body body;
 
     if (take_body)

@@ -11,6 +11,7 @@
 
 #include "actors/backup/backup.h"
 #include "base/clock.h"
+#include "base/names/shell.h"
 #include "transport/marks.h"
 
 #include <sys/param.h>
@@ -220,8 +221,10 @@ static void
 restrict_and_pass_on(struct hub *self, const struct session *session, struct envelope *envelope)
 {
     char accept[REASON_BYTES], prune[REASON_BYTES], recover[REASON_BYTES];
-    const char *const trusted[] = { accept, prune, recover, "knarr recover", "knarr status",
-        "knarr verify", "knarr verify --repair", "knarr key encrypt", NULL };
+    char verify[REASON_BYTES], repair[REASON_BYTES];
+    const char *const trusted[] = { accept, prune, recover, verify, repair, "knarr recover",
+        "knarr status", "knarr verify", "knarr verify --repair",
+        "knarr verify --repair --on primary", "knarr key encrypt", NULL };
     const struct message *message = envelope_message(envelope);
     struct body *body = envelope_body(envelope);
     struct envelope *copy;
@@ -229,6 +232,9 @@ restrict_and_pass_on(struct hub *self, const struct session *session, struct env
     snprintf(accept, sizeof accept, "knarr backup accept %s", session->backup);
     snprintf(prune, sizeof prune, "knarr backup prune %s", session->backup);
     snprintf(recover, sizeof recover, "knarr recover --from %s", session->backup);
+    snprintf(verify, sizeof verify, "knarr verify --on %.400s", shell_word(session->backup).text);
+    snprintf(repair, sizeof repair, "knarr verify --repair --on %.400s",
+        shell_word(session->backup).text);
     copy = marks_restrict(&message, &body, trusted);
     pass_on(self, session, *message, body);
     envelope_close(&copy);

@@ -9,6 +9,7 @@
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/mtime.h"
+#include "base/names/shell.h"
 #include "base/sums/sums.h"
 
 #include <errno.h>
@@ -129,9 +130,10 @@ report_mismatch(struct backend *self, int fd, const struct reading *reading, str
         LOG(WARN, "file_damaged", "place=%s path=%s", self->name, log_quote(reading->path));
     self->damaged_version = reading->entry.version;
     return report_set(report, REFUSED, CAUSE_DAMAGED,
-        "%s: %s is damaged. " ADVICE "Run " CMD "knarr verify --repair" CMD_END
+        "%s: %s is damaged. " ADVICE "Run " CMD "knarr verify --repair --on %s" CMD_END
         ". If no good copy exists, take the damaged file from the %s's directory",
-        self->name, path_excerpt(reading->path).text, self->is_primary ? "primary" : "backup");
+        self->name, path_excerpt(reading->path).text, shell_word(self->name).text,
+        self->is_primary ? "primary" : "backup");
 }
 
 /* Like sums_read. The bytes of a stub come from its slot. */

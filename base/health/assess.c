@@ -520,8 +520,10 @@ assess_place(const struct place_facts *place, struct health *health)
     if (place->findings[HEALTH_NO_RECOVERY_POINT] > 0)
         add(health, HEALTH_NO_RECOVERY_POINT, name, NULL, "%s: no space for a recovery point",
             name);
-    if (place->is_scan_overdue)
+    if (place->scan == SCAN_OVERDUE)
         add(health, HEALTH_SCAN_OVERDUE, name, NULL, "%s: the scan is overdue", name);
+    else if (place->scan == SCAN_CATCHES_UP)
+        add(health, HEALTH_SCAN_LATE, name, NULL, "%s: the scan is late, and is catching up", name);
     if (place->expiry && *place->expiry)
         add(health, HEALTH_BUCKET_EXPIRES, name, NULL, "%s: %s", name, place->expiry);
     if (place->archiving && *place->archiving)
@@ -663,6 +665,37 @@ assess_snapshots(const struct health_facts *facts, struct health *health)
             facts->snapshot_failure);
 }
 
+/* ---- the cost of a remedy ------------------------------------------------------------------ */
+
+/* Return what the item's remedy downloads from a bucket, as a sentence; or NULL. */
+static const char *
+cost_of(const struct health_facts *facts, const struct health_item *item)
+{
+    const bool reads_all = remedy_has_command(item->remedy, "knarr verify --content") ||
+        health_code_find(view_of(item->code)) == HEALTH_PRIMARY_UNVERIFIED;
+
+    for (size_t i = 0; i < facts->place_count; i++) {
+        const struct place_facts *place = &facts->places[i];
+
+        if (place->is_bucket && reads_all && strcmp(place->name, item->subject) == 0)
+            return DOWNLOADS_BUCKET;
+        if (place->is_bucket && remedy_has_command(item->remedy, "knarr drill"))
+            return ". A drill may download a sample of about 1 GiB";
+    }
+    return NULL;
+}
+
+static void
+mention_costs(const struct health_facts *facts, struct health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        const char *remedy = health->items[i].remedy, *cost = cost_of(facts, &health->items[i]);
+
+        health->items[i].remedy = memory_print("%s%s", remedy, cost ? cost : "");
+        free((char *) remedy);
+    }
+}
+
 struct health
 health_assess(const struct health_facts *facts)
 {
@@ -680,5 +713,6 @@ health_assess(const struct health_facts *facts)
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
         assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);
+    mention_costs(facts, &health);
     return health;
 }

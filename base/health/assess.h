@@ -17,6 +17,9 @@
 
 enum { DEFAULT_MAX_LAG_MS = 300000 };
 
+/* Follows a command that reads all the content of a bucket, because downloads cost money. */
+#define DOWNLOADS_BUCKET ". That downloads every file in the bucket"
+
 /* docs/users/status.md explains the states. */
 enum backup_state {
     STATE_IDLE,
@@ -72,7 +75,8 @@ struct backup_facts {
 struct place_facts {
     const char *name;
     uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
-    bool is_scan_overdue;
+    bool is_bucket;
+    enum scan_delay { SCAN_ON_TIME, SCAN_CATCHES_UP, SCAN_OVERDUE } scan;
     bool has_refused_files;         /* among the lost ones: the primary cannot store them */
     const char *expiry, *archiving; /* as in struct lifecycle */
     const char *manifest_refusal;   /* or "" */

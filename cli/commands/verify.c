@@ -365,10 +365,13 @@ check_exists(const struct verify *self, const char *uri)
 static enum exit_code
 verify_places(struct call *call, enum verify_work scan, enum verify_work remedy, const char *uri)
 {
+    const char *only = remedy == VERIFY_ADOPT ? "primary" : options.on;
     struct verify self = { call,
         { .run = clock_wall_ns(),
             .uri = view_of(uri),
-            .only = view_of(remedy == VERIFY_ADOPT ? "primary" : "") },
+            .only = view_of(only ? only : ""),
+            .skips_primary = only && strcmp(only, "primary") != 0,
+            .spares_buckets = repairs && !reads_content },
         .reads_files = scan != VERIFY_ENTRIES, .json = { stdout, false } };
     struct knarr_result result;
     struct report report;
@@ -458,6 +461,8 @@ run_verify(struct call *call)
         return EXIT_USAGE;
     if (adopts && (repairs || reads_content))
         return call_usage(call, "--adopt cannot be combined with --repair or --content");
+    if (adopts && options.on && strcmp(options.on, "primary") != 0)
+        return call_usage(call, "--adopt takes only files on the primary");
     return verify_places(call, reads_content || repairs ? VERIFY_CONTENT : VERIFY_ENTRIES, remedy,
         call->count > 0 ? call->arguments[0] : "");
 }
@@ -466,7 +471,10 @@ const struct poptOption verify_options[] = {
     { "content", 0, POPT_ARG_NONE, &reads_content, 0,
         "read every byte, instead of comparing only names, sizes and times", NULL },
     { "repair", 0, POPT_ARG_NONE, &repairs, 0,
-        "read every byte, and replace missing or damaged files with good copies", NULL },
+        "read every byte on disks, list buckets, and replace missing or damaged files with good "
+        "copies",
+        NULL },
+    { "on", 0, POPT_ARG_STRING, &options.on, 0, "check only this backup, or 'primary'", "NAME" },
     { "adopt", 0, POPT_ARG_NONE, &adopts, 0,
         "keep what another program added or changed on the primary, and back it up", NULL },
     INCLUDE_OPTIONS(json_option),

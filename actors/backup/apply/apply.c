@@ -53,6 +53,7 @@
 #include "backends/request.h"
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
 
 #include <unistd.h>
 
@@ -160,8 +161,9 @@ remove_path(struct job *job, enum removal removal, struct report *report)
         return DONE;
     return report_set(report, REFUSED, CAUSE_DIRECTORY_NOT_EMPTY,
         "%s: the directory %s is in the way of a file. " ADVICE "To list its files: " CMD
-        "knarr verify" CMD_END ". Then move it away, or run " CMD "knarr backup prune %s" CMD_END,
-        name, path_excerpt(job->item.path).text, name);
+        "knarr verify --on %s" CMD_END ". Then move it away, or run " CMD
+        "knarr backup prune %s" CMD_END,
+        name, path_excerpt(job->item.path).text, shell_word(name).text, shell_word(name).text);
 }
 
 /* Set a copy from before a recovery aside, and remove its directories if they are empty. */

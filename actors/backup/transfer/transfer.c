@@ -6,6 +6,7 @@
 #include "base/hash_pool.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -45,8 +46,8 @@ report_wrong_content(struct report *report, const char *place, const char *path)
 {
     return report_set(report, REFUSED, CAUSE_DAMAGED,
         "%s: %s is damaged, or another program has changed the file. " ADVICE "Run " CMD
-        "knarr verify --repair" CMD_END,
-        place, path_excerpt(path).text);
+        "knarr verify --repair --on %s" CMD_END,
+        place, path_excerpt(path).text, shell_word(place).text);
 }
 
 /* ---- checked pieces ------------------------------------------------------------------------ */

@@ -147,7 +147,8 @@ refuse_damaged(struct journal *self, struct step *step, const char *how)
 {
     journal_repair_primary(self, step->path);
     return report_set(&step->report, REFUSED, CAUSE_DAMAGED,
-        "primary: %.400s is %s. Run " CMD "knarr verify --repair" CMD_END ", and try again",
+        "primary: %.400s is %s. Run " CMD "knarr verify --repair --on primary" CMD_END
+        ", and try again",
         step->path, how);
 }
 

@@ -117,7 +117,7 @@ check_base(struct journal *self, const struct op *op, struct report *report)
     feed_suspect(self, backup, op->path); /* the backup reports the file as missing */
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "The file is missing on the primary, though no client removed it. Get it back with `" CMD
-        "knarr verify --repair" CMD_END "`, or write the whole file: %s",
+        "knarr verify --repair --on primary" CMD_END "`, or write the whole file: %s",
         op->path);
 }
 

@@ -199,6 +199,12 @@ place_find(const struct journal *self, struct view name, unsigned *place)
     return false;
 }
 
+bool
+place_is_bucket(const struct journal *self, unsigned place)
+{
+    return place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
+}
+
 const char *
 place_unscanned_reason(const struct journal *self, unsigned place)
 {

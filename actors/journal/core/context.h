@@ -127,6 +127,7 @@ bool primary_is_atomic(const struct journal *);            /* a disk, not a buck
 uint32_t place_id(const struct journal *, unsigned place); /* in the catalog */
 const char *place_name(const struct journal *, unsigned place);
 bool place_find(const struct journal *, struct view name, unsigned *place);
+bool place_is_bucket(const struct journal *, unsigned place);
 /* Return why the place has no scans and no findings about its copies; or NULL. */
 const char *place_unscanned_reason(const struct journal *, unsigned place);
 /* Write the ids of a set of backups, 4 bytes each, little-endian. Return the number of bytes. */

@@ -85,7 +85,7 @@ collect_place(struct journal *self, unsigned place)
 {
     const struct feed *feed = place > 0 ? feed_of(self, place - 1) : NULL;
     const struct lifecycle *rules = feed ? &feed->lifecycle : primary_lifecycle(self);
-    struct place_facts facts = findings_facts(self, place, scan_is_overdue(self, place));
+    struct place_facts facts = findings_facts(self, place, scan_delay_of(self, place));
 
     facts.expiry = rules->expiry;
     facts.archiving = rules->archiving;

@@ -173,7 +173,8 @@ write_fetched(struct fetch *self)
                 ? bytes.length == 0
                 : is_recorded && !content_hash_is(hash, self->wanted.hash))
             outcome = report_set(&step->report, REFUSED, CAUSE_DAMAGED,
-                "primary: %.200s is damaged. Run " CMD "knarr verify --repair" CMD_END, step->path);
+                "primary: %.200s is damaged. Run " CMD "knarr verify --repair --on primary" CMD_END,
+                step->path);
         else if (upload_write(&self->upload, bytes))
             outcome = fetch_next(self);
         else

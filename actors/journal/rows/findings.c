@@ -247,9 +247,10 @@ findings_count_faults(struct journal *self, unsigned place)
 }
 
 struct place_facts
-findings_facts(struct journal *self, unsigned place, bool is_scan_overdue)
+findings_facts(struct journal *self, unsigned place, enum scan_delay delay)
 {
-    struct place_facts facts = { place_name(self, place), .is_scan_overdue = is_scan_overdue };
+    struct place_facts facts = { place_name(self, place), .is_bucket = place_is_bucket(self, place),
+        .scan = delay };
 
     for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++)
         facts.findings[kinds[kind].code] =

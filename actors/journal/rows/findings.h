@@ -40,7 +40,7 @@ size_t findings_count_remedies(const struct journal *);
 
 bool findings_have_wrong_copy(struct journal *, unsigned backup);
 uint64_t findings_count_faults(struct journal *, unsigned place); /* problems, not notes */
-struct place_facts findings_facts(struct journal *, unsigned place, bool is_scan_overdue);
+struct place_facts findings_facts(struct journal *, unsigned place, enum scan_delay);
 void on_list_findings(void *, struct envelope *);
 
 #endif

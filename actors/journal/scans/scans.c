@@ -108,15 +108,39 @@ scan_ended_s(struct journal *self, unsigned place)
     return saved.has_ended ? saved.since_s : 0;
 }
 
-bool
-scan_is_overdue(struct journal *self, unsigned place)
+/*
+ * Return true if the place seems to hang. A bucket's scan waits for many large pieces at once, which
+ * may take minutes on a slow line. But its backend ends a request that has stalled.
+ */
+static bool
+is_silent(struct journal *self, unsigned place)
+{
+    return !place_is_bucket(self, place) &&
+        journal_listening_ms(self) > scanning_of(self, place)->received_ms + SILENT_MS;
+}
+
+/* Return true unless a scan is making progress, or will begin as soon as it is its turn. */
+static bool
+is_held_up(struct journal *self, unsigned place)
+{
+    const struct scanning *scan = scanning_of(self, place);
+
+    if (place > 0 && (limits_is_paused(self, place - 1) || feed_down_reason(self, place - 1)))
+        return true;
+    return scan->failed_ms > 0 || (scan->running && is_silent(self, place));
+}
+
+enum scan_delay
+scan_delay_of(struct journal *self, unsigned place)
 {
     const uint64_t interval_s = self->conf->settings.scan_interval_s;
+    const uint64_t away_s = place > 0 ? self->conf->backups[place - 1].away_days * 86400 : 0;
     struct catalog_scan saved;
 
-    return interval_s > 0 && !place_unscanned_reason(self, place) &&
-        load_schedule(self, place, &saved) >
-        2 * interval_s + (place > 0 ? self->conf->backups[place - 1].away_days * 86400 : 0);
+    if (interval_s == 0 || place_unscanned_reason(self, place) ||
+        load_schedule(self, place, &saved) <= 2 * interval_s + away_s)
+        return SCAN_ON_TIME;
+    return is_held_up(self, place) ? SCAN_OVERDUE : SCAN_CATCHES_UP;
 }
 
 /* Save the last path of a scheduled scan. NULL: the scan has ended. */
@@ -164,10 +188,7 @@ has_new_key_set(struct journal *self, unsigned place)
 static enum scan_depth
 scheduled_depth(struct journal *self, unsigned place)
 {
-    const bool is_bucket =
-        place > 0 ? self->backups[place - 1].args.bucket : self->primary_args.bucket;
-
-    if (!is_bucket || (place == 0 && unverified_awaits_scan(self)))
+    if (!place_is_bucket(self, place) || (place == 0 && unverified_awaits_scan(self)))
         return SCAN_CONTENT;
     return has_new_key_set(self, place) ? SCAN_KEYS : SCAN_ENTRIES;
 }
@@ -222,9 +243,13 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
 }
 
 void
-scan_ask(struct journal *self, unsigned place, enum scan_depth depth)
+scan_ask(struct journal *self, unsigned place)
 {
-    begin(self, place, ASKED_SCAN, depth, "");
+    const struct verifying *run = &self->scans->verifying;
+    struct asked_scan *asked = &scanning_of(self, place)->asked;
+
+    asked->depth = run->spares_buckets ? scheduled_depth(self, place) : run->depth;
+    begin(self, place, ASKED_SCAN, asked->depth, "");
 }
 
 void
@@ -294,20 +319,6 @@ follow_failover(struct journal *self, unsigned place)
     begin(self, place, FAILOVER_SCAN, SCAN_ENTRIES, "");
     scan->failover_ms = clock_ms() + MIN(delay_ms, AGAIN_MS); /* if the scan fails */
     return scan->failover_ms;
-}
-
-/*
- * Return true if the place seems to hang. A bucket's scan waits for many large pieces at once, which
- * may take minutes on a slow line. But its backend ends a request that has stalled.
- */
-static bool
-is_silent(struct journal *self, unsigned place)
-{
-    const struct conf *conf = self->conf;
-
-    if (place == 0 ? conf->primary.bucket : conf->backups[place - 1].bucket)
-        return false;
-    return journal_listening_ms(self) > scanning_of(self, place)->received_ms + SILENT_MS;
 }
 
 /* End a scan that cannot go on, or begin a scan that is due. Only a client's scan has a timeout. */
@@ -514,6 +525,9 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     switch (finding->kind) {
     case FINDING_DAMAGED:
     case FINDING_BAD_VERSION: return order->depth == SCAN_CONTENT;
+    case FINDING_DIFFERENT: /* the listing of a bucket shows no time or mode */
+        return place_is_bucket(self, place) ? order->depth == SCAN_CONTENT
+                                            : order->depth > SCAN_EXTRAS;
     case FINDING_UNREAD:
     case FINDING_ARCHIVED:
     case FINDING_NO_KEY: return order->depth == SCAN_CONTENT || order->keys;
@@ -562,7 +576,8 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
         self->scans->may_give_up = true;
         journal_commit_soon(self);
     }
-    if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT) {
+    if (scan->running == SCHEDULED_SCAN || scan->order.depth == SCAN_CONTENT ||
+        (scan->running == ASKED_SCAN && self->scans->verifying.spares_buckets)) {
         save_progress(self, place, NULL);
         LOG(INFO, "scan_done", "place=%s files=%" PRIu64, place_name(self, place), m->files);
     }
@@ -604,6 +619,8 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->after));
     clear_passed(self, place, text);
+    if (m->is_over || strcmp(scan->after, text) != 0)
+        scan->failed_ms = 0;
     strcpy(scan->after, text);
     if (scan->running == SCHEDULED_SCAN)
         save_progress(self, place, scan->after);
@@ -616,7 +633,7 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
             VIEW(m->worker_config));
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
-    scan->failed_ms = text[0] ? clock_ms() : 0;
+    scan->failed_ms = text[0] ? clock_ms() : scan->failed_ms;
     if (text[0])
         scan_give_up(self, place, text);
     else if (m->is_over)

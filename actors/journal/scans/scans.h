@@ -12,6 +12,7 @@
  */
 
 #include "actors/journal/core/context.h"
+#include "base/health/assess.h"
 
 /* scans.c */
 void scans_open(struct journal *);
@@ -19,7 +20,7 @@ void scans_close(struct journal *);
 void scans_number_from(struct journal *, uint64_t number);         /* for the next tickets */
 void scans_renumber(struct journal *, const unsigned old_index[]); /* after a reload */
 uint64_t scan_ended_s(struct journal *, unsigned place);           /* as in LAG */
-bool scan_is_overdue(struct journal *, unsigned place);
+enum scan_delay scan_delay_of(struct journal *, unsigned place);
 uint64_t scans_work(struct journal *); /* returns the next due time */
 void scans_take_report(struct journal *, const struct message_scanned *, struct view seen);
 

@@ -18,13 +18,14 @@ struct scanning {
     char after[PATH_BYTES_MAX + 1];
     bool ends_fill; /* the scan began after the first pass of the backup */
     enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
-    uint64_t received_ms; /* by journal_listening_ms() */
-    uint64_t failed_ms;
+    uint64_t received_ms;   /* by journal_listening_ms() */
+    uint64_t failed_ms;     /* 0: a scan has made progress since */
     uint64_t failover_ms;   /* when that scan is due; 0: not planned yet; UINT64_MAX: never */
     uint64_t due_ms, epoch; /* for the next check of the schedule */
 
     struct asked_scan {
         bool is_open, is_bucket, has_old_kit;
+        enum scan_depth depth; /* at this place */
         uint64_t files, bytes, keys[KEY_COUNTS];
         uint64_t plain_files, plain_versions, plain_extras; /* in an encrypted place */
         uint64_t old_history;                               /* as in VERIFIED */
@@ -45,9 +46,10 @@ struct verifying {
     uint64_t run; /* as in VERIFY; 0: no client waits */
     enum scan_depth depth;
     enum verify_work work;
-    char tree[PATH_BYTES_MAX + 1]; /* for the remedies */
-    uint64_t backups;              /* the set that takes part, beside the primary */
-    uint64_t epoch, position;      /* of the journal and the catalog, when the work began */
+    char tree[PATH_BYTES_MAX + 1];      /* for the remedies */
+    uint64_t backups;                   /* the set that takes part */
+    bool skips_primary, spares_buckets; /* as in VERIFY */
+    uint64_t epoch, position;           /* of the journal and the catalog, when the work began */
     uint64_t began_ms, worked_ms;
     uint64_t asked_ms; /* by journal_listening_ms() */
     bool has_saved;    /* the work has asked for its checkpoint */
@@ -70,7 +72,7 @@ scanning_of(struct journal *self, unsigned place)
 }
 
 /* scans.c */
-void scan_ask(struct journal *, unsigned place, enum scan_depth);
+void scan_ask(struct journal *, unsigned place); /* for the client's run */
 void scan_give_up(struct journal *, unsigned place, const char *reason);
 
 /* former_history.c: count a file that an audit has seen there. */

@@ -1,5 +1,5 @@
 /*
- * verify - one client at a time scans all places, and may then ask for remedies.
+ * verify - one client at a time scans all places or some of them, and may then ask for remedies.
  *
  * The client repeats its VERIFY until no place is busy and the findings are durable. A scan skips
  * pending paths. So a backup gets a moment to catch up, and otherwise counts as not seen.
@@ -52,7 +52,7 @@ begin_scan(struct journal *self, unsigned place)
         return;
     asked->is_open = !feed || (feed->session.is_open && !down && !is_paused);
     if (asked->is_open)
-        scan_ask(self, place, self->scans->verifying.depth);
+        scan_ask(self, place);
     else
         report_set(&asked->unseen, RETRY, CAUSE_NONE, "%s",
             down            ? down
@@ -107,12 +107,18 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
 {
     const uint64_t archived =
         catalog_finding_count(self->catalog, place_id(self, place), FINDING_ARCHIVED);
+    const struct asked_scan *asked = &scanning_of(self, place)->asked;
     const struct backlog *backlog;
 
-    *unseen = scanning_of(self, place)->asked.unseen;
-    if (!unseen->text[0] && archived > 0 && self->scans->verifying.depth >= SCAN_KEYS)
-        report_set(unseen, REFUSED, CAUSE_ARCHIVED, "%" PRIu64 " archived file%s; %s", archived,
-            archived == 1 ? "" : "s", health_kinds[HEALTH_FILES_ARCHIVED].remedy);
+    *unseen = asked->unseen;
+    if (!unseen->text[0] && archived > 0 && asked->depth >= SCAN_KEYS) {
+        char *remedy = health_remedy(HEALTH_FILES_ARCHIVED, place_name(self, place), NULL);
+
+        report_set(unseen, REFUSED, CAUSE_ARCHIVED,
+            "%" PRIu64 " archived file%s; %s" DOWNLOADS_BUCKET, archived, archived == 1 ? "" : "s",
+            remedy);
+        free(remedy);
+    }
     if (!unseen->text[0] && unaudited_disks(self, place).recent > 0)
         report_set(unseen, REFUSED, CAUSE_NONE,
             "another disk of this backup is away, and may %s; run the command with that disk, too",
@@ -203,7 +209,7 @@ pack_keys(const struct journal *self, const struct asked_scan *asked, struct byt
 static char *
 describe_findings(struct journal *self, unsigned place)
 {
-    const struct place_facts facts = findings_facts(self, place, scan_is_overdue(self, place));
+    const struct place_facts facts = findings_facts(self, place, scan_delay_of(self, place));
     struct health health =
         health_assess(&(struct health_facts){ .places = &facts, .place_count = 1 });
     char *text = health_problems_text(&health);
@@ -231,8 +237,9 @@ pack_place(struct journal *self, unsigned place, struct bytes *packed)
     if (!skipped && unaudited_disks(self, place).old > 0)
         skipped = "a disk that left over 90 days ago; that disk may need a retired key, or be "
                   "unencrypted";
-    if (asked->is_bucket && !skipped && self->scans->verifying.depth >= SCAN_KEYS &&
-        self->conf->keys)
+    if (asked->is_bucket && !skipped && asked->depth < self->scans->verifying.depth)
+        skipped = "the content of the objects, which only --content downloads";
+    if (asked->is_bucket && !skipped && asked->depth >= SCAN_KEYS && self->conf->keys)
         skipped = "noncurrent objects that the manifest lacks; they may be unencrypted, or need a "
                   "retired key";
     message_append(&(struct message){ .tag = VERIFIED,
@@ -281,7 +288,7 @@ chosen_backups(const struct journal *self, struct view only)
 static bool
 takes_part(const struct verifying *run, unsigned place)
 {
-    return place == 0 || (run->backups >> (place - 1) & 1);
+    return place == 0 ? !run->skips_primary : run->backups >> (place - 1) & 1;
 }
 
 static enum outcome
@@ -296,7 +303,8 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "encryption is off, so no file needs a root key");
     *run = (struct verifying){ m->run, (enum scan_depth) m->work,
-        .backups = chosen_backups(self, m->only), .epoch = self->epoch,
+        .backups = chosen_backups(self, m->only), .skips_primary = m->skips_primary,
+        .spares_buckets = m->spares_buckets && m->work == VERIFY_CONTENT, .epoch = self->epoch,
         .position = catalog_head(self->catalog), .began_ms = clock_ms() };
     for (unsigned place = 0; place <= self->backup_count; place++) {
         if (scanning_of(self, place)->running == ASKED_SCAN)

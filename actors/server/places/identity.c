@@ -8,6 +8,7 @@
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/request.h"
+#include "base/health/assess.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -355,13 +356,14 @@ removed_backups(const struct conf *conf, const struct conf *next)
 }
 
 static enum outcome
-refuse_while_unverified(const char *backup, struct report *report)
+refuse_while_unverified(const struct conf *conf, const char *backup, struct report *report)
 {
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "the primary has not been verified and repaired since its promotion, so '%s' may have the "
-        "only good copy of a file. " ADVICE "First run: " CMD "knarr verify --repair" CMD_END
-        ". To remove the backup anyway: " CMD "knarr backup remove %s --force" CMD_END,
-        backup, backup);
+        "only good copy of a file. " ADVICE "First run: " CMD
+        "knarr verify --repair --on primary" CMD_END "%s. To remove the backup anyway: " CMD
+        "knarr backup remove %s --force" CMD_END,
+        backup, conf->primary.bucket ? DOWNLOADS_BUCKET : "", backup);
 }
 
 /*
@@ -376,7 +378,8 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
     uint64_t covered = 0; /* a backup without rules has all rows up to here */
 
     if (files.removed != 0 && journal_is_unverified(catalog))
-        return refuse_while_unverified(conf->backups[__builtin_ctzll(files.removed)].name, report);
+        return refuse_while_unverified(conf, conf->backups[__builtin_ctzll(files.removed)].name,
+            report);
     if (files.removed == 0 || conf_durable_receivers(next) == 0)
         return DONE;
     for (unsigned b = 0; b < next->backup_count; b++) {

@@ -140,7 +140,8 @@ print_sum(const struct extras *self, const char *name)
         0)
         printf("There is nothing to prune on '%s'.\n", name);
     text_advice(stdout,
-        "This list is from the last scan. For a new scan: " CMD "knarr verify" CMD_END);
+        "This list is from the last scan. For a new scan: " CMD "knarr verify --on %s" CMD_END,
+        shell_word(name).text);
 }
 
 /* Measure or remove the former history of the primary. False: the failure is printed. */

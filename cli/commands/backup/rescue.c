@@ -314,8 +314,8 @@ run_backup_rescue(struct call *call)
     else if (code == EXIT_DONE)
         text_advice(stdout,
             "So far, knarr has found nothing to rescue on '%s'. For a new scan: " CMD
-            "knarr verify" CMD_END,
-            self.backup);
+            "knarr verify --on %s" CMD_END,
+            self.backup, shell_word(self.backup).text);
     if (self.top >= 0)
         close(self.top);
     bytes_free(&self.paths);

@@ -11,6 +11,7 @@
 #include "backends/shorthand.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/shell.h"
 #include "cli/output/text.h"
 #include "cli/setup/owner.h"
 #include "conf/places.h"
@@ -84,7 +85,7 @@ check_stop(struct exporting *self, struct report *report)
     if (journal_is_unverified(self->catalog))
         return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "the primary has not been verified since its promotion. Start knarr, run `" CMD
-            "knarr verify --repair" CMD_END "`, stop knarr, and run `" CMD
+            "knarr verify --repair --on primary" CMD_END "`, stop knarr, and run `" CMD
             "knarr openviking export" CMD_END "` again");
     return has_run || !journal_has_stopped_cleanly(self->catalog) ? refuse_unfinished(report)
                                                                   : DONE;
@@ -146,9 +147,9 @@ check_findings(struct catalog *catalog, uint32_t place, const char *name, struct
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
         "%" PRIu64 " files are missing or damaged on '%s'. Start knarr, run `" CMD
-        "knarr verify --repair" CMD_END "`, stop knarr, and run `" CMD
+        "knarr verify --repair --on %s" CMD_END "`, stop knarr, and run `" CMD
         "knarr openviking export" CMD_END "` again",
-        count, name);
+        count, name, shell_word(name).text);
 }
 
 static enum outcome

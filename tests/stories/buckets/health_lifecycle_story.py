@@ -98,7 +98,7 @@ def test_a_rule_that_expires_objects_is_a_problem_at_a_primary_and_at_a_backup(s
                      "--access-key", service.key, stdin=service.secret.encode())
     assert (added.returncode, b"'tidy' expires" in added.stderr) == (1, True), added.stderr
     service.ask("DELETE", "/" + service.bucket, "lifecycle=")
-    follow(site, remedy, "knarr verify")
+    follow(site, remedy, "knarr verify --on " + place)
     ends_ok(site)
 
 
@@ -194,9 +194,9 @@ def test_checks_and_a_recovery_name_archived_files_and_go_on(site, archive):
     files = fill(site, "cold", "warm")
     archive.take(FILES + "cold")
     site.knarr("verify")
-    for command in ("verify", "--repair"), ("key", "audit"), ("drill",):
+    for command in ("verify", "--repair", "--content"), ("key", "audit"), ("drill",):
         has(failure(site, *command), "archived", ROOT + "cold", "RestoreObject")
-    expect(site, "files_archived", "b1", "1 file")
+    has(expect(site, "files_archived", "b1", "1 file"), "knarr verify --content --on b1", "downloads every file in the bucket")
     ends_ok(site, "files_archived")
     site.stop()
     lose_primary(site, catalog=True)
@@ -283,5 +283,5 @@ def test_an_unreadable_manifest_or_marker_is_a_problem(site, archive):
         site.run("verify")
         remedy = expect(site, "manifest_unreadable", "b1", word)
         archive.denied, archive.archived = (), set()
-        follow(site, remedy, "knarr verify")
+        follow(site, remedy, "knarr verify --on b1")
         ends_ok(site)

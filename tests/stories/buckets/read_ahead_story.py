@@ -72,7 +72,7 @@ def test_restores_checks_and_repairs_read_ahead(site, service, encrypts):
                 site.knarr(*words)
         with overlapping(proxy, "repair", passes=3):  # the scan, the verification of the copy, and the transfer
             os.remove(site.path(ON_PRIMARY))
-            site.knarr("verify", "--repair")
+            site.knarr("verify", "--content", "--repair")
             until(lambda: os.path.exists(site.path(ON_PRIMARY)), "the primary is repaired")
         assert site.stop() == 0
         shutil.rmtree(site.path("data"))

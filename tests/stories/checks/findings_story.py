@@ -100,7 +100,7 @@ def test_a_read_makes_a_finding_a_write_or_a_scan_ends_it(site):
     edit(at(site, PRIMARY, "b"), b"mine")
     site.refused("cat", ROOT + "a.tmp")
     assert site.knarr("cat", ROOT + "b") == "x"
-    await_check(site, "1 file missing; remedy: knarr verify --repair ; primary: 1 file changed")
+    await_check(site, "1 file missing; remedy: knarr verify --repair --on primary ; primary: 1 file changed")
     put(site, "b", b"new")
     os.rename(site.path("away"), at(site, PRIMARY, "a.tmp"))
     assert "changed" not in check(site)

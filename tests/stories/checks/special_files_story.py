@@ -140,7 +140,7 @@ def test_a_link_in_place_of_a_directory_blocks_its_files(site, name, place):
     site.knarr("verify", code=1)
     remedy = expect(site, "files_blocked", name)
     os.remove(at(site, place, "d"))
-    follow(site, remedy, "knarr verify --repair")
+    follow(site, remedy, "knarr verify --repair --on " + name)
     ends_ok(site)
 
 

@@ -104,6 +104,15 @@ def test_a_client_of_1_0_gets_no_later_field(site):
         assert len(answer) <= known[answer[0]], answer
 
 
+def test_the_advice_for_an_earlier_command_has_no_later_option(site):
+    damage.begin(site)
+    damage.put(site, "a", b"a")
+    damage.sync_and_restart(site)
+    os.remove(damage.at(site, "b1", "a"))
+    has(site.knarr("verify", code=1), "remedy: knarr verify --repair --on b1")
+    assert b"remedy: knarr verify --repair" in (page := damage.ask(site, "VERIFY", 1, 1, "", "")[1][0]) and b"--on" not in page
+
+
 def check_files_and_go_on(site):
     key = {"X-API-Key": content_of(site.path("keys/ann")).decode()}
     for name, content in {**FILES, **LATE}.items():

@@ -195,7 +195,7 @@ def test_in_a_bucket_the_scan_reads_content_outlives_a_crash_and_follows_a_renam
             until(is_asked.is_set, "the scan reads the content, also after a restart")
             if how:
                 site.stop(how)
-        has(expect(site, "primary_unverified", "primary"), "knarr verify --repair")
+        has(expect(site, "primary_unverified", "primary"), "knarr verify --repair --on primary")
         site.knarr("status", "--check")
         has(site.refused("backup", "remove", "b2"), "--force")
         site.knarr("mv", ROOT + "z", ROOT + "a")
@@ -219,7 +219,7 @@ def test_a_verification_by_hand_counts_as_that_scan(site):
         until(lambda: "scan_interrupted" in site.logged(), "the scan fails")
         proxy.choose_fault = lambda method, path: None
         site.knarr("verify")
-        follow(site, expect(site, "primary_unverified", "primary"), "knarr verify --repair")
+        follow(site, expect(site, "primary_unverified", "primary"), "knarr verify --repair --on primary")
         ends_ok(site)
 
 

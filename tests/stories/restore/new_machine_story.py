@@ -716,7 +716,7 @@ def test_a_backup_that_refuses_the_kit_is_not_ok(site):
     site.write("x", "x", "--wait")
     remedy = health.expect(site, "manifest_unreadable", "a", "the kit cannot be written", "was told to fail")
     site.steer("control", "")
-    health.follow(site, remedy, "knarr verify")
+    health.follow(site, remedy, "knarr verify --on a")
     health.ends_ok(site)
     assert len(kits_in(site.path("a"))) == 1
 

@@ -126,7 +126,7 @@ def test_a_read_reports_unreadable_content_but_not_a_short_outage(site, failure)
     site.refused("read", ROOT + "a.zip")
     remedy = expect(site, "files_unreadable", "one")
     site.steer("one.control", "")
-    follow(site, remedy, "knarr verify --content")
+    follow(site, remedy, "knarr verify --content --on one")
     ends_ok(site)
 
 

@@ -3,10 +3,10 @@
 import glob
 import os
 
-from support import MIB, LeftOut, backup, clocks, encryption, has, needs_root
-from support.damage import PRIMARY, at, edit, put, rot, sync_and_restart
+from support import MIB, LeftOut, backup, clocks, encryption, flaky, has, needs_no_worker, needs_root, same
+from support.damage import PRIMARY, at, edit, put, rot, sync_and_restart, verify
 from support.disks import Mounted
-from support.health import begin, disk, ends_ok, expect, follow
+from support.health import begin, disk, ends_ok, expect, follow, problems
 
 
 def with_file(site, *items):
@@ -24,15 +24,15 @@ def test_a_repair_ends_the_problems_of_missing_different_and_damaged_copies(site
     copy = at(site, "b1", "a")
     os.remove(copy)
     scan(site)
-    follow(site, expect(site, "files_missing", "b1"), "knarr verify --repair")
+    follow(site, expect(site, "files_missing", "b1"), "knarr verify --repair --on b1")
     ends_ok(site)
     os.chmod(copy, 0o601)
     scan(site)
-    follow(site, expect(site, "files_different", "b1"), "knarr verify --repair")
+    follow(site, expect(site, "files_different", "b1"), "knarr verify --repair --on b1")
     ends_ok(site)
     rot(copy)
     scan(site)
-    follow(site, expect(site, "files_damaged", "b1"), "knarr verify --repair")
+    follow(site, expect(site, "files_damaged", "b1"), "knarr verify --repair --on b1")
     ends_ok(site, "files_set_aside")
     follow(site, expect(site, "files_set_aside", "b1"), "knarr backup prune b1", "--yes")
     ends_ok(site)
@@ -61,7 +61,7 @@ def test_a_directory_in_the_way_of_a_file_is_a_problem(site):
     scan(site)
     remedy = expect(site, "files_blocked", "primary")
     os.rmdir(at(site, PRIMARY, "a"))
-    follow(site, remedy, "knarr verify --repair")
+    follow(site, remedy, "knarr verify --repair --on primary")
     ends_ok(site)
 
 
@@ -74,7 +74,7 @@ def test_a_file_that_the_server_cannot_read_is_a_problem(site):
     scan(site)
     remedy = expect(site, "files_unreadable", "primary")
     os.chown(at(site, PRIMARY, "a"), 65534, 65534)
-    follow(site, remedy, "knarr verify --content")
+    follow(site, remedy, "knarr verify --content --on primary")
     ends_ok(site)
 
 
@@ -93,7 +93,7 @@ def test_versions_without_their_key_or_with_damage_are_a_problem(site):
     remedy = expect(site, "key_missing", "b1")
     os.rename(site.path("safe"), site.path("keys/master.key.retired"))
     follow(site, remedy, "knarr config reload")
-    follow(site, remedy, "knarr key audit")
+    follow(site, remedy, "knarr verify --repair --on b1")
     ends_ok(site)
     rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     scan(site)
@@ -144,5 +144,42 @@ def test_an_overdue_scan_is_a_problem(site):
     clocks.set_clock(site, "+15d")
     remedy = expect(site, "scan_overdue", "b1")
     follow(site, expect(site, "backup_paused", "b1"), "knarr backup resume b1")
-    follow(site, remedy, "knarr verify --content")
+    follow(site, remedy, "knarr verify --repair --on b1")
+    site.knarr("verify", "--repair", "--on", "primary")  # its own scan may be a minute away
     ends_ok(site)
+
+
+def test_an_overdue_scan_is_a_note_while_it_catches_up_and_a_problem_once_it_fails(site):
+    needs_no_worker("the place is slow on demand")
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    with_file(site, flaky("b1", site.path("b1"), site.steer("control", "")))
+    assert site.stop() == 0
+    site.steer("control", "read slow 20000 path=/resources/a")
+    clocks.start(site, "+21d")
+    has(site.knarr("status", "--check"), "OK: ", "b1: the scan is late")
+    site.steer("control", "")
+    ends_ok(site)
+
+    site.steer("control", "list fail retry io")
+    clocks.set_clock(site, "+42d")
+    remedy = expect(site, "scan_late", "b1")
+    has(site.knarr("verify", "--on", "b1", code=1), "b1: not seen")
+    expect(site, "scan_overdue", "b1")
+    site.steer("control", "")
+    follow(site, remedy, "knarr verify --repair --on b1")
+    assert problems(site) == [] and "b1: the scan" not in site.knarr("status", "--check")
+
+
+def test_a_check_of_one_place_leaves_the_others_alone(site):
+    with_file(site, disk(site, "b1"), disk(site, "b2"))
+    for place in PRIMARY, "b2":
+        rot(at(site, place, "a"))
+    same(site.knarr("verify", "--content", "--on", "b1"), "b1: 1 file, no findings\n")
+    same(verify(site, "--content", "--on", "b2"), {("a", "b2"): "damaged"})
+    same(problems(site), ["files_damaged"])
+    same(verify(site, "--content", "--on", "primary"), {("a", "primary"): "damaged"})
+    has(site.refused("verify", "--on", "b3"), "there is no backup 'b3'")
+    for place in "primary", "b2":
+        follow(site, expect(site, "files_damaged", place), "knarr verify --repair --on " + place)
+    ends_ok(site, "files_set_aside", "files_set_aside")
