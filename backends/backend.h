@@ -249,6 +249,11 @@ struct reading {
     bool only_files;     /* as in a lookup */
     bool is_paced;       /* no client waits for the bytes, so they keep to the handle's `pace` */
     /*
+     * The caller wants to know what the disk holds, because a cache hides a bad sector. So a read from
+     * offset 0 first drops the whole file from the caches.
+     */
+    bool is_check;
+    /*
      * Reads of a path with the same key want the same content. So a read may get bytes that were
      * fetched for an earlier read (read_ahead.h). 0: every read asks the place.
      */

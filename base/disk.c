@@ -126,6 +126,12 @@ real_writeout(int fd, off_t offset, off_t bytes, enum writeout how)
     return failed && errno == ENOSYS ? 0 : failed; /* only a hint: a later sync writes the data */
 }
 
+static void
+real_drop_cache(int fd)
+{
+    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+}
+
 static int
 real_statat(int dir, const char *name, struct stat *found)
 {
@@ -316,6 +322,7 @@ const struct disk disk_real = {
     .truncate = ftruncate,
     .allocate = real_allocate,
     .writeout = real_writeout,
+    .drop_cache = real_drop_cache,
     .datasync = fdatasync,
     .sync = fsync,
     .syncfs = syncfs,

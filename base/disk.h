@@ -40,6 +40,8 @@ struct disk {
     int (*truncate)(int fd, off_t bytes);
     int (*allocate)(int fd, off_t offset, off_t bytes);                /* fallocate, mode 0 */
     int (*writeout)(int fd, off_t offset, off_t bytes, enum writeout); /* makes nothing durable */
+    /* Drop the file's clean pages from the kernel's cache. Waits for no write. May be NULL. */
+    void (*drop_cache)(int fd);
     int (*datasync)(int fd);
     int (*sync)(int fd);
     int (*syncfs)(int fd);

@@ -97,9 +97,11 @@ content_verify(struct job *job, struct verification *verification, const struct 
 {
     const struct message_item *row = &job->item.row;
     const struct bucket *bucket = job->backup->args.backend.bucket;
-    const enum outcome outcome = verify_copy(job_place(job), verification,
-        &(struct fingerprint){ .size = row->size + row->size / 16 + 4096 }, report);
+    enum outcome outcome;
 
+    verification->is_check = job->offer.checks;
+    outcome = verify_copy(job_place(job), verification,
+        &(struct fingerprint){ .size = row->size + row->size / 16 + 4096 }, report);
     if (outcome != DONE)
         return outcome;
     *found = as_plain_copy(verification, row->mtime_ns);
@@ -596,10 +598,11 @@ content_may_be_here(const struct job *job)
     return found.length > 0;
 }
 
+/* A repair asks the disk, because the other copy may share the bad sector, and hide it in its cache. */
 static enum outcome
 verify_other(struct job *job, const struct item *other, struct report *report)
 {
-    struct verification verification = { .path = other->path };
+    struct verification verification = { .path = other->path, .is_check = job->offer.checks };
     const enum outcome outcome =
         verify_copy(job_place(job), &verification, &other->copy.stored, report);
 

@@ -325,6 +325,7 @@ transfer_copy(struct transfer *self, const struct copy_address *copy, struct rep
         .length = length,
         .plain_size = has_hash ? attempt->version->size : 0,
         .shows_damage = has_hash,
+        .is_check = !attempt->writes, /* so a file that the primary keeps is right on its disk */
         .ahead_key = ahead_key_new(),
         .attributes = attempt->version->excluded ? &self->attributes : NULL };
     attempt_fill_row(attempt);

@@ -216,6 +216,7 @@ classify_content(struct comparison *self)
         .into = memory_resize(NULL, length),
         .length = length,
         .is_paced = true,
+        .is_check = true,
         .ahead_key = ahead_key_new(),
         .attributes = &attributes };
     struct content_hash *hash = content_hash_new();

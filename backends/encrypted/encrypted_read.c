@@ -32,6 +32,7 @@ encrypted_read_raw(struct backend *self, struct fiber *fiber, const struct readi
         .attributes = reading->attributes,
         .shows_damage = reading->shows_damage,
         .is_bounded = reading->is_bounded,
+        .is_check = reading->is_check && reading->offset == 0, /* each piece reads the header */
         .ahead_key = reading->ahead_key,
     };
     enum outcome outcome = blocking_read(encrypted_inner(self, fiber), &raw, report);
@@ -341,6 +342,19 @@ is_verified(const struct content *c)
     return false;
 }
 
+/* Forget what earlier reads have learned about the file, because its bytes may have rotted since. */
+static void
+forget_file(struct content *c)
+{
+    const uint64_t name = cache_id_of(c);
+
+    if (c->place->cached_id == name)
+        drop_cached(c->place);
+    for (unsigned i = 0; i < VERIFIED_MAX; i++)
+        if (c->place->verified[i] == name)
+            c->place->verified[i] = 0;
+}
+
 static enum outcome
 verify(struct content *c, struct report *report)
 {
@@ -476,6 +490,8 @@ read_content(struct content *c, struct report *report)
         return read_unencrypted(c, has_magic, report);
     c->stored = reading->entry.size;
     c->version = reading->entry.version;
+    if (reading->is_check && reading->offset == 0)
+        forget_file(c);
     outcome = read_encrypted(c, report);
     file_key_erase(&c->key);
     return outcome;

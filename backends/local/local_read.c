@@ -136,7 +136,16 @@ report_mismatch(struct backend *self, int fd, const struct reading *reading, str
         self->is_primary ? "primary" : "backup");
 }
 
-/* Like sums_read. The bytes of a stub come from its slot. */
+/*
+ * Like sums_read. The bytes of a stub come from its slot.
+ *
+ * A check leaves dirty pages in the cache, because they are about to replace what the disk holds. It
+ * must not wait for them either, since the kernel tells of a failed write only once:
+ *
+ *     1. We write a file, and its writeback fails.
+ *     2. A check waits for those pages, and gets the error.
+ *     3. The flush opens the file anew, sees no error, and confirms the write.
+ */
 static ssize_t
 read_bytes(const struct backend *self, int fd, const struct sums *sums,
     const struct reading *reading, size_t length)
@@ -147,6 +156,8 @@ read_bytes(const struct backend *self, int fd, const struct sums *sums,
 
     if (slots_follow(self, reading, &source) != 0)
         return -1;
+    if (reading->is_check && reading->offset == 0 && disk->drop_cache)
+        disk->drop_cache(source.fd);
     got = sums_read(sums, &source, reading->into, length, reading->offset);
     error = errno;
     if (source.fd != fd)

@@ -83,6 +83,7 @@ read_piece(struct blocking place, struct verification *self, size_t length, uint
         .if_version = self->entry.version,
         .plain_size = self->plain_size,
         .shows_damage = self->shows_damage,
+        .is_check = self->is_check,
         .is_paced = true,
         .ahead_key = ahead_key };
     const enum outcome outcome = blocking_read(place, &reading, report);

@@ -17,6 +17,7 @@ struct verification {
     const char *path;
     const char *owner;   /* as in a reading; or NULL */
     bool shows_damage;   /* as in a reading */
+    bool is_check;       /* as in a reading */
     uint64_t plain_size; /* as in a reading; verify_copy() sets it if the hash is known */
 
     struct entry entry; /* of the copy; valid from the first byte on */

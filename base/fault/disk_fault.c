@@ -237,6 +237,13 @@ fault_has_unnamed(int dir)
     return below->has_unnamed && below->has_unnamed(dir);
 }
 
+static void
+fault_drop_cache(int fd)
+{
+    if (below->drop_cache)
+        below->drop_cache(fd);
+}
+
 static bool
 fault_may_hold(int fd)
 {
@@ -323,6 +330,7 @@ static const struct disk disk_fault = {
     .truncate = fault_truncate,
     .allocate = fault_allocate,
     .writeout = fault_writeout,
+    .drop_cache = fault_drop_cache,
     .datasync = fault_datasync,
     .sync = fault_sync,
     .syncfs = fault_syncfs,

@@ -33,7 +33,8 @@ has_bytes(struct blocking place, const char *path, struct view wanted)
 {
     struct reading reading = { .path = path,
         .into = memory_new(wanted.length),
-        .length = wanted.length };
+        .length = wanted.length,
+        .is_check = true };
     struct report ignored;
     const bool has = blocking_read(place, &reading, &ignored) == DONE &&
         reading.entry.size == wanted.length &&

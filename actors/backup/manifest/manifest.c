@@ -388,7 +388,7 @@ struct segment {
 static enum outcome
 read_file(struct blocking place, const char *path, struct bytes *file, struct report *report)
 {
-    const struct reading reading = { .path = path, .shows_damage = true };
+    const struct reading reading = { .path = path, .shows_damage = true, .is_check = true };
     const enum outcome outcome =
         blocking_read_file(place, reading, SEGMENT_BYTES_MAX, file, report);
 

@@ -128,7 +128,9 @@ static enum outcome
 verify_recorded(struct job *job, struct item *file, const struct entry *entry,
     struct report *report)
 {
-    struct verification verification = { .path = file->path, .owner = job->item.path };
+    struct verification verification = { .path = file->path,
+        .owner = job->item.path,
+        .is_check = job->offer.checks };
     enum outcome outcome = verify_copy(job_place(job), &verification, &file->copy.stored, report);
     struct report failure;
 

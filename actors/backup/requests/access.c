@@ -132,7 +132,8 @@ read_file(struct backup *self, struct fiber *fiber, struct access *access,
         .if_version = m->version,
         .length = m->limit < ACCESS_READ_MAX ? (size_t) m->limit : ACCESS_READ_MAX,
         .attributes = m->attributes ? &attributes : NULL,
-        .shows_damage = m->shows_damage };
+        .shows_damage = m->shows_damage,
+        .is_check = m->for_recovery }; /* which may be a drill */
     struct lookup lookup = { .path = access->path, .attributes = reading.attributes };
     const bool is_read = m->kind == ACCESS_READ;
     enum outcome outcome;

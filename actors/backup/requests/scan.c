@@ -183,6 +183,23 @@ stands_for_file(struct backup *self, struct view content_path)
 }
 
 /*
+ * Have the marker checked as the disk holds it. Its regular checks rely on the cache, so that an idle
+ * disk can sleep.
+ */
+static void
+check_marker_on_disk(struct backup *self, struct fiber *fiber)
+{
+    struct reading first = { .path = PLACE_MARKER,
+        .into = &(char){ 0 },
+        .length = 1,
+        .is_check = true };
+    struct report ignored;
+
+    blocking_read(backup_place(self, fiber), &first, &ignored);
+    claim_want_read(self);
+}
+
+/*
  * Describe an internal path. The manifest has its own check, and repairs itself. We skip the priors
  * if the term is zero, because they then come and go faster than we could read them. The expiry then
  * looks for files without an item, which a crash leaves between a prior and its record in the log.
@@ -204,6 +221,9 @@ expect_internal(struct backup *self, struct fiber *fiber, struct view path, cons
     } else if (path_overlaps(path, view_of(MANIFEST_DIRECTORY)) && self->scan.reads_manifest) {
         expected->kind = view_is(path, MANIFEST_DIRECTORY) ? EXPECT_ANYTHING : EXPECT_SKIPPED;
         manifest_check(&self->manifest, backup_place(self, fiber));
+    } else if (view_is(path, PLACE_MARKER) && self->scan.reads_manifest &&
+        !backup_is_bucket(self)) {
+        check_marker_on_disk(self, fiber);
     } else if (view_begins(path, "/" KIT_PREFIX)) {
         char own[KIT_PATH_BYTES];
 

@@ -97,7 +97,7 @@ static enum outcome
 repair(struct job *job, struct item *prior, struct report *report)
 {
     const char *name = job->backup->args.backend.name;
-    struct verification verification = { .path = prior->path };
+    struct verification verification = { .path = prior->path, .is_check = true };
     const enum outcome outcome =
         verify_copy(job_place(job), &verification, &prior->copy.stored, report);
     const bool may_have_right_prefix =

@@ -156,6 +156,7 @@ check_own_file(struct mirror *self, struct own_file *own)
     own->has_file = outcome == DONE && !found.entry.is_directory;
     own->is_intact &=
         own->has_file && fingerprint_fits(&wanted, found.entry.size, found.entry.mtime_ns);
+    own->file.is_check = true;
     if (own->is_intact && self->offer.checks)
         own->is_intact =
             !is_wrong_copy(verify_copy(self->place, &own->file, &wanted, &report), &report);

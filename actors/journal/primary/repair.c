@@ -341,7 +341,7 @@ note_fault(struct journal *self, const struct step *step)
 enum outcome
 step_repair(struct journal *self, struct step *step)
 {
-    struct verification copy = { .path = step->path };
+    struct verification copy = { .path = step->path, .is_check = true };
     enum outcome outcome = verify_file(self, step, &copy);
     const enum repair_action action = decide_repair((struct repair_facts){
         .is_right = outcome == DONE,

@@ -116,7 +116,6 @@ def test_another_backup_repairs_all_versions_that_share_a_bad_sector(site, file_
     content, earlier = make_versions(site, first_version(site))
     sync_and_restart(site)
     spoil_sector(site, content[2 * MIB:2 * MIB + 512])
-    drop_cache(site)
     found = site.run("verify", "--content", "--json").stdout
     same(len(json.loads(found)["found"]), 4, found)
     site.knarr("verify", "--repair")
