@@ -487,11 +487,12 @@ add_held_damage(struct health *health, const char *name, uint64_t count)
     const struct health_kind *kind = &health_kinds[HEALTH_VERSIONS_DAMAGED];
     char *text = memory_print("%s: %" PRIu64 " file%s %s", name, count, plural(count),
         finding_phrases[HEALTH_VERSIONS_DAMAGED]);
+    char *remedy = health_remedy(HEALTH_FILES_DAMAGED, name, NULL);
 
     health_add(health,
-        &(struct health_item){ kind->is_problem, kind->code, name, text, "",
-            CMD "knarr verify --repair" CMD_END, NULL });
+        &(struct health_item){ kind->is_problem, kind->code, name, text, "", remedy, NULL });
     free(text);
+    free(remedy);
 }
 
 static void
