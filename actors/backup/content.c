@@ -464,7 +464,8 @@ may_be_edit(const struct job *job)
 }
 
 static enum outcome
-fetch_rest(struct job *job, struct transfer *transfer, const char *target, struct report *report)
+fetch_rest(struct job *job, struct transfer *transfer, const char *target, const char *base,
+    struct report *report)
 {
     const struct message_item *row = &job->item.row;
     struct change change = content_change(job, 0);
@@ -474,10 +475,11 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, struc
     change.path = target;
     change.whole = transfer->offset > 0 ? row->size : 0;
     change.hash = is_plain(job) ? transfer->whole.hash : NULL;
-    if (target == job->item.path && transfer->offset == 0 && may_be_edit(job))
+    change.base = base;
+    if (target == job->item.path && transfer->offset == 0 && may_be_edit(job)) {
         change.base = target;
-    if (change.base && job->backup->assigned.knows_blocks)
-        transfer->base_bytes = job->old.copy.stored.size;
+        transfer->base_bytes = job->backup->assigned.knows_blocks ? job->old.copy.stored.size : 0;
+    }
     outcome = transfer_to_file(transfer, change, report);
     if (outcome != DONE)
         return outcome;
@@ -492,21 +494,21 @@ enum outcome
 content_fetch(struct job *job, struct report *report)
 {
     struct transfer transfer = transfer_of(job, 0, content_hash_new());
-    const enum outcome outcome = fetch_rest(job, &transfer, destination(job), report);
+    const enum outcome outcome = fetch_rest(job, &transfer, destination(job), NULL, report);
 
     content_hash_free(&transfer.hash);
     return outcome;
 }
 
 enum outcome
-content_fetch_old(struct job *job, const struct item *old, struct report *report)
+content_fetch_old(struct job *job, const struct item *old, const char *base, struct report *report)
 {
     struct transfer transfer = transfer_of(job, 0, content_hash_new());
     enum outcome outcome;
 
     transfer.item = old;
     transfer.is_old = true;
-    outcome = fetch_rest(job, &transfer, destination(job), report);
+    outcome = fetch_rest(job, &transfer, destination(job), base, report);
     content_hash_free(&transfer.hash);
     return outcome;
 }
@@ -522,7 +524,7 @@ content_fetch_to(struct job *job, const char *target, struct copy *copy, struct 
 {
     const struct copy at_own_path = job->item.copy;
     struct transfer transfer = transfer_of(job, 0, content_hash_new());
-    const enum outcome outcome = fetch_rest(job, &transfer, target, report);
+    const enum outcome outcome = fetch_rest(job, &transfer, target, NULL, report);
 
     *copy = job->item.copy;
     job->item.copy = at_own_path;
@@ -574,7 +576,7 @@ content_extend(struct job *job, const struct entry *prefix, enum outcome *outcom
     tail = transfer_of(job, prefix->size, source.hash);
     tail.has_source_failed = *outcome != DONE;
     if (*outcome == DONE)
-        *outcome = fetch_rest(job, &tail, job->item.path, report);
+        *outcome = fetch_rest(job, &tail, job->item.path, NULL, report);
     content_hash_free(&source.hash);
     return !tail.has_source_failed && *outcome != REFUSED;
 }

@@ -38,8 +38,9 @@ bool content_can_extend(const struct backup *);
 bool content_may_be_here(const struct job *);
 bool content_extend(struct job *, const struct entry *prefix, enum outcome *, struct report *);
 enum outcome content_fetch(struct job *, struct report *);
-/* Fetch an old row from another backup. The job's row gives the file its mode. */
-enum outcome content_fetch_old(struct job *, const struct item *old, struct report *);
+/* Fetch an old row from another backup. The job's row gives the file its mode. `base` is as in a change. */
+enum outcome content_fetch_old(struct job *, const struct item *old, const char *base,
+    struct report *);
 enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
 
 #endif

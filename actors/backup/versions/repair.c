@@ -36,19 +36,28 @@ write_from(struct job *job, const struct item *other, struct item *prior)
     return true;
 }
 
-/* Write the prior from any other backup that has this old row. */
+/*
+ * Write the prior from any other backup that has this old row.
+ *
+ * On XFS and btrfs, versions share their blocks, so one bad sector damages them all. If we wrote each
+ * of them whole, the repair would fill the disk. So the new file shares those blocks of the damaged one
+ * that are still right on the disk. If that file is gone, it shares those of the present copy.
+ */
 static bool
 write_from_history(struct job *job, const struct item *old, struct item *prior)
 {
     struct item wanted = { .row = old->row, .path = view_dup(old->row.origin) };
     struct job writer;
     struct report ignored;
+    const bool is_gone =
+        blocking_lookup(job_place(job), &(struct lookup){ .path = prior->path }, &ignored) != DONE;
+    const char *base = is_gone && !path_flaw(old->row.origin) ? wanted.path : prior->path;
     bool is_written;
 
     wanted.row.path = old->row.origin;
     writer = job_stand_in(job, wanted, prior->path);
     writer.item.row.mode = 0600;
-    is_written = content_fetch_old(&writer, &wanted, &ignored) == DONE;
+    is_written = content_fetch_old(&writer, &wanted, base, &ignored) == DONE;
     if (is_written)
         record_written(prior, &writer.item.copy);
     free(wanted.path);

@@ -27,9 +27,9 @@ def begin(site, file_system="xfs", *others):
     site.start()
 
 
-def begin_at_worker(site, file_system="xfs", **more):
+def begin_at_worker(site, file_system="xfs", *others, **more):
     site.disk(file_system, site.path("disk"))
-    site.configure([FAR])
+    site.configure([FAR, *others])
     site.start()
     return Worker(site, backup=backup("far", site.path("disk/b"), keep_days=7), **more)
 
@@ -123,6 +123,24 @@ def test_another_backup_repairs_all_versions_that_share_a_bad_sector(site, file_
     drop_cache(site)
     assert set(map(content_of, stored_files(site))) == {content, *earlier.values()}
     has(site.knarr("verify", "--content"), "no findings")
+
+
+@pytest.mark.parametrize("fault", ["bad sector", "removal"])
+@pytest.mark.parametrize("file_system, is_far", [("xfs", False), ("btrfs", True)])
+def test_repaired_versions_share_their_blocks_again(site, file_system, is_far, fault):
+    other = backup("other", site.path("other"), keep_days=7)
+    begin_at_worker(site, file_system, other) if is_far else begin(site, file_system, other)
+    content, earlier = make_versions(site, first_version(site))
+    before = used_bytes(site)
+    if fault == "bad sector":
+        spoil_sector(site, content[2 * MIB:2 * MIB + 512])
+    else:
+        for version in stored_files(site)[1:]:
+            os.remove(version)
+    has(site.knarr("verify", "--repair"), " 0 left")
+    assert used_bytes(site) - before < SIZE * 3 // 2, "only the copy is written whole"
+    drop_cache(site)
+    assert set(map(content_of, stored_files(site))) == {content, *earlier.values()}
 
 
 def test_a_new_version_inherits_no_bad_sector_that_the_cache_hides(site):
