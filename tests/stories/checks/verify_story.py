@@ -154,7 +154,7 @@ def test_verify_content_finds_an_object_with_the_right_metadata_and_wrong_bytes(
                        x_amz_meta_mtime=found["mtime"], x_amz_meta_mode=found["mode"])[0] == 200
     assert verify(site) == {("a-b", "store"): "different"}, "the ETag shows the change"
     assert verify(site, "--content") == {("a-b", "store"): "damaged"}
-    assert repair(site) == {("a-b", "store"): "damaged"}
+    assert repair(site) == {("a-b", "store"): "different"}, "a repair only lists the bucket"
     assert content(service, "a-b") == b"a-b"
 
 
