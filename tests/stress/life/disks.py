@@ -38,7 +38,7 @@ class Directory:
         os.mkdir(self.location)
 
     def copy_to(self, target):
-        os.mkdir(target)
+        os.makedirs(target, exist_ok=True)
         entries = [entry.path for entry in os.scandir(self.location) if entry.name != FILLER]
         if entries:
             image.run("cp", "-a", *entries, target)

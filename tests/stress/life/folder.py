@@ -104,7 +104,7 @@ def confirm_removals(life, problems):
     """The alarm cannot know that the user has removed the files herself. Its last command is for that case."""
     for problem in problems:
         if problem["code"] == "folder_lost_files" and life.removed >= ALARM_FILES:
-            user.follow(life, *user.commands_of(problem)[-1])
+            user.follow(life, *user.advice_of(problem)[-1].words)
             life.removed = 0
 
 

@@ -1,7 +1,7 @@
 """healing - undo all faults, as an operator would. Then `status --check` must end with 0.
 
-The obedient user (user.py) takes care of the problems that the steps have announced. Every other fault must heal by itself. So a
-false alarm fails the test, and so does a problem without a working remedy.
+The obedient user (user.py) follows the status. A problem that no fault justifies must pass by itself. So a false alarm fails the
+test, and so does a problem without a working remedy.
 """
 
 import checks
@@ -17,6 +17,7 @@ def restart(life):
 
 
 def await_ok(life):
+    """If a disk is still full after all advice, the user gets a larger one."""
     visit = user.Visit(life)
 
     def is_ok():
@@ -29,7 +30,10 @@ def await_ok(life):
         if any(problem["code"] == "folder_without_versions" for problem in problems):
             folder.remove_unprotected(life)
         folder.confirm_removals(life, problems)
-        visit.look_at(problems)
+        if life.full and visit.has_tried_all(problems):
+            end_outages(life)
+        elif advice := visit.choose(problems):
+            user.follow(life, *advice.words)
         return not problems and states == {"idle"}
 
     poll(is_ok, "status --check ends with 0 after all faults are undone")
@@ -50,13 +54,17 @@ def free(life, name):
     life.full.remove(name)
 
 
-def end_outages(life):
-    for name in sorted(life.full):
-        free(life, name)
+def reconnect(life):
     for name in sorted(life.real.detached):
         attach(life, name)
     for name in sorted(life.paused & life.model.backups):
         resume(life, name)
+
+
+def end_outages(life):
+    for name in sorted(life.full):
+        free(life, name)
+    reconnect(life)
 
 
 def heal(life):

@@ -225,11 +225,16 @@ class Installation:
         if entry not in self.transcript[-1:]:
             self.transcript.append(entry)
 
-    def run(self, *words, **more):
-        """Runs a command that may fail. Returns the exit status, and the text of both outputs."""
-        done = self.site.run(*words, **more)
+    def run(self, *words, name="knarr", env=None, kill_at="never"):
+        """Runs a command that may fail. Returns the exit status, and the text of both outputs.
+        If it gets as far as the step `kill_at` of base/fault/fault.h, it is killed there, and then repeated."""
+        env = env or self.site.environment()
+        fault = {} if kill_at == "never" else {"KNARR_FAULT": "when=%s do=kill" % kill_at}
+        done = self.site.run(*words, name=name, env={**env, **fault})
         text = (done.stdout + done.stderr).decode(errors="replace")
-        self.note("knarr %s: %d" % (" ".join(words), done.returncode), text.splitlines())
+        self.note("%s %s: %d" % (name, " ".join(words), done.returncode), text.splitlines())
+        if fault and done.returncode in (-signal.SIGKILL, 128 + signal.SIGKILL):  # the command, or its child
+            return self.run(*words, name=name, env=env)
         assert done.returncode in (0, 1), self.transcript[-1]
         return done.returncode, text
 

@@ -21,11 +21,14 @@ class Life:
         self.full = set()  # backups
         self.uncompared = set()  # backups that may still have files which a recovery has given up
         self.uploads = {}  # the open uploads in parts, by path
-        self.expected = set()  # the code and the subject of each problem that a fault justifies; see user.py
+        self.expected = set()  # the code and the subject of each problem that a step has announced; see user.py
+        self.is_hasty = False  # the user prunes before she tries anything else
+        self.troubles = []  # the steps that follow her next command, as functions
         self.advice = []  # the commands that the user has run because knarr printed them
         self.late_recoveries = []  # the output of each `recover` among them that the model has yet to follow
         self.removed = 0  # files that the user has removed from the watched folder, and not confirmed
         self.dropped = None  # the disk of a former primary that may return; see returns.py
+        self.last_paths = []  # of the writes that only such a disk has
         self.has_damage = False  # a stored file is damaged, and the server may not know
         self.endangered = []  # contents whose only copy on a backup was damaged
         self.missing = {}  # the contents that each path with a hidden row may have; see past.py
@@ -55,6 +58,10 @@ class Life:
     def expect(self, codes, names=(None,)):
         """Announces problems of these backups, or of any place."""
         self.expected.update((code, name) for code in codes.split() for name in names)
+
+    def meet_troubles(self):
+        while self.troubles:
+            self.troubles.pop(0)()
 
     def note_acknowledged(self, path):
         """A backup has the file's present content, so no loss may bring an earlier one back."""

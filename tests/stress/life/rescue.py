@@ -9,16 +9,16 @@
 knarr cannot tell a slow attack from the day's work. So any earlier time of that day will do, and all work counts as later work.
 """
 
-import json
 import os
 import re
-import shlex
 import shutil
 import time
 
 import folder
 import healing
 import past
+import user
+from checks import BUSY_STATES
 from day import HOME, LOGS
 from installation import files_below, poll
 from model import ROOT, is_within
@@ -50,9 +50,8 @@ class Rescue:
         self.before = self.states[-1]
 
     def alarm(self):
-        """Returns the commands of the folder's problem, or None."""
-        items = json.loads(self.real.site.run("status", "--check", "--json").stdout)["items"]
-        return next((item["commands"] for item in items if item["code"] in ALARMS), None)
+        """Returns the advice for the folder's problem, or None."""
+        return next((user.advice_of(problem) for problem in user.problems(self.life) if problem["code"] in ALARMS), None)
 
     def expect_no_alarm(self):
         if self.alarm():
@@ -88,13 +87,39 @@ class Rescue:
             if self.twist == "restore_killed" and TEMPORARY.search(path):
                 self.day.remove(path)
 
+    def prune_in_haste(self):
+        """During an alarm the status advises no prune, but the user may remember the command."""
+        for name in sorted(self.life.full):
+            at_worker = "knarr-worker", "--config", self.real.site.path("worker.conf")
+            user.follow(self.life, *(at_worker if self.real.is_remote(name) else ("backup", "prune", name)), "--versions-before", "0s")
+
+    def reach_undo(self):
+        """The user follows the status, until its next advice is for the folder. Returns that command."""
+        def look():
+            advice = visit.choose(user.problems(life))
+            if advice and advice.code not in ALARMS:
+                return user.follow(life, *advice.words)
+            return advice
+
+        life, visit = self.life, user.Visit(self.life)
+        poll(self.alarm, "the alarm")
+        poll(lambda: all(self.real.states()[name] not in BUSY_STATES for name in life.full), "the full backups have taken what fits")
+        if life.is_hasty:
+            self.prune_in_haste()
+        life.expect(" ".join(ALARMS))
+        words = poll(look, "the status advises the undo").words
+        life.expected -= {(code, None) for code in ALARMS}
+        return words
+
     def follow_advice(self):
         """The user repeats a command that was interrupted, or that lacked the backups. Then she asks the status again."""
-        words = shlex.split(poll(self.alarm, "the alarm")[0])[1:]
+        words = self.reach_undo()
         self.damaged, self.damaged_at = self.day.files(), self.real.now()
         if self.twist.endswith("killed"):
             self.run_and_kill(words)
-        if self.run(words) != 0 and self.real.detached == self.life.model.backups:
+        code = self.run(words)
+        self.life.meet_troubles()
+        if code != 0 and self.real.detached == self.life.model.backups:
             healing.end_outages(self.life)
             poll(lambda: "down" not in self.real.states().values(), "the backups are back")
             self.run(words)
@@ -102,14 +127,14 @@ class Rescue:
         for _ in range(ROUNDS_MAX):
             self.day.settle()
             self.real.site.in_sync()
-            commands = self.alarm()
-            if not commands:
+            advice = self.alarm()
+            if not advice:
                 return
-            self.run(shlex.split(commands[0])[1:])
+            self.run(advice[0].words)
         needs_a_time = self.twist == "slow" and "Restore them with a later time" in self.outputs[-1]
         if all(map(self.is_backed_up, self.victims)) and not needs_a_time:
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
-        self.real.knarr(*shlex.split(commands[-1])[1:], "--yes")
+        self.real.knarr(*advice[-1].words, "--yes")
         self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
 
     # ---- the judgement ---------------------------------------------------------------------

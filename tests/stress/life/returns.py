@@ -4,6 +4,8 @@
     return_fresher                  the only backup with the last writes misses the takeover, and then returns
     burn_after_move                 the primary has moved to another disk, and only that disk survives the machine
     burn_while_away                 the machine burns, and the user starts from a disk that has been away
+
+After a fire, `recover --location` may be killed at its step `kill_at`. The user then repeats the command.
 """
 
 import contextlib
@@ -23,7 +25,7 @@ from installation import poll
 from life import Life
 from model import Files
 from steps import require
-from support import Site
+from support import Site, image
 
 FORMER = "o"  # the name of the former primary as a backup
 LAST_SIZES = ["300", "300", "200000"]  # a journal that survives has only the small ones
@@ -44,10 +46,26 @@ def take(life, step, *words):
 
 def write_last_files(life, file):
     """Writes a new file, and overwrites an old one. Returns their paths."""
-    paths = ["last/%d" % len(life.done), file if file in life.model.files else "note"]
-    for path in paths:
+    life.last_paths = ["last/%d" % len(life.done), file if file in life.model.files else "note"]
+    for path in life.last_paths:
         take(life, steps.write, path, LAST_SIZES[len(life.done) % len(LAST_SIZES)])
-    return paths
+    return life.last_paths
+
+
+def change_last_files(life, change, size="9"):
+    """A client does not know that the server lacks these writes, and goes on to "write", "append" or "remove"."""
+    for path in life.last_paths:
+        if change == "write" or path not in life.model.files:
+            take(life, steps.write, path, size)
+        if change == "append":
+            take(life, steps.append, path, size)
+        if change == "remove":
+            take(life, steps.remove, path)
+
+
+def lacking(life, files):
+    """Returns the writes that a recovery has not brought back."""
+    return {path: content for path, content in files.items() if life.model.files.get(path) != content}
 
 
 def await_backups(life, names):
@@ -61,6 +79,14 @@ def has_all_files(life, name):
 # ---- a disk returns --------------------------------------------------------------------------
 
 
+def check_rescued(life, files):
+    """Each of these writes is on the server, or in a directory of `knarr backup rescue`."""
+    rescued = [path.read_bytes() for path in pathlib.Path(life.real.site.directory).glob("knarr-rescued-*/**/*") if path.is_file()]
+    for path, content in files.items():
+        if content not in [*rescued, life.model.files.get(path)]:
+            life.fail("advice loses a write", path)
+
+
 def drop_primary(life, name, part, way, file):
     """The `way` back into service is to "recover", or to "promote" the backup."""
     real = life.real
@@ -70,14 +96,14 @@ def drop_primary(life, name, part, way, file):
     for other in sorted(life.model.backups):
         steps.pause(life, other)
     files = {path: life.model.files[path] for path in write_last_files(life, file) if not life.model.is_redirected(path)}
-    disk = Directory(real.site.path(FORMER))
+    disk = Directory(real.site.path("dropped"))
     with real.frozen():
         real.disks["primary"].copy_to(disk.path)
     if way == "promote":
         take(life, steps.promote_after_loss, name, part, "lagging")
     else:
         take(life, steps.recover, part, "lagging")
-    life.dropped = Dropped(disk, files)
+    life.dropped = Dropped(disk, lacking(life, files))
 
 
 def return_primary(life):
@@ -85,23 +111,21 @@ def return_primary(life):
     require(life.dropped)
     real, dropped, life.dropped = life.real, life.dropped, None
     heal(life)
-    real.disks[FORMER] = dropped.disk
-    before = set(os.listdir(real.site.directory))
-    answer = user.ask(life, "backup", "add", FORMER, dropped.disk.path)
+    real.add_place(FORMER)
+    dropped.disk.copy_to(real.disk(FORMER))
+    image.run("sync", "--file-system", real.disk(FORMER))
+    answer = user.ask(life, "backup", "add", FORMER, real.disk(FORMER))
     if FORMER not in real.states():
         life.fail("the former primary is refused", answer.text)
     life.model.backups.add(FORMER)
     life.expect("backup_down files_unreplicated", [FORMER])
     heal(life)
-    rescued = [path.read_bytes() for name in set(os.listdir(real.site.directory)) - before
-               for path in pathlib.Path(real.site.path(name)).rglob("*") if path.is_file()]
-    for path, content in dropped.files.items():
-        if content not in [*rescued, life.model.files.get(path)]:
-            life.fail("advice loses a write", path)
+    check_rescued(life, dropped.files)
 
 
-def return_fresher(life, name, part, way, file):
-    """In the end, clients see the last writes, and also what they have written since the takeover."""
+def return_fresher(life, name, part, way, file, change="none"):
+    """In the end, clients see the last writes, and also what they have written since the takeover. If that was a `change` of the
+    same files, it stays, and the user must get the last writes in another way."""
     real, others = life.real, sorted(life.model.backups - {name})
     require(others and has_all_files(life, name) and file in life.model.files)
     heir = others[0]
@@ -109,7 +133,7 @@ def return_fresher(life, name, part, way, file):
     heal_and_apply_config(life)
     for other in others:
         steps.pause(life, other)
-    write_last_files(life, file)
+    last = {path: life.model.files[path] for path in write_last_files(life, file)}
     await_backups(life, [name])
     real.crash()
     real.detach(name)
@@ -122,9 +146,17 @@ def return_fresher(life, name, part, way, file):
         real.run("promote", heir, "--without", name, "--yes")
         steps.note_takeover(life, heir)
     real.start()
+    if change != "none":
+        found = real.files()
+        life.model.files = Files({path: found[path] if path in last else content
+                                  for path, content in life.model.files.items() if path in found or path not in last})
+        last = lacking(life, last)
+        change_last_files(life, change)
+        life.expect("files_unreplicated")
     take(life, steps.write, "note", "9")
     life.expect("backup_down files_lost", [name])
     heal(life)
+    check_rescued(life, last)
     if way == "promote":
         steps.add_backup(life, heir)
 
@@ -141,7 +173,7 @@ def await_settings(life, names):
         poll(lambda: "kit (" not in life.real.run("drill", name)[1], "the backup has the settings")
 
 
-def burn_after_move(life, name):
+def burn_after_move(life, name, kill_at="never"):
     """The settings are lost, so a copy of the disk goes to a new machine, and this life goes on with the old one."""
     real = life.real
     require(has_all_files(life, name) and real.is_local(name))
@@ -156,7 +188,7 @@ def burn_after_move(life, name):
         new = Life(site, None, False, life.transcript)
         new.model.files = life.model.files
         key = ["--key", copy_key(life)] if life.model.is_encrypted else []
-        answer = user.ask(new, "recover", "--location", site.path("disk"), "--dir", site.path("data"), *key)
+        answer = user.ask(new, "recover", "--location", site.path("disk"), "--dir", site.path("data"), *key, kill_at=kill_at)
         if not os.path.exists(site.conf):
             life.fail("the surviving primary is refused", answer.text)
         new.real.knarr("config", "set", "knarr.http", "false")  # other lives would want the same port
@@ -166,7 +198,7 @@ def burn_after_move(life, name):
     shutil.rmtree(site.directory)
 
 
-def burn_while_away(life, name, file, extent):
+def burn_while_away(life, name, file, extent, kill_at="never"):
     """If only the "machine" burns, the other backups give the newest files and settings. If these "backups" burn too, everything is
     as it was when the disk left."""
     real, others = life.real, life.model.backups - {name}
@@ -190,7 +222,10 @@ def burn_while_away(life, name, file, extent):
     burn(life, others if extent == "backups" else ())
     healing.attach(life, name)
     life.done.append(("recover", "all", "lagging" if extent == "backups" else "settled"))
-    answer = user.ask(life, "recover", "--location", real.disk(name), "--key", key)
+    words = "recover", "--location", real.disk(name), "--key", key
+    answer = user.ask(life, *words, kill_at=kill_at)
+    if life.has_done("new_key") and "Otherwise add --unverified" in answer.text:  # that step leaves plain files allowed
+        answer = user.ask(life, *words, "--unverified", kill_at=kill_at)
     if answer.code != 0 and extent == "machine":
         life.fail("complete recovery fails", answer.text)
     if real.conf() != conf:

@@ -23,6 +23,7 @@ BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
 SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
 FIRST_WRITES = 5
+RECOVERY_STEPS = 150  # about as many as a small recovery has
 STEPS_MAX = {"begin_upload": 2, "bad_day": 2, "clear_out": 1, "drop_primary": 1, "return_fresher": 2, "burn_after_move": 1,
              "burn_while_away": 2}  # these are costly, or give every later check much more to read
 
@@ -37,14 +38,14 @@ TOUR = """
     take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; recover files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
-TOUR_OF_A_DAY = "begin a plain; bad_day overwrite young connected calm 29; clear_out"
+TOUR_OF_A_DAY = "begin a plain images hasty; bad_day overwrite young full calm 29; clear_out"
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
     cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
-    promote a lagging; promote_after_loss a all racing
+    write mail/1.txt 10; fill a 3; write work/4.zip 70000; make_room; promote a lagging; promote_after_loss a all racing
 """
 TOUR_OF_RETURNS = """
-    begin ab plain; write 1.txt 10; burn_while_away a 1.txt backups; return_fresher a all recover 1.txt;
+    begin ab plain; write 1.txt 10; burn_while_away a 1.txt backups 80; return_fresher a all recover 1.txt append;
     drop_primary a all promote 1.txt; return_primary; burn_after_move o
 """
 
@@ -75,6 +76,9 @@ REGRESSIONS = {
         "begin z plain images; write 1.txt 10; write 2.txt 20; promote z settled; move 1.txt 2.txt; recover catalog settled",
     "a lost primary returns after its successor has become a backup":
         "begin a plain; write 1.txt 10; drop_primary a files recover 1.txt; promote a settled; return_primary",
+    "the power fails during a failback, and a client writes the paths of the unreplicated files": """
+        begin a plain images; write 1.txt 10; drop_primary a all recover 1.txt;
+        return_primary & await_fill o & cut_power & change_last_files write 200000""",
     "missing files belong to the past until the operator gives them up":
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; mark",
     "a torn copy does not come back as an older version":
@@ -141,6 +145,9 @@ def draw_values(chance, backups, files, saved):
         "first": chance.choice(["old", "young"]),
         "outage": chance.choice(["connected", "connected", "one_away", "paused", "behind", "away"]),
         "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched"]),
+        "change": chance.choice(["write", "append", "remove"]),
+        "trouble": chance.choice(["cut_power", "cut_power racing", "kill_server", "kill_worker", "write %s 300" % file]),
+        "kill_at": chance.choice(["never", chance.randint(1, RECOVERY_STEPS), chance.randint(1, RECOVERY_STEPS)]),
     }
 
 
@@ -178,11 +185,12 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
     if "full_disks" in themes and not has_buckets and chance.random() < 0.3:
         backups = "z"  # no other backup can hide what a full one loses
-    elif "accidents" in themes:
+    elif "accidents" in themes or "two_troubles" in themes:
         backups = backups.replace("z", "b")  # a folder needs versions
     script, later, files, saved = [], [], Files(), Files()
     extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
     extras += ["follower"] * (seed % 4 in (0, 3))  # half of the lives with a watched folder, and half of the others
+    extras += ["hasty"] * (seed % 5 in (0, 3))
     add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))
     for _ in range(FIRST_WRITES):
         add("write {path} {size}".format(**draw_values(chance, backups, files, saved)))
@@ -191,4 +199,4 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
             add(later.pop(chance.randrange(len(later))))
         else:
             add_from(chance.choice(themes) if source in ("later", "themes") else source)
-    return script + [line for line in later if line.startswith(("finish_upload", "return_primary"))]
+    return script + [line for line in later if line.startswith(("finish_upload", "return_primary", "make_room"))]

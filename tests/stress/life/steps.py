@@ -16,6 +16,7 @@ import random
 import re
 import shutil
 import stat
+import time
 
 import checks
 import day
@@ -35,6 +36,8 @@ from upload import Upload
 import knarr
 
 CHECKED_MARKS = 5
+AIM_SECONDS = 5
+BLOCKS_FOR_AN_ATTACK = [60, 150]  # it fills the disk, but only after some good copies have become versions
 LOST_FILES = "files_lost files_unknown"  # they become unknown when the user gives them up
 
 
@@ -51,7 +54,9 @@ def require(condition):
 
 
 def begin(life, names, form, *extras):
-    """The extras are "images" for real file systems instead of directories, "s3" for the S3 API, and a "follower" of the changes."""
+    """The extras are "images" for real file systems instead of directories, "s3" for the S3 API, a "follower" of the changes,
+    and a "hasty" user."""
+    life.is_hasty = "hasty" in extras
     life.model.backups = set(names)
     life.model.is_encrypted = form == "encrypted"
     life.real.create(names, life.model.is_encrypted, "images" in extras and life.allows_images, "s3" in extras)
@@ -314,9 +319,9 @@ def begin_day(life, seed):
 
 
 def begin_outage(life, backups):
-    """All backups are "paused", "behind" or "away"; or "one_away"; or all stay "connected"."""
+    """All backups are "paused", "behind" or "away"; or "one_away"; or all stay "connected", also if they will be "full"."""
     names = sorted(life.model.backups)
-    for name in {"connected": [], "one_away": names[:1]}.get(backups, names):
+    for name in {"connected": [], "full": [], "one_away": names[:1]}.get(backups, names):
         (detach if "away" in backups else pause)(life, name)
 
 
@@ -331,6 +336,8 @@ def bad_day(life, accident, first, backups, twist, seed):
     today.work(today.chance.randint(1, 3))
     rescue.note_backups()
     rescue.expect_no_alarm()
+    for name in filter(life.real.has_image, sorted(life.model.backups)) if backups == "full" else ():
+        fill(life, name, today.chance.choice(BLOCKS_FOR_AN_ATTACK))
     if twist == "unwatched":
         life.real.kill()
     rescue.victims = day.strike(today, accident, first, twist == "slow")
@@ -359,6 +366,14 @@ def clear_out(life):
 
 def check(life):
     checks.ok_means_protected(life)
+
+
+def await_fill(life, name):
+    """Aims the next fault at the moment when a new backup is filled, but has not saved that yet. A miss does no harm."""
+    require(name in life.available())
+    end = time.monotonic() + AIM_SECONDS
+    while "backup_filled backup=%s " % name not in life.real.log_since_start() and time.monotonic() < end:
+        time.sleep(0.001)
 
 
 def pause(life, name):
@@ -582,6 +597,14 @@ def free(life, name):
     healing.free(life, name)
 
 
+def make_room(life):
+    """The user has no larger disk at hand, so she first tries what the status advises."""
+    require(life.full)
+    healing.reconnect(life)
+    healing.await_ok(life)
+    heal(life)
+
+
 def fill_primary(life, free_blocks, ending):
     """Clients race for the last blocks, and the power may be "cut". A refused write must leave no trace."""
     real = life.real
@@ -612,7 +635,7 @@ def replace_disk(life, name):
     healing.attach(life, name)
     write(life, "note", "6")
     problem = poll(lambda: next(filter(user.asks_for_disk, user.problems(life)), None), "the server notices the empty disk")
-    user.follow(life, *user.commands_of(problem)[0])
+    user.follow(life, *user.advice_of(problem)[0].words)
     life.forget_past_of(name)
     life.is_reconfigured = True
 
@@ -640,6 +663,8 @@ def damage(life, place, path, how):
         life.real.remove_copy(place, path)
     life.has_damage = True
     life.expect("files_missing files_damaged files_different versions_damaged copies_failing")
+    if (place, how) == ("primary", "delete"):
+        life.expect("files_lost")
     holders = life.model.holders(path)
     if place in holders and holders <= {place, NO_VERSIONS}:  # after the next change, this version has no other copy
         life.endangered.append(life.model.files[path])
@@ -726,13 +751,13 @@ def recover_consistent(life, timing):
     lose(life, "all", timing, lambda: life.real.run("recover", "--consistent"), is_consistent=True)
 
 
-def take_over(life, name, timing):
+def take_over(life, name, timing, kill_at="never"):
     def command():
         if not life.real.is_remote(name):
-            return life.real.run("recover", "--from", name, "--fence")
+            return life.real.run("recover", "--from", name, "--fence", kill_at=kill_at)
         life.real.kill_worker()
         life.real.has_replaced_worker = True
-        return life.real.run("recover", "--location", life.real.site.path(name))
+        return life.real.run("recover", "--location", life.real.site.path(name), kill_at=kill_at)
 
     require(name in life.model.backups)
     lose(life, "all", timing, command, fenced=name)

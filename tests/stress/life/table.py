@@ -11,7 +11,7 @@ class Row:
     theme: str  # every life has "clients" and "checks", and a few other themes
     weight: int  # within the theme; 0: only after another step, or in a fixed life
     step: object
-    words: str = ""  # script.py draws a value for each {name}
+    words: str = ""  # script.py draws a value for each {name}. For "&", see take_line() in run
     later: str = ""  # a step that may follow at some time, with the same values
 
 
@@ -48,6 +48,15 @@ STEPS = [
     Row("folders", 1, steps.mount_disk),
     Row("accidents", 1, steps.clear_out),
     Row("accidents", 5, steps.bad_day, "{accident} {first} {outage} {twist} {number}"),
+    Row("two_troubles", 3, steps.bad_day, "{accident} {first} full {twist} {number}"),
+    Row("two_troubles", 1, steps.bad_day, "{accident} {first} {outage} calm {number} & {trouble}"),
+    Row("two_troubles", 3, returns.drop_primary, "{backup} {part} {way} {file}",
+        later="return_primary & await_fill o & cut_power & change_last_files {change} {size}"),
+    Row("two_troubles", 2, returns.drop_primary, "{backup} {part} {way} {file}", later="return_primary & {trouble}"),
+    Row("two_troubles", 2, returns.return_fresher, "{backup} {part} {way} {file} {change} & {trouble}"),
+    Row("two_troubles", 2, steps.replace_disk, "{backup} & {trouble}"),
+    Row("two_troubles", 2, steps.lose_in_outage, "{backup} {part} & {trouble}"),
+    Row("two_troubles", 2, steps.fill, "{backup} {blocks}", later="make_room & {trouble}"),
     Row("checks", 3, steps.mark),
     Row("checks", 2, steps.mark_at_once),
     Row("checks", 3, steps.check),
@@ -61,8 +70,10 @@ STEPS = [
     Row("power_cuts", 2, steps.cut_power),
     Row("power_cuts", 1, steps.cut_power, "racing"),
     Row("pulled_disks", 1, steps.pull, "{backup}", later="attach {backup}"),
-    Row("full_disks", 4, steps.fill, "{backup} {blocks}", later="free {backup}"),
+    Row("full_disks", 2, steps.fill, "{backup} {blocks}", later="free {backup}"),
+    Row("full_disks", 2, steps.fill, "{backup} {blocks}", later="make_room"),
     Row("full_disks", 0, steps.free),
+    Row("full_disks", 0, steps.make_room),
     Row("full_disks", 2, steps.write, "{file} 0"),  # needs no block, so it fits where the manifest does not
     Row("full_disks", 2, steps.recover, "all lagging"),
     Row("full_disks", 1, steps.fill_primary, "{blocks} calm"),
@@ -88,7 +99,7 @@ STEPS = [
     Row("losses", 1, steps.recover_consistent, "{timing}"),
     Row("losses", 0, steps.recover_torn),
     Row("losses", 1, steps.lose_catalog),
-    Row("takeovers", 1, steps.take_over, "{backup} {timing}"),
+    Row("takeovers", 1, steps.take_over, "{backup} {timing} {kill_at}"),
     Row("promotions", 3, steps.promote, "{backup} {timing}", later="promote {backup} {timing}"),
     Row("promotions", 2, steps.promote, "{backup} racing", later="prune primary"),
     Row("promotions", 1, steps.promote_after_loss, "{backup} all {timing}", later="prune primary"),
@@ -100,12 +111,16 @@ STEPS = [
     Row("disasters", 1, steps.lose_in_outage, "{backup} files"),
     Row("disasters", 1, steps.lose_in_outage, "{backup} catalog"),
     Row("returns", 2, returns.drop_primary, "{backup} {part} {way} {file}", later="return_primary"),
+    Row("returns", 1, returns.drop_primary, "{backup} {part} {way} {file}", later="return_primary & change_last_files {change} {size}"),
     Row("returns", 0, returns.return_primary),
-    Row("returns", 2, returns.return_fresher, "{backup} {part} {way} {file}"),
-    Row("fires", 1, returns.burn_after_move, "{backup}"),
-    Row("fires", 1, returns.burn_while_away, "{backup} {file} machine"),
-    Row("fires", 1, returns.burn_while_away, "{backup} {file} backups"),
+    Row("returns", 0, steps.await_fill),
+    Row("returns", 0, returns.change_last_files),
+    Row("returns", 1, returns.return_fresher, "{backup} {part} {way} {file}"),
+    Row("returns", 2, returns.return_fresher, "{backup} {part} {way} {file} {change}"),
+    Row("fires", 1, returns.burn_after_move, "{backup} {kill_at}"),
+    Row("fires", 1, returns.burn_while_away, "{backup} {file} machine {kill_at}"),
+    Row("fires", 1, returns.burn_while_away, "{backup} {file} backups {kill_at}"),
 ]
-IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks"}
-IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "fill_primary", "recover_torn", "mount_excluded", "mount_disk"]
+IMAGE_THEMES = {"power_cuts", "pulled_disks", "full_disks", "two_troubles"}
+IMAGE_STEPS = ["cut_power", "pull", "fill", "free", "make_room", "fill_primary", "recover_torn", "mount_excluded", "mount_disk"]
 BY_NAME = {step.__name__: step for step in [steps.begin, steps.end, *(row.step for row in STEPS)]}
