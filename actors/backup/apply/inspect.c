@@ -225,6 +225,9 @@ stays_as_it_is(const struct job *job, const struct occupant *here)
  *     2. A client writes version 3, so the row of version 2 never comes again.
  *     3. We take the file for version 1, whose prior exists, and overwrite it. Version 2 is lost.
  *
+ * Version 2 may even have the size and the time of version 1: see "looks like the recorded copy" in
+ * tests/actors/backup/backup_history_test.c.
+ *
  * A comparison sets unknown files aside, so there an old row must vouch for the file. A right file
  * with an outdated key counts, too: it is about to be replaced, and the row of its name before a
  * rename finds it only by the old hash.
@@ -234,9 +237,10 @@ is_unrecorded(const struct job *job, const struct occupant *here)
 {
     const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
 
-    if (here->kind != A_FILE || stays_as_it_is(job, here) ||
-        occupant_looks_like(here, &job->old.copy))
+    if (here->kind != A_FILE || stays_as_it_is(job, here))
         return false;
+    if (occupant_looks_like(here, &job->old.copy))
+        return was_unfinished && record_has_lookalike(job, &here->entry);
     if (row_is_comparison(&job->facts))
         return was_unfinished && record_resembles_old_row(job, &here->entry);
     return was_unfinished || was_held(job) || job->offer.moved;

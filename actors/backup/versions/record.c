@@ -363,6 +363,23 @@ record_resembles_old_row(const struct job *job, const struct entry *entry)
     return resembles;
 }
 
+bool
+record_has_lookalike(const struct job *job, const struct entry *entry)
+{
+    const struct copy *copy = &job->old.copy;
+    struct item old = { .row.arrival = job->item.row.arrival };
+    bool is_found = false;
+
+    for (int i = 0; i < RECENT_ROWS && !is_found &&
+         history_row_before(&job->backup->manifest, job->item.path, old.row.arrival, &old) &&
+         old.row.seq > copy->seq;
+         i++)
+        is_found =
+            old.row.kind == PUT && has_time_of(entry, &old.row) && !copy_has(copy, old.row.hash);
+    item_fini(&old);
+    return is_found;
+}
+
 /*
  * We cannot tell an encrypted file's row from its bytes, but its time shows the row. And a file
  * with a torn tail still has the earlier versions of its chain.

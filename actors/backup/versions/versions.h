@@ -87,6 +87,8 @@ void record_left_behind(struct backup *, const struct item *);
 void record_new_form(struct job *);
 /* True if the file has the time of an earlier change of the job's path, or of an explained one. */
 bool record_resembles_old_row(const struct job *, const struct entry *);
+/* True if a change after the recorded copy had the file's time, too, but other content. */
+bool record_has_lookalike(const struct job *, const struct entry *);
 /*
  * Find the old row of a file whose item a crash has lost, and copy its hash and its chain to `found`.
  * Otherwise that row could not find the file once it is a prior.

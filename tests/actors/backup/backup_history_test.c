@@ -519,6 +519,22 @@ config_apply_keeps_an_unrecorded_version(void)
     end_backup();
 }
 
+/* As above, but all rows have the size and the time of the recorded copy, as after ransomware. */
+static void
+an_unrecorded_version_may_look_like_the_recorded_copy(void)
+{
+    begin();
+    change("/b", "first");
+    check(offer_pulls(++position, "/b", "other"));
+    tick();
+    stop_backup();
+    check(in_place("cp -p b was && printf other > b && touch -r was b && rm was"));
+    start_backup();
+    change("/b", "third");
+    check(in_place("grep -rqx other .knarr-prior"));
+    end_backup();
+}
+
 /*
  * Only with a new key does such a file get a hash that its old row lacks. Here, the file has another
  * mode instead. So the row identifies it, but fails to copy it, and is thinned out later.
@@ -661,6 +677,8 @@ static const struct test tests[] = {
         a_file_of_a_former_primary_is_not_taken_for_its_outdated_record },
     { "config apply keeps a version whose item a crash has lost",
         config_apply_keeps_an_unrecorded_version },
+    { "a version without an item survives although it looks like the recorded copy",
+        an_unrecorded_version_may_look_like_the_recorded_copy },
     { "a version without an item survives a later session",
         a_version_without_an_item_survives_a_later_session },
     { "an expired tombstone is not kept again behind an older row",
