@@ -206,7 +206,7 @@ check_findings(struct journal *self, unsigned b, bool is_repaired, struct report
                           "knarr status" CMD_END,
                 name, path_excerpt(finding.path).text);
         if (finding.kind == FINDING_UNREPLICATED)
-            return REFUSE("'%s' has unreplicated files from its time as the primary, such as %s. "
+            return REFUSE("'%s' has unreplicated files from before a loss, such as %s. "
                           "First copy them out: " CMD "knarr backup rescue %s" CMD_END,
                 name, path_excerpt(finding.path).text, shell_word(name).text);
         if (finding.kind == FINDING_ASIDE && !path_is_internal(view_of(finding.path)))

@@ -183,8 +183,31 @@ choice_fini(struct choice *self)
 }
 
 /*
- * Keep the newest content that a merged fork has for the path, although a change of the primary's own
- * has won. `taken` is the version that came back, or NULL. Otherwise:
+ * Return true for a write that the history lacked when a client made this change: one from a merged
+ * fork, or one whose content an earlier recovery has missed. `lacking_seq` is as in journal.h.
+ */
+static bool
+is_unknown_to_client(const struct candidate *version, const struct candidate *change,
+    uint64_t lacking_seq)
+{
+    const bool is_of_fork = change->rank == RANK_OWN && version->rank == RANK_LATER;
+    const bool was_missed = lacking_seq > 0 && version->row.seq >= lacking_seq &&
+        version->row.seq >> EPOCH_SHIFT < change->row.seq >> EPOCH_SHIFT;
+
+    return version->row.kind == PUT && (is_of_fork || was_missed);
+}
+
+/* Seqs of two forks can be equal, so only the hash counts here. */
+static bool
+has_content_of(const struct candidate *taken, const struct candidate *version)
+{
+    return taken == version ||
+        (taken->row.hash.length > 0 && view_equal(taken->row.hash, version->row.hash));
+}
+
+/*
+ * Keep the newest such write that `change` has passed over. `taken` is what has come back at the path,
+ * or NULL. Otherwise:
  *
  *     1. Only a backup that is away has the last append to a log, and the primary dies.
  *     2. After the recovery, a client appends to the log again.
@@ -194,26 +217,34 @@ choice_fini(struct choice *self)
  * Test: recover_from_keeps_the_writes_that_it_passes_over, in unreplicated_story.py.
  */
 static void
-keep_passed_over(const struct choice *self, const struct candidate *taken)
+keep_passed_over(const struct choice *self, const struct candidate *change,
+    const struct candidate *taken)
 {
-    const struct recovery_run *run = self->attempt.run;
+    struct recovery_run *run = self->attempt.run;
+    struct catalog *catalog = run->destination->catalog;
+    const uint64_t lacking_seq = journal_lacking_seq(catalog, self->attempt.path);
+    bool is_settled =
+        taken && taken->row.seq >= lacking_seq && !self->lacking && !run_lacks_backup(run);
 
-    if (!run_has_merged_fork(run) || !run_writes(run) || (taken && taken->rank != RANK_OWN))
-        return;
-    for (const struct candidate *later = self->all; later < self->end; later++) {
-        if (later->rank != RANK_LATER || later->row.kind != PUT)
+    for (const struct candidate *version = taken ? taken : self->all; version < self->end;
+         version++) {
+        if (!is_unknown_to_client(version, change, lacking_seq))
             continue;
-        if (taken && taken->row.hash.length > 0 && view_equal(taken->row.hash, later->row.hash))
-            return;
-        if (unreplicated_keep_version(&self->attempt, later))
-            return;
+        if ((taken && has_content_of(taken, version)) ||
+            unreplicated_keep_version(&self->attempt, version)) {
+            is_settled = true;
+            break;
+        }
     }
+    if (lacking_seq > 0 && is_settled)
+        journal_note_lacking(catalog, self->attempt.path, 0);
 }
 
 /* Do the same for the paths below a file, which must go. */
 static void
-keep_displaced(const struct attempt *file)
+keep_displaced(const struct choice *choice)
 {
+    const struct attempt *file = &choice->attempt;
     char path[PATH_BYTES_MAX + 1];
 
     snprintf(path, sizeof path, "%s/", file->path);
@@ -222,7 +253,7 @@ keep_displaced(const struct attempt *file)
         struct choice below = { .attempt = { file->run, file->fiber, .path = path } };
 
         choice_init(&below);
-        keep_passed_over(&below, NULL);
+        keep_passed_over(&below, choice->all, NULL);
         choice_fini(&below);
     }
 }
@@ -360,7 +391,8 @@ note_file(const struct choice *self)
         summary_note(run, NOTE_RETURNED, attempt->path, NULL);
     if (inventory_wants_below(run->inventory, attempt->path, 0)) {
         summary_note(run, NOTE_DISPLACED, attempt->path, NULL);
-        keep_displaced(attempt);
+        if (run_seeks_newest(run))
+            keep_displaced(self);
         inventory_drop_below(run->inventory, attempt->path);
     }
 }
@@ -396,8 +428,6 @@ choose(struct choice *self)
         note_file(self);
     if (self->lacking && run->outcome == DONE)
         note_lacking_version(self, taken);
-    else if (taken && self->attempt.writes) /* an earlier recovery may have missed this content */
-        journal_note_lacking(run->destination->catalog, self->attempt.path, 0);
     return taken;
 }
 
@@ -422,8 +452,8 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
         taken = choose(&self);
     else if (run_writes(run))
         destination_remove_row(run, path);
-    if (count > 0 && self.all->rank == RANK_OWN)
-        keep_passed_over(&self, taken);
+    if (run_seeks_newest(run) && (taken || !self.lacking)) /* else we have tried every version */
+        keep_passed_over(&self, self.all, taken);
     /*
      * A promotion must stop wanting a path that did not come back. Otherwise:
      *

@@ -24,8 +24,6 @@
 
 #include <sys/param.h>
 
-enum { EPOCH_SHIFT = 32 };
-
 /*
  * Return the last change that the source knows of. A recovery records where the last run ended, but
  * only on the primary. We ignore such a claim from a backup, because it could use it to make all

@@ -49,6 +49,8 @@
  */
 enum { SOURCE_PRIMARY, SOURCE_JOURNAL, SOURCE_BACKUPS };
 
+enum { EPOCH_SHIFT = 32 }; /* the bits of a seq from here on count the recoveries */
+
 #define NO_FORK UINT64_MAX /* as `limit` or `fork_seq` */
 
 /* A backup's recovery kit, in a search for the newest one. */
@@ -403,6 +405,13 @@ static inline const struct recovery_time *
 run_time(const struct recovery_run *self)
 {
     return self->destination && self->destination->time.at_ns > 0 ? &self->destination->time : NULL;
+}
+
+/* Return true for a recovery that writes the newest state, and not an earlier one. */
+static inline bool
+run_seeks_newest(const struct recovery_run *self)
+{
+    return run_writes(self) && !run_is_consistent(self) && !run_time(self);
 }
 
 /* Return true if we trust the backup to say which files existed at the earlier time. */

@@ -6,7 +6,7 @@
  *
  *     the place that returns            what we keep
  *     -------------------------------   ------------------------------------------------------
- *     a backup, with --from             its later version of a path that a client has changed
+ *     a backup                          its later version of a path that a client has changed
  *     the old primary, at its own path  each file that we replace or remove
  *     a primary without its journal     each stage that has no path yet (stages.h)
  *
@@ -64,7 +64,8 @@ unreplicated_note_lacking(const struct attempt *attempt, const struct candidate 
     const struct recovery_run *run = attempt->run;
     struct copy_address found[COPIES_MAX];
 
-    if (run_lacks_backup(run) && !run_time(run) && !run_is_consistent(run))
+    if (run_lacks_backup(run) && run_seeks_newest(run) &&
+        !run_wants_point(run, view_of(attempt->path)))
         journal_note_lacking(run->destination->catalog, attempt->path,
             stand_in ? stand_in->row.seq + 1 : 1);
     for (size_t i = inventory_copies(attempt->run->inventory, AT_PATH, attempt, found); i-- > 0;

@@ -116,7 +116,8 @@ static bool
 print_fault(void *context, const struct knarr_finding *finding)
 {
     struct verify *self = context;
-    const bool is_redirected = path_is_internal(view_of(finding->path)) && *finding->uri != '/';
+    const bool is_redirected =
+        path_is_internal(view_of(path_origin(finding->path))) && *finding->uri != '/';
     const bool is_unread =
         self->reads_files && !*self->prefix && strcmp(finding->kind, "archived") == 0;
 

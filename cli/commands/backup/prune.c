@@ -95,8 +95,7 @@ print_sum(const struct extras *self, const char *name)
     char size[TEXT_FIELD_BYTES];
 
     if (self->unreplicated > 0)
-        printf("%" PRIu64
-               " unreplicated, from its time as the primary. A prune leaves them alone.\n",
+        printf("%" PRIu64 " unreplicated, from before a loss. A prune leaves them alone.\n",
             self->unreplicated);
     if (self->can_rescue)
         text_advice(stdout,
@@ -136,7 +135,7 @@ print_sum(const struct extras *self, const char *name)
             "reads them. To remove them: " CMD "knarr backup prune %s --yes" CMD_END,
             size_text(self->history_bytes, size), name);
     if (self->versions + self->unknown + self->lost + self->set_aside + self->special +
-            self->history_bytes ==
+            self->unreplicated + self->history_bytes ==
         0)
         printf("There is nothing to prune on '%s'.\n", name);
     text_advice(stdout,

@@ -6,11 +6,13 @@ import signal
 
 import pytest
 
-from support import ROOT, content_of, encryption, has, replace, until
+from support import ROOT, backup, content_of, encryption, has, replace, until
+from support.buckets import store
 from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
 from support.promotion import is_healthy, stored
+from support.workers import Worker
 
 LARGE = "large " * 50000  # goes through a stage
 WITH_ENCRYPTION = pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
@@ -126,7 +128,46 @@ def test_a_write_that_was_passed_over_outlasts_the_catalog_and_a_promotion(site,
     ends_well(site, "former-primary")
 
 
-@pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
+@pytest.mark.slow
+def test_a_primary_in_a_bucket_keeps_a_write_of_a_backup_that_returns(site, service):
+    encryption.configure(site, disk(site, "a"), disk(site, "b"), agfs={"backend": "s3", "s3": store(service)["s3"]})
+    site.start()
+    site.write("log", "old")
+    site.in_sync()
+    site.knarr("backup", "pause", "a")
+    site.write("log", "late")
+    encryption.configure(site, disk(site, "a"), disk(site, "b"), agfs={"backend": "s3", "s3": store(service, prefix="new")["s3"]})
+    lose_primary_while_b_is_away(site)
+    site.write("log", "new")
+    bring_b_back(site)
+    site.knarr("recover", "--from", "b", code=1)
+    site.start()
+    assert rescue(site, "primary", 1) == {"log": "late"}
+    ends_well(site, "primary")
+
+
+@pytest.mark.slow
+def test_a_recovery_of_missing_files_keeps_those_that_a_client_has_written_again(site):
+    site.configure([disk(site, "a", without="big"), disk(site, "b")])
+    site.start()
+    for name in "small", "big/rewritten", "big/untouched":
+        site.write(name, name)
+    site.in_sync()
+    lose_primary_while_b_is_away(site)
+    site.write("big/rewritten", "new")
+    os.rename(site.path("away"), site.path("b"))
+    until(lambda: "may have the files that the last recovery reported as missing" in site.knarr("status"), "the advice")
+    assert site.stop() == 0
+    has(site.knarr("recover", code=1), "unreplicated (1)", ROOT + "big/rewritten")
+    site.start()
+    site.in_sync()
+    assert site.knarr("cat", "big/untouched") == "big/untouched"
+    assert "redirected" not in site.knarr("verify", code=1)
+    assert rescue(site, "primary", 1) == {"big/rewritten": "big/rewritten"}
+    ends_well(site, "primary")
+
+
+@WITH_ENCRYPTION
 def test_a_returning_backup_keeps_what_the_recovery_has_missed(site, is_encrypted):
     names = ["appended", "removed", "outdated"]
     begin(site, *names, is_encrypted=is_encrypted)
@@ -209,7 +250,7 @@ def test_a_snapshot_of_the_primary_has_no_unreplicated_files(site):
 # ---- stages --------------------------------------------------------------------------------------------
 
 
-def cut_power_after_large_writes(site, is_encrypted):
+def cut_power_after_large_writes(site, is_encrypted, account="ann"):
     """Both writes are answered and lie in their stages, but their links were not durable. Only "copied" has reached a backup."""
     begin(site, "torn", is_encrypted=is_encrypted)
     assert site.stop() == 0
@@ -217,15 +258,16 @@ def cut_power_after_large_writes(site, is_encrypted):
     site.start()
     put(site, "copied", LARGE.upper(), "--acks", "1")
     site.knarr("wait", "--on", "b")
-    site.knarr("backup", "pause", "b")
-    put(site, "photo", LARGE, "--account", "ann")
+    os.rename(site.path("b"), site.path("away"))  # a pause would cause a checkpoint
+    put(site, "photo", LARGE, "--account", account)
     site.stop(signal.SIGKILL)
+    os.rename(site.path("away"), site.path("b"))
+    assert len(os.listdir(site.path("data/viking/.knarr-stage"))) >= 2
     os.remove(stored(site, "data/viking", "copied"))
-    os.remove(site.path("data/viking/ann/resources/photo"))
+    os.remove(site.path("data/viking", account, "resources/photo"))
 
 
 def accept_old_disk(site):
-    site.run("backup", "add", "home", site.path("home"))
     until(lambda: "knarr backup accept home" in site.knarr("status"), "the advice to accept the disk")
     site.knarr("backup", "accept", "home")
     site.in_sync()
@@ -242,11 +284,27 @@ def test_the_last_large_write_is_rescued_from_its_stage(site, is_encrypted):
     os.utime(torn, ns=(before.st_atime_ns, before.st_mtime_ns))
     rest = content_of(torn).decode("latin-1")
     recover_and_resume(site)
+    site.run("backup", "add", "home", site.path("home"))
     accept_old_disk(site)
     rescued = rescue(site, "home", 2)
     assert rescued.pop("ann/resources/photo") == LARGE
     assert [(name.split(".aside-")[0], content) for name, content in rescued.items()] == [("damaged/torn", rest)]
     ends_well(site, "home")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_worker_on_the_old_disk_keeps_its_stages(site, is_encrypted):
+    needs_no_worker("the story starts its own worker")
+    cut_power_after_large_writes(site, is_encrypted, account="default")
+    os.rename(site.path("data/viking"), site.path("home"))
+    recover_and_resume(site)
+    Worker(site, backup=backup("home", site.path("home")), environment={"OPENVIKING_CONFIG_FILE": site.path("none.conf")})
+    site.knarr("config", "set", "storage.agfs.backups.items[]", '{"name": "home", "backend": "remote"}')
+    site.stop()
+    site.start()
+    accept_old_disk(site)
+    assert sorted(rescue(site, "home", 2).values()) == [LARGE.upper(), LARGE]  # only the server's machine has the recovery's list
 
 
 @pytest.mark.slow
@@ -282,6 +340,7 @@ def bring_back_as_backup(site, *names):
     unplug_primary(site)
     shutil.rmtree(site.path("data"))
     recover_and_resume(site)
+    site.run("backup", "add", "home", site.path("home"))
     accept_old_disk(site)
 
 
