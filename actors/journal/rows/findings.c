@@ -116,8 +116,13 @@ finding_note(struct journal *self, unsigned place, const char *path, enum findin
 void
 finding_clear(struct journal *self, unsigned place, const char *path)
 {
-    if (catalog_finding_at(self->catalog, place_id(self, place), path) == FINDING_KINDS)
+    const enum finding_kind kind = catalog_finding_at(self->catalog, place_id(self, place), path);
+
+    if (kind == FINDING_KINDS)
         return;
+    /* See "a crash does not undo a rescue" in tests/stories/promotion/unreplicated_story.py. */
+    if (kind == FINDING_UNREPLICATED)
+        journal_commit_soon(self);
     catalog_finding_delete(self->catalog, place_id(self, place), path);
     for (unsigned b = 0; place == 0 && b < self->backup_count; b++)
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)

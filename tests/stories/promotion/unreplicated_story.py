@@ -1,8 +1,10 @@
 """A place returns with writes that a recovery passes over, or that have no path yet. They stay until the user has them."""
 
+import contextlib
 import os
 import shutil
 import signal
+import sqlite3
 
 import pytest
 
@@ -99,6 +101,25 @@ def pass_over_one_write(site, name="log", **more):
     lose_primary_while_b_is_away(site)
     site.write(name, "new")
     bring_b_back(site)
+
+
+def test_a_crash_does_not_undo_a_rescue(site):
+    def has_saved():
+        """A copy of the catalog may be torn."""
+        for name in "catalog.db", "catalog.db-wal":
+            shutil.copy(site.path("data/.knarr", name), site.directory)
+        with contextlib.suppress(sqlite3.DatabaseError), contextlib.closing(sqlite3.connect(site.path("catalog.db"))) as catalog:
+            return not any("unreplicated" in str(row) for row in catalog.execute("SELECT path FROM finding"))
+
+    pass_over_one_write(site)
+    site.knarr("recover", "--from", "b", code=1)
+    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "3600000")
+    site.start()
+    assert rescue(site, "primary", 1) == {"log": "late"}
+    until(has_saved, "the catalog has saved the rescue")
+    site.stop(signal.SIGKILL)
+    site.start()
+    assert "files_unreplicated" not in codes(site)
 
 
 @pytest.mark.slow
