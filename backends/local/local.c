@@ -9,6 +9,7 @@
 
 #include "backends/local/local_internal.h"
 
+#include "backends/place/marker.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
@@ -25,8 +26,16 @@ enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
 {
+    struct advice for_all = { "" };
     char at[PLACE_BYTES];
 
+    /* On a disk from another machine, every file has the wrong owner. */
+    if (error == EACCES && !self->is_primary)
+        for_all = rights_advice_for_tree(self->place, PLACE_MARKER, false);
+    if (*for_all.text)
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "%s: %.120s has another owner: Permission denied%s", self->name, self->place,
+            for_all.text);
     snprintf(at, sizeof at, "%s%s", self->place, path);
     return report_errno_at(report, error, at, "%s: cannot %s %s in %.150s", self->name, act,
         path_excerpt(path).text, self->place);

@@ -43,12 +43,13 @@ struct denial {
 
 struct name {
     char text[NAME_BYTES]; /* the number if no name exists */
+    bool is_known;
 };
 
 static struct name
 name_or_number(const char *text, unsigned number)
 {
-    struct name name;
+    struct name name = { .is_known = text != NULL };
 
     if (text)
         snprintf(name.text, sizeof name.text, "%s", text);
@@ -264,17 +265,28 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
         user, user_name(owner).text, user_name(owner).text);
 }
 
-/* `chown -R` would change a symbolic link, and not the tree behind it. So we name that tree. */
+/*
+ * `chown -R` would change a symbolic link, and not the tree behind it. So we name that tree.
+ *
+ * A directory that may be shared changes only its own owner. But if no user has that owner's
+ * number, the directory has come from another machine, and that owner's files need the change, too.
+ */
 static void
 by_chown(struct advice *advice, const struct denial *denial, const char *user)
 {
-    char *tree = denial->is_inside ? realpath(denial->path, NULL) : NULL;
+    const bool is_foreign =
+        S_ISDIR(denial->stat.st_mode) && !user_name(denial->stat.st_uid).is_known;
+    char *tree = denial->is_inside || is_foreign ? realpath(denial->path, NULL) : NULL;
     const char *path = tree ? tree : denial->path;
-    char at[PATH_BYTES + 2];
+    char at[PATH_BYTES + 2], options[NAME_BYTES] = "";
 
+    if (denial->is_inside)
+        strcpy(options, "-R ");
+    else if (is_foreign)
+        snprintf(options, sizeof options, "-R --from=%u ", (unsigned) denial->stat.st_uid);
     if (strlen(path) < PATH_BYTES && quote(at, view_of(path)))
         print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
-            user, denial->is_inside ? "-R " : "", user, at);
+            user, options, user, at);
     free(tree);
 }
 

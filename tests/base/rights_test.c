@@ -65,7 +65,8 @@ static void
 a_service_gets_its_directory(void)
 {
     make("disk/", 0755, 0, 0);
-    make("a b/", 0755, PERSON, PERSON);
+    make("a b/", 0755, 0, 0);
+    make("foreign/", 0700, PERSON, PERSON);
     make("home/", 0750, PERSON, PERSON);
     make("keys/", 0700, 0, SERVICE);
     make("own/", 0755, SERVICE, SERVICE);
@@ -76,6 +77,8 @@ a_service_gets_its_directory(void)
     says(SERVICE, 0, EACCES, "disk/x/y/",
         " for the user 949; run: sudo install -d -o 949 /disk/x/y");
     says(SERVICE, 0, EACCES, "a b/", " for the user 949; run: sudo chown 949: '/a b'");
+    says(SERVICE, 0, EACCES, "foreign/",
+        " for the user 949; run: sudo chown -R --from=54321 949: /foreign");
     says(SERVICE, 0, EACCES, "home/x/", " for the user 949; run: sudo chmod o+x /home");
     says(SERVICE, 0, EACCES, "keys/x", " for the user 949; run: sudo chmod g+x /keys");
     says(SERVICE, 0, EACCES, "own/closed/x",
