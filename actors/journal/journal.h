@@ -163,7 +163,7 @@ void journal_end_pause(struct catalog *, const char *place_id);
 /* The recovery has read all rows of this place, and has left out its other files on purpose. */
 void journal_note_seen(struct catalog *, const char *place_id);
 enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);
-/* Whether the place was on the primary's disk when this server last opened it. */
+/* Whether the place was on the primary's disk when this server last opened or accepted it. */
 void journal_note_shared_disk(struct catalog *, const char *place_id, bool has_shared);
 bool journal_has_shared_disk(struct catalog *, const char *place_id);
 /*

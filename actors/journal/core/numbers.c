@@ -109,8 +109,7 @@ journal_note_shared_disk(struct catalog *catalog, const char *place_id, bool has
 {
     char name[ACCEPTED_NAME_BYTES];
 
-    if (journal_has_shared_disk(catalog, place_id) != has_shared)
-        catalog_note_number(catalog, name_for_place(SHARED_DISK, place_id, name), has_shared);
+    catalog_note_number(catalog, name_for_place(SHARED_DISK, place_id, name), has_shared);
 }
 
 bool

@@ -70,7 +70,10 @@ feed_examine_disk(struct journal *self, unsigned b, struct view place_id)
     session->shares_disk = resolved_path_shares_disk(&primary, &backup);
     session->is_in_cloud_mount = backup.is_in_cloud_mount;
     snprintf(id, sizeof id, "%.*s", VIEW(place_id));
-    journal_note_shared_disk(self->catalog, id, session->shares_disk);
+    if (journal_has_shared_disk(self->catalog, id) != session->shares_disk) {
+        journal_note_shared_disk(self->catalog, id, session->shares_disk);
+        journal_commit_soon(self);
+    }
     resolved_path_fini(&primary);
     resolved_path_fini(&backup);
 }

@@ -599,6 +599,8 @@ acceptance_commit(struct acceptance *self, const struct conf *conf,
         (check_move_to_primary_disk(catalog, conf_find_backup(conf, self->name), report) != DONE ||
             acceptance_mark(self, conf, places, report) != DONE))
         return REFUSED;
+    if (self->awaits_mark)
+        journal_note_shared_disk(catalog, self->place_id, true);
     journal_note_may_have_missing(catalog, self->name, false);
     outcome = journal_note_accepted(catalog, self->place_id, report);
     if (outcome != DONE)

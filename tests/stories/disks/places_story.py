@@ -348,6 +348,17 @@ def test_accept_asks_before_it_moves_a_backup_from_its_own_disk_to_the_primarys(
     site.knarr("backup", "accept", "b")  # it is on that disk already
 
 
+def test_accept_remembers_through_a_crash_that_a_backup_is_on_the_primarys_disk(site):
+    needs_no_worker("the server does not see a worker's disks")
+    site.configure([backup("b", site.path("b"))], knarr=QUICK)
+    for how in signal.SIGTERM, signal.SIGKILL:
+        site.start()
+        site.knarr("wait")
+        site.stop(how)
+        shutil.rmtree(site.path("b"))
+        site.knarr("backup", "accept", "b")
+
+
 def test_the_question_about_the_primarys_disk_names_the_redirected_files_that_yes_gives_up(site):
     needs_private_mounts()
     needs_no_worker("the server does not see a worker's disks")
