@@ -666,7 +666,21 @@ assess_snapshots(const struct health_facts *facts, struct health *health)
             facts->snapshot_failure);
 }
 
-/* ---- the cost of a remedy ------------------------------------------------------------------ */
+/* ---- what a remedy needs and costs --------------------------------------------------------- */
+
+/* Return true if the item's remedy checks a backup that somebody has paused, which would fail. */
+static bool
+needs_resume(const struct health_facts *facts, const struct health_item *item)
+{
+    for (size_t i = 0; i < facts->backup_count; i++) {
+        const struct backup_facts *backup = &facts->backups[i];
+
+        if (strcmp(backup->name, item->subject) == 0)
+            return backup->is_paused && !backup->is_of_cluster && !backup->awaits_end_of_alarm &&
+                remedy_has_command(item->remedy, "knarr verify");
+    }
+    return false;
+}
 
 /* Return what the item's remedy downloads from a bucket, as a sentence; or NULL. */
 static const char *
@@ -687,13 +701,19 @@ cost_of(const struct health_facts *facts, const struct health_item *item)
 }
 
 static void
-mention_costs(const struct health_facts *facts, struct health *health)
+complete_remedies(const struct health_facts *facts, struct health *health)
 {
     for (size_t i = 0; i < health->count; i++) {
-        const char *remedy = health->items[i].remedy, *cost = cost_of(facts, &health->items[i]);
+        struct health_item *item = &health->items[i];
+        const char *remedy = item->remedy, *cost = cost_of(facts, item);
+        char *resume = needs_resume(facts, item)
+            ? health_remedy(HEALTH_BACKUP_PAUSED, item->subject, NULL)
+            : NULL;
 
-        health->items[i].remedy = memory_print("%s%s", remedy, cost ? cost : "");
+        item->remedy = memory_print("%s%s%s%s", resume ? resume : "", resume ? ". Then: " : "",
+            remedy, cost ? cost : "");
         free((char *) remedy);
+        free(resume);
     }
 }
 
@@ -714,6 +734,6 @@ health_assess(const struct health_facts *facts)
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
         assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);
-    mention_costs(facts, &health);
+    complete_remedies(facts, &health);
     return health;
 }

@@ -143,7 +143,7 @@ def test_an_overdue_scan_is_a_problem(site):
     site.knarr("backup", "pause", "b1")
     clocks.set_clock(site, "+15d")
     remedy = expect(site, "scan_overdue", "b1")
-    follow(site, expect(site, "backup_paused", "b1"), "knarr backup resume b1")
+    follow(site, remedy, "knarr backup resume b1")
     follow(site, remedy, "knarr verify --repair --on b1")
     site.knarr("verify", "--repair", "--on", "primary")  # its own scan may be a minute away
     ends_ok(site)
