@@ -180,6 +180,26 @@ may_move_file(struct watcher *self, char *from, char *to)
 }
 
 /*
+ * Queue the waiting events below a renamed directory under its new name, too. On a pool, a listing
+ * does not explain a removal from just before the rename, so we would suspect a lost disk.
+ */
+static void
+repeat_events(struct watcher *self, const char *from, const char *to)
+{
+    pace_release_within(self, from);
+    for (const struct watch_job *job = self->paths[URGENT]; job; job = job->hh.next) {
+        if (watch_is_within(job->path, from) && strcmp(job->path, from) != 0) {
+            char *path = memory_print("%s%s", to, job->path + strlen(from));
+            struct watch_job *moved = job_add(&self->paths[URGENT], path);
+
+            moved->is_deep |= job->is_deep;
+            moved->is_cleared |= job->is_cleared;
+            free(path);
+        }
+    }
+}
+
+/*
  * Repeat a local rename on the server. The move only saves an upload. Both names are compared
  * afterwards.
  */
@@ -200,6 +220,8 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
         move_watches(self, from, stays ? target.path : NULL);
     if (stays && source.is_directory)
         protection_follow_rename(self, from, target.path);
+    if (stays && source.is_directory && sources_is_on_pool(self, from))
+        repeat_events(self, from, target.path);
     if (source.is_directory && sources_have_within(self, from))
         sources_read(self, false); /* the kernel does not announce that a mount has moved */
     if (stays && !self->plan.is_aborted &&

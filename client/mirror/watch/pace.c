@@ -244,6 +244,14 @@ pace_release(struct watcher *self, bool releases_all)
 }
 
 void
+pace_release_within(struct watcher *self, const char *directory)
+{
+    for (struct file_group *group = self->groups; group; group = group->hh.next)
+        if (group->waiting && watch_is_within(group->name, directory))
+            release(self, group);
+}
+
+void
 pace_close(struct watcher *self)
 {
     while (self->groups)

@@ -181,6 +181,7 @@ void pace_note_spoiled(struct watcher *, const char *path); /* it changed during
 bool pace_holds(struct watcher *, const char *path);        /* the file waits for its turn */
 /* Queue the waiting files that are due, or all. Returns the next due time. */
 uint64_t pace_release(struct watcher *, bool releases_all);
+void pace_release_within(struct watcher *, const char *directory); /* whether due or not */
 void pace_close(struct watcher *);
 
 /* work.c */

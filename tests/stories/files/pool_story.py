@@ -164,6 +164,22 @@ def test_removals_through_the_pool_and_a_few_beside_it_need_no_operator(site):
         assert "has lost many files" not in site.logged()
 
 
+def test_a_removal_through_the_pool_still_counts_if_its_parent_is_renamed_at_once(site):
+    with pooled(site) as pool:
+        make(site, {**numbered("a/b", 25, "b"), **numbered("a/c", 25, "c"), **numbered("a", 25, "a"), "a/stays": b"here"})
+        pool.is_followed()
+        watcher = children(site.servers[-1].pid)
+        send(signal.SIGSTOP, watcher)
+        remove(site, "a/b", *numbered("a", 25, "a"))
+        os.makedirs(site.path("source/trash"))
+        rename(site, "a/c", "trash/c")
+        rename(site, "a", "first")
+        rename(site, "first", "second")
+        send(signal.SIGCONT, watcher)
+        site.in_sync()
+        assert tree(on(site, "b1", "second")) == {b"stays": b"here"}
+
+
 @pytest.mark.parametrize("kind, is_pool", [("shfs", True), ("other", False)])
 def test_unraid_is_known_by_the_type_of_its_mount_and_elsewhere_the_quarter_stays(site, kind, is_pool):
     needs_private_mounts()
