@@ -475,7 +475,8 @@ const struct poptOption verify_options[] = {
         "read every byte on disks, list buckets, and replace missing or damaged files with good "
         "copies",
         NULL },
-    { "on", 0, POPT_ARG_STRING, &options.on, 0, "check only this backup, or 'primary'", "NAME" },
+    { "on", 0, POPT_ARG_STRING, &options.on, OPTION_ON, "check only this backup, or 'primary'",
+        "NAME" },
     { "adopt", 0, POPT_ARG_NONE, &adopts, 0,
         "keep what another program added or changed on the primary, and back it up", NULL },
     INCLUDE_OPTIONS(json_option),

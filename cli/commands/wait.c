@@ -55,7 +55,7 @@ run_wait(struct call *call)
 }
 
 const struct poptOption wait_options[] = {
-    { "on", 0, POPT_ARG_STRING, &options.on, 0, "wait only for this backup", "NAME" },
+    { "on", 0, POPT_ARG_STRING, &options.on, OPTION_ON, "wait only for this backup", "NAME" },
     { "timeout", 0, POPT_ARG_STRING, &options.timeout, 0,
         "give up after this time (default: never)", "SECONDS" },
     { "receipt", 0, POPT_ARG_NONE, &options.receipt, 0, "print the state of each backup afterwards",

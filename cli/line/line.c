@@ -137,8 +137,12 @@ static enum exit_code
 parse_and_run(struct call *call, poptContext context, bool is_openviking)
 {
     static const char *none[] = { NULL };
-    const int problem = poptGetNextOpt(context);
+    int problem = poptGetNextOpt(context);
 
+    if (problem == OPTION_ON)
+        problem = poptGetNextOpt(context);
+    if (problem == OPTION_ON)
+        return call_usage(call, "--on takes one backup. Run the command once for each");
     if (problem == POPT_ERROR_BADOPT)
         return refuse_unknown(call, poptBadOption(context, 0));
     if (problem < -1)

@@ -49,6 +49,9 @@ extern struct options options;
 
 extern const struct poptOption change_options[], consistency_options[], json_option[];
 
+/* The `val` of --on. We refuse to take it twice, because the user would expect both to count. */
+enum { OPTION_ON = 1 };
+
 enum { SHARED_OPTIONS_ROWS = 5 };
 
 /* Fill a table with the shared options that the command takes; with NULL, with all of them. */

@@ -180,6 +180,8 @@ def test_a_check_of_one_place_leaves_the_others_alone(site):
     same(problems(site), ["files_damaged"])
     same(verify(site, "--content", "--on", "primary"), {("a", "primary"): "damaged"})
     has(site.refused("verify", "--on", "b3"), "there is no backup 'b3'")
+    for command in "verify", "wait":
+        has(site.refused(command, "--on", "b1", "--on", "b2", code=2), "one backup")
     for place in "primary", "b2":
         follow(site, expect(site, "files_damaged", place), "knarr verify --repair --on " + place)
     ends_ok(site, "files_set_aside", "files_set_aside")
