@@ -207,6 +207,18 @@ give_order(const struct conf_backend *backup, const struct prune_scope *scope,
     return is_done;
 }
 
+/* The manifest shows no change. That may be so only because the disk has no room for it. */
+static void
+explain_no_change(const struct conf_backend *backup)
+{
+    char *begun = memory_print("%s/" PRUNE_BEGUN, backup->place);
+
+    fprintf(stderr, "knarr-worker: '%s' %s. See 'knarr status' on the server\n", backup->name,
+        access(begun, F_OK) == 0 ? "has removed what it could, but its disk is still full"
+                                 : "cannot free these versions now: pending changes may need them");
+    free(begun);
+}
+
 static bool
 remove_versions(const struct conf_backend *backup, const struct prune_scope *scope,
     bool overrules_alarms)
@@ -217,10 +229,7 @@ remove_versions(const struct conf_backend *backup, const struct prune_scope *sco
         !give_order(backup, scope, overrules_alarms) || !measure(backup, scope, &arrival, &left))
         return false;
     if (left > 0 && left >= bytes) {
-        fprintf(stderr,
-            "knarr-worker: '%s' cannot free these versions now: pending changes may need them. See "
-            "'knarr status' on the server\n",
-            backup->name);
+        explain_no_change(backup);
         return false;
     }
     printf("removed up to %" PRIu64 " bytes of versions\n", bytes - left);

@@ -326,7 +326,8 @@ miss_version(void *backup, struct fiber *fiber, const char *path)
     struct backup *self = backup;
     struct item prior = { .path = NULL };
 
-    if (await_end(self, fiber, is_saving_index) && manifest_get(&self->manifest, path, &prior))
+    if (await_end(self, fiber, is_saving_index) && manifest_get(&self->manifest, path, &prior) &&
+        !prune_finish(self, &prior))
         expiry_finish_thinning(self, &prior);
     item_fini(&prior);
 }

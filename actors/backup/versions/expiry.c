@@ -466,6 +466,14 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
     return job_change(job, removal, &report) == RETRY ? RETRY : DONE;
 }
 
+void
+expiry_give_up_content(struct backup *self, const struct item *prior)
+{
+    if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
+        point_give_up(self);
+    expiry_note_removal(self, prior);
+}
+
 bool
 expiry_free_content(struct job *job, const struct item *prior, bool is_last_resort)
 {
@@ -476,9 +484,7 @@ expiry_free_content(struct job *job, const struct item *prior, bool is_last_reso
 
     if (disposal == DISPOSAL_NONE)
         return false;
-    if (!is_passed(self, prior) && expiry_is_needed_by_row(&self->manifest, prior))
-        point_give_up(self);
-    expiry_note_removal(self, prior);
+    expiry_give_up_content(self, prior);
     job_hold_source(job, prior->path);
     outcome = remove_content(job, prior, disposal);
     is_removed = outcome == DONE && job_await_index(job);

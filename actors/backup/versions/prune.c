@@ -181,6 +181,48 @@ is_held(const struct backup *self, const struct prune *prune, struct message_ala
 
 /* ---- the removal ---------------------------------------------------------------------------- */
 
+/* Write or remove PRUNE_BEGUN. A prune must work without it, because the disk may be too full. */
+static void
+change_begun(struct job *job, enum change_kind kind, const struct prune_scope *scope)
+{
+    const struct change change = { .kind = kind,
+        .path = "/" PRUNE_BEGUN,
+        .seq = ++job->backup->number,
+        .mode = 0600,
+        .mtime_ns = scope->before_ns,
+        .size = strlen(scope->path),
+        .is_durable = kind == PUT };
+    struct report ignored;
+
+    if (job->backup->args.kind->directory)
+        blocking_change(job_place(job), &change, scope->path, &ignored);
+}
+
+/*
+ * A prune removes content before the manifest can say so. Without this function:
+ *
+ *     1. We remove some versions. The disk is still too full for a segment.
+ *     2. We crash, so their items come back.
+ *     3. A scan reports the versions as damaged.
+ */
+bool
+prune_finish(struct backup *self, const struct item *missing)
+{
+    char path[PATH_BYTES_MAX + 1] = "";
+    struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
+    struct report ignored;
+
+    if (!self->args.kind->directory ||
+        blocking_read(backup_place(self, NULL), &begun, &ignored) != DONE ||
+        !covers_content(&self->manifest, &(struct prune_scope){ path, begun.entry.mtime_ns },
+            missing))
+        return false;
+    expiry_give_up_content(self, missing);
+    manifest_forget(&self->manifest, missing->path);
+    manifest_want_segment(&self->manifest);
+    return true;
+}
+
 /* Return false if some content of the scope remains. An alarm may begin while we work. */
 static bool
 free_content(struct job *job, struct prune *prune, bool is_last_resort)
@@ -273,6 +315,7 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
 
     if (job_await_manifest(job, report) != DONE) /* for the newest point */
         return RETRY;
+    change_begun(job, PUT, &prune->scope);
     is_complete = free_content(job, prune, false);
     if (!is_complete && prune->bytes == 0)
         is_complete = free_content(job, prune, true);
@@ -285,6 +328,8 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
     retries_note_solved(self, CAUSE_NO_SPACE);
     if (job_await_manifest(job, report) != DONE)
         return RETRY;
+    if (!self->rounds.is_full)
+        change_begun(job, REMOVE, &prune->scope);
     if (is_complete || prune->bytes > 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_BUSY,

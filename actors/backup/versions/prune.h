@@ -14,12 +14,16 @@
  * An alarm holds some versions (core/alarms.h). A worker then answers with the empty file
  * PRUNE_REFUSAL, whose modification time is the alarm's. Since the server could raise alarms for
  * ever, the operator can overrule them by naming the order PRUNE_OVERRULING_ORDER.
+ *
+ * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
+ * recorded what it has removed.
  */
 #include "actors/backup/manifest/history.h"
 
 #define PRUNE_ORDER INTERNAL_PREFIX "-prune"
 #define PRUNE_OVERRULING_ORDER PRUNE_ORDER "-held"
 #define PRUNE_REFUSAL PRUNE_ORDER "-refused"
+#define PRUNE_BEGUN PRUNE_ORDER "-begun"
 
 struct prune_scope {
     const char *path; /* with all paths below; "": all paths */

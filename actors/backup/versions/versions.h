@@ -61,6 +61,8 @@ void prune_ask(struct backup *, const struct message_access *);
 void prune_watch(struct backup *); /* for an order at a worker */
 void prune_run(struct job *);      /* in the job of the upkeep */
 void prune_drop(struct backup *);
+/* Forget missing content if a prune has removed it. False: no prune explains its absence. */
+bool prune_finish(struct backup *, const struct item *missing);
 bool prune_is_preview(const struct backup *); /* several of these follow each other at once */
 
 /* repair.c */
@@ -127,6 +129,7 @@ void expiry_review_all(struct job *);
 bool expiry_await_item(struct job *, const char *path);
 /* Remove content, unless a present file or the recovery point may need it. See struct prior_facts. */
 bool expiry_free_content(struct job *, const struct item *prior, bool is_last_resort);
+void expiry_give_up_content(struct backup *, const struct item *prior); /* before its item goes */
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);

@@ -36,7 +36,8 @@ static bool
 is_history(const struct journal *self, const char *path)
 {
     static const char *const paths[] = { MANIFEST_DIRECTORY, PRIOR_DIRECTORY, INDEX_DIRECTORY,
-        "/" INTAKE_NAME, "/" PRUNE_ORDER, "/" PRUNE_OVERRULING_ORDER, "/" PRUNE_REFUSAL };
+        "/" INTAKE_NAME, "/" PRUNE_ORDER, "/" PRUNE_OVERRULING_ORDER, "/" PRUNE_REFUSAL,
+        "/" PRUNE_BEGUN };
 
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
         if (strcmp(path, paths[i]) == 0)

@@ -524,6 +524,32 @@ def test_a_full_disk_names_the_command_that_frees_the_oldest_versions(site):
         until(lambda: site.status("b")["versions_bytes"] == 11, "the rest is counted")
 
 
+def test_a_prune_that_the_manifest_had_no_room_for_leaves_no_damage_after_a_crash(site):
+    """A version that the prune did not cover must still be missed."""
+    def priors():
+        return {content_of(path): path for path in glob.glob(site.path("b/.knarr-prior/*"))}
+
+    needs_no_worker("the server prunes")
+    site.configure([keeping(site)])
+    site.start()
+    for content in "first", "second":
+        site.write("a", content, "--wait")
+    between = moment(site)
+    site.write("a", "third", "--wait")
+    assert site.stop() == 0
+    site.server_environment = {"KNARR_FAULT": "call=write path=.knarr-manifest/ do=ENOSPC"}
+    site.start()
+    until(lambda: site.run("backup", "prune", "b", "--versions-before", between, "--yes").returncode == 0, "the prune")
+    assert list(priors()) == [b"second"]
+    site.stop(signal.SIGKILL)
+    site.server_environment = {}
+    site.start()
+    site.in_sync()
+    site.knarr("verify")
+    os.remove(priors()[b"second"])
+    site.knarr("verify", code=1)
+
+
 def test_a_prune_of_a_path_frees_only_its_content_and_only_a_prune_shortens_the_term(site):
     def largest():
         return [(file["uri"][len(ROOT):], file["bytes"]) for file in site.status("b")["largest_versions"]]

@@ -56,6 +56,7 @@ STEPS = [
     Row("two_troubles", 2, returns.return_fresher, "{backup} {part} {way} {file} {change} & {trouble}"),
     Row("two_troubles", 2, steps.replace_disk, "{backup} & {trouble}"),
     Row("two_troubles", 2, steps.lose_in_outage, "{backup} {part} & {trouble}"),
+    Row("two_troubles", 2, steps.fill, "{backup} {blocks}", later="make_room & {trouble}"),
     Row("checks", 3, steps.mark),
     Row("checks", 2, steps.mark_at_once),
     Row("checks", 3, steps.check),
