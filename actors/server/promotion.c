@@ -251,7 +251,7 @@ commit_catalog(struct swap *self, const char *backup, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    primary_note_id(catalog, self->place.marker.id);
+    primary_note_ids(catalog, &self->place.marker);
     primary_forget_older_backup(catalog, backup);
     journal_note_intact(catalog, self->known.id);
     outcome = journal_note_promoted(catalog, self->place.marker.id, report);

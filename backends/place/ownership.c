@@ -285,6 +285,22 @@ decide_by_age(const struct known_primary *known, const struct place *place)
     return are_files_older ? START_REFUSE : START_CONTINUE;
 }
 
+/*
+ * A recovery without the catalog gives the new primary a new id, so only the workspace identifies the
+ * old disk. Without that:
+ *
+ *     1. The old disk returns at its old path, with a write that no backup got.
+ *     2. We take it for a stranger's, and the operator accepts it, as we advise.
+ *     3. The new catalog knows nothing of that write, so `recover --from` replaces it.
+ *
+ * Test: the_old_disk_is_recognized_after_the_loss_of_the_catalog, in unreplicated_story.py.
+ */
+bool
+ownership_is_of_workspace(const struct known_primary *known, const struct marker *found)
+{
+    return known->workspace[0] && strcmp(known->workspace, found->workspace) == 0;
+}
+
 enum start_action
 ownership_decide_start(const struct known_primary *known, const char *where,
     const struct place *place, struct report *report)
@@ -312,12 +328,12 @@ ownership_decide_start(const struct known_primary *known, const char *where,
             "returned? " ADVICE "Mount that disk elsewhere. If the newer catalog "
             "is lost: " CMD "knarr recover" CMD_END,
             where);
-    if (is_other_place)
+    if (is_other_place && !ownership_is_of_workspace(known, found))
         return REFUSE_START("%.200s holds different files than before. " ADVICE
                             "Correct the path, or accept these files: " CMD
                             "knarr backup accept primary" CMD_END,
             where);
-    by_age = decide_by_age(known, place);
+    by_age = is_other_place ? START_REFUSE : decide_by_age(known, place);
     if (by_age != START_REFUSE)
         return by_age;
     return REFUSE_START("the files at %.200s are older than the journal: was a snapshot restored, "

@@ -55,12 +55,13 @@ enum outcome ownership_refuse_replaced(const char *backup, struct report *);
 
 /* The facts about the primary that a start knows. */
 struct known_primary {
-    bool is_known;           /* a server of this workspace ran before */
-    char id[PLACE_ID_BYTES]; /* "": the primary had no marker, as in memory */
-    uint64_t run_id;         /* of the last run */
-    uint64_t next_run_id;    /* of a start that may have been interrupted; else run_id */
-    uint64_t last_seq;       /* the end of the journal */
-    uint64_t least_seq;      /* the files had this change at the last checkpoint */
+    bool is_known;                  /* a server of this workspace ran before */
+    char id[PLACE_ID_BYTES];        /* "": the primary had no marker, as in memory */
+    char workspace[PLACE_ID_BYTES]; /* "": not recorded, as by 1.1 */
+    uint64_t run_id;                /* of the last run */
+    uint64_t next_run_id;           /* of a start that may have been interrupted; else run_id */
+    uint64_t last_seq;              /* the end of the journal */
+    uint64_t least_seq;             /* the files had this change at the last checkpoint */
 };
 
 enum start_action {
@@ -71,6 +72,8 @@ enum start_action {
     START_REFUSE,     /* nothing was changed; the report has the reason */
 };
 
+/* Return true if the marker belongs to this workspace, though perhaps to its former primary. */
+bool ownership_is_of_workspace(const struct known_primary *, const struct marker *);
 enum start_action ownership_decide_start(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 

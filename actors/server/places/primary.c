@@ -23,8 +23,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-/* Numbers in the catalog.  The name of the first number includes the id of the primary's place. */
+/* Numbers in the catalog.  The names of the first two end with an id from the primary's marker. */
 #define PRIMARY "primary/"
+#define WORKSPACE "workspace/"
 #define RUN_ID "run"
 #define NEXT_RUN_ID "run/next"
 
@@ -85,6 +86,7 @@ read_catalog(struct startup *self, struct report *report)
         return outcome;
     known->is_known = catalog_number(catalog, "epoch") > 0 || journal_passed_seq(catalog) > 0;
     catalog_numbers(catalog, PRIMARY, take_id, known->id);
+    catalog_numbers(catalog, WORKSPACE, take_id, known->workspace);
     read_run_ids(catalog, known);
     primary_drop_unused_run(catalog, &self->place.marker);
     known->last_seq = catalog_checkpoint_seq(catalog);
@@ -274,23 +276,27 @@ primary_read_id(struct catalog *catalog, char id[PLACE_ID_BYTES])
     catalog_numbers(catalog, PRIMARY, take_id, id);
 }
 
-void
-primary_note_id(struct catalog *catalog, const char *id)
+static void
+note_id(struct catalog *catalog, const char *prefix, const char *id)
 {
-    char name[sizeof PRIMARY + PLACE_ID_BYTES], old[PLACE_ID_BYTES];
+    char *name = memory_print("%s%s", prefix, id);
 
-    primary_read_id(catalog, old);
-    snprintf(name, sizeof name, PRIMARY "%s", old);
-    if (old[0] && strcmp(old, id) != 0)
-        catalog_note_number(catalog, name, 0);
-    snprintf(name, sizeof name, PRIMARY "%s", id);
+    catalog_forget_numbers(catalog, prefix);
     catalog_note_number(catalog, name, 1);
+    free(name);
+}
+
+void
+primary_note_ids(struct catalog *catalog, const struct marker *marker)
+{
+    note_id(catalog, PRIMARY, marker->id);
+    note_id(catalog, WORKSPACE, marker->workspace);
 }
 
 static enum outcome
 commit_primary(struct catalog *catalog, const struct marker *marker, struct report *report)
 {
-    primary_note_id(catalog, marker->id);
+    primary_note_ids(catalog, marker);
     catalog_note_bytes(catalog, LEADER_MARKER, view_of(""));
     return commit_number(catalog, RUN_ID, marker_last_run(marker)->id, report);
 }
@@ -671,8 +677,8 @@ check_acceptable(const struct startup *self, struct report *report)
 {
     const struct conf *conf = self->conf;
     const struct marker *found = &self->place.marker;
-    const bool is_ours =
-        found->id[0] && (!self->known.id[0] || strcmp(self->known.id, found->id) == 0);
+    const bool is_ours = ownership_is_of_workspace(&self->known, found) ||
+        (found->id[0] && (!self->known.id[0] || strcmp(self->known.id, found->id) == 0));
 
     if (found->name[0]) {
         ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
@@ -726,7 +732,7 @@ primary_commit_recovery(const struct conf *conf, struct recovery_destination *ta
     const struct server_run *last = marker_last_run(marker);
 
     primary_print_user(conf, marker->used_by);
-    primary_note_id(target->catalog, marker->id);
+    primary_note_ids(target->catalog, marker);
     catalog_note_number(target->catalog, RUN_ID, last ? last->id : 0);
     catalog_note_number(target->catalog, NEXT_RUN_ID, last ? last->id : 0);
     if (outcome == DONE)

@@ -57,7 +57,7 @@ enum outcome primary_load_known(const struct conf *, struct workspace *, struct 
     struct report *);
 
 /* Record the id in the primary's marker. The caller commits. */
-void primary_note_id(struct catalog *, const char *id);
+void primary_note_ids(struct catalog *, const struct marker *);
 void primary_read_id(struct catalog *, char id[PLACE_ID_BYTES]); /* "": none is recorded */
 
 /* True if this backup was configured when the catalog was lost. */

@@ -254,6 +254,24 @@ def test_the_old_disk_at_its_old_path_keeps_both_texts(site, is_encrypted):
     ends_well(site, "primary")
 
 
+def test_the_old_disk_is_recognized_after_the_loss_of_the_catalog(site):
+    begin(site, "thesis")
+    site.knarr("backup", "pause", "b")
+    site.write("thesis", "late")
+    unplug_primary(site)
+    shutil.rmtree(site.path("data"))
+    recover_and_resume(site)
+    site.write("thesis", "new")
+    site.in_sync()
+    plug_in_at_old_path(site)
+    start_is_refused(site, "has an old disk returned?", "knarr recover")
+    has(site.refused("backup", "accept", "primary"), "knarr recover")
+    site.knarr("recover", code=1)
+    site.start()
+    assert site.knarr("cat", "thesis") == "new"
+    assert rescue(site, "primary", 1) == {"thesis": "late"}
+
+
 @pytest.mark.slow
 def test_a_snapshot_of_the_primary_has_no_unreplicated_files(site):
     begin(site, "thesis")
