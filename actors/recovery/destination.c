@@ -703,8 +703,6 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0)
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
-    if (outcome == DONE)
-        outcome = unreplicated_conclude(self, fiber, report);
     destination->is_complete = recovery_is_complete(self->summary.counts);
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);
@@ -712,5 +710,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     history_conclude(self);
     note_backups(self);
     adopted_conclude(self);
+    if (outcome == DONE) /* last, because its notes say nothing about the history */
+        outcome = unreplicated_conclude(self, fiber, report);
     return outcome == DONE ? blocking_flush(run_primary(self, fiber), report) : outcome;
 }

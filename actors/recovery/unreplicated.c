@@ -84,15 +84,25 @@ lacks_journal(const struct recovery_run *self)
         (!destination->is_described && (last_seq == 0 || last_seq < destination->place.seq));
 }
 
-/* The catalog may know such files of another disk, which has been the primary meanwhile. */
+/*
+ * The catalog may know such files on a disk that is no longer the primary. No backup has them, so we
+ * name them before the status forgets them.
+ */
 static void
-forget_findings(struct catalog *catalog)
+forget_findings(struct recovery_run *self, struct blocking stored)
 {
+    struct catalog *catalog = self->destination->catalog;
     struct catalog_finding finding = { .path = ASIDE_DIRECTORY };
+    struct report ignored;
 
-    while (catalog_finding_next(catalog, 0, &finding))
-        if (finding.kind == FINDING_UNREPLICATED)
-            catalog_finding_delete(catalog, 0, finding.path);
+    while (catalog_finding_next(catalog, 0, &finding)) {
+        if (finding.kind != FINDING_UNREPLICATED)
+            continue;
+        if (blocking_lookup(stored, &(struct lookup){ .path = finding.path }, &ignored) != DONE)
+            summary_note(self, NOTE_MISSING, path_origin(finding.path),
+                "its unreplicated version, which only the previous primary has");
+        catalog_finding_delete(catalog, 0, finding.path);
+    }
 }
 
 static enum outcome
@@ -124,7 +134,7 @@ unreplicated_conclude(struct recovery_run *self, struct fiber *fiber, struct rep
         outcome = stages_keep(&search, report);
     if (outcome != DONE)
         return outcome;
-    forget_findings(destination->catalog);
+    forget_findings(self, encrypted_unwrap(search.primary));
     outcome = destination_walk(self, encrypted_unwrap(search.primary), ASIDE_DIRECTORY, note_file,
         report);
     return is_absent(outcome, report) ? DONE : outcome;

@@ -267,7 +267,8 @@ findings_facts(struct journal *self, unsigned place, enum scan_delay delay)
 
 /*
  * A link or a special file is shown by its path, because you can only reach it on the disk. In place
- * of an account, its URI would even be viking://, and a prune would seem to remove everything.
+ * of an account, its URI would even be viking://, and a prune would seem to remove everything. The
+ * same holds for an unreplicated file whose path is unknown.
  */
 static void
 pack_finding(struct journal *self, unsigned place, const struct catalog_finding *finding,
@@ -276,6 +277,7 @@ pack_finding(struct journal *self, unsigned place, const struct catalog_finding 
     char owner[PATH_BYTES_MAX + 1], uri[URI_BYTES_MAX + 1];
     const bool has_uri = finding->kind != FINDING_SPECIAL &&
         finding_owner(self, place, finding->path, owner) && !path_is_internal(view_of(owner)) &&
+        (finding->kind != FINDING_UNREPLICATED || strchr(owner + 1, '/')) &&
         path_to_uri(view_of(owner), uri);
 
     message_append(

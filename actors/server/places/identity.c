@@ -366,6 +366,27 @@ refuse_while_unverified(const struct conf *conf, const char *backup, struct repo
         backup, conf->primary.bucket ? DOWNLOADS_BUCKET : "", backup);
 }
 
+/* Without the backup, the status would no longer report its unreplicated files. */
+static enum outcome
+check_rescued(const struct conf *conf, uint64_t removed, struct catalog *catalog,
+    struct report *report)
+{
+    struct catalog_backup row;
+
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        const char *name = conf->backups[b].name;
+
+        if ((removed >> b & 1) && catalog_backup_find(catalog, name, &row) &&
+            catalog_finding_count(catalog, row.id, FINDING_UNREPLICATED) > 0)
+            return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+                "'%s' has files from before a loss that may exist nowhere else. " ADVICE
+                "First copy them: " CMD "knarr backup rescue %s" CMD_END ". To give them up: " CMD
+                "knarr backup remove %s --force" CMD_END,
+                name, name, name);
+    }
+    return DONE;
+}
+
 /*
  * Count the files that lose their last backup. A disk that travels may lag for days without a
  * problem, so only its present files count.
@@ -377,6 +398,8 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
     struct uncovered files = { conf, next, .removed = removed_backups(conf, next) };
     uint64_t covered = 0; /* a backup without rules has all rows up to here */
 
+    if (check_rescued(conf, files.removed, catalog, report) != DONE)
+        return REFUSED;
     if (files.removed != 0 && journal_is_unverified(catalog))
         return refuse_while_unverified(conf, conf->backups[__builtin_ctzll(files.removed)].name,
             report);

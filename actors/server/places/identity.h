@@ -59,7 +59,7 @@ enum outcome places_check_removed(const struct conf *, const struct conf *next, 
 /*
  * Check that a reload leaves no file without a backup. REFUSED: `next` ends a backup with files
  * that each remaining backup excludes, or lacks while the backup is away. The verdict would stay
- * OK. The last backup may go, because the check then fails.
+ * OK. The last backup may go, because the check then fails, but none with unreplicated files.
  */
 enum outcome places_check_coverage(const struct conf *, const struct conf *next, struct catalog *,
     struct report *);

@@ -270,6 +270,11 @@ print_result(const struct exporting *self)
         warn_of_accounts(&self->primary);
     for (size_t b = 0; b < conf->backup_count; b++)
         warn_of_backup(self->catalog, &conf->backups[b]);
+    if (catalog_finding_count(self->catalog, 0, FINDING_UNREPLICATED) > 0)
+        text_advice(stderr,
+            "warning: the primary has files from before a loss that may exist nowhere else, and "
+            "OpenViking does not show them. Start knarr, run `" CMD
+            "knarr backup rescue primary" CMD_END "`, stop knarr, and export again.");
     printf("The workspace is exported: no file is redirected, or known to be missing.\n");
     if (has_path_rules(conf))
         printf("Remove each FilePathPolicy from the configuration: OpenViking has no rules by "

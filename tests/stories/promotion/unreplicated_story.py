@@ -145,8 +145,24 @@ def test_a_write_that_was_passed_over_outlasts_the_catalog_and_a_promotion(site,
     site.in_sync()
     site.knarr("promote", "a", "--yes")
     site.in_sync()
+    expect(site, "files_unreplicated", "former-primary")
+    has(site.refused("backup", "remove", "former-primary"), "knarr backup rescue former-primary")
     assert rescue(site, "former-primary", 1) == {"log": "late"}
     ends_well(site, "former-primary")
+
+
+@pytest.mark.slow
+def test_a_kept_write_is_named_before_the_status_forgets_it(site):
+    pass_over_one_write(site)
+    site.knarr("recover", "--from", "b", code=1)
+    site.start()
+    site.in_sync()
+    assert site.stop() == 0
+    has(site.run("openviking", "export").stderr.decode(), "knarr backup rescue primary")
+    shutil.rmtree(site.path("data/viking"))
+    has(site.knarr("recover", code=1), "missing (1)", ROOT + "log (its unreplicated version")
+    site.start()
+    is_healthy(site)
 
 
 @pytest.mark.slow
@@ -353,6 +369,7 @@ def test_a_stage_is_kept_if_the_primary_survives_its_workspace(site, is_encrypte
     shutil.rmtree(site.path("data/.knarr"))
     has(site.knarr("recover", code=1), "unreplicated (1)", "unnamed-")
     site.start()
+    has(site.knarr("verify", code=1), "unnamed-")
     assert list(rescue(site, "primary", 1).values()) == [LARGE]
     ends_well(site, "primary")
 
@@ -390,6 +407,7 @@ def test_a_write_before_the_search_replaces_no_unreplicated_file(site):
     for name in "unreported", "directory":
         site.write(name, "new", "--wait")
     expect(site, "files_unreplicated", "home", "3 files")
+    has(site.refused("backup", "remove", "home"), "knarr backup rescue home", "knarr backup remove home --force")
     has(site.refused("backup", "rescue", "home", stored(site, "home", "out")), "inside a primary or a backup")
     rescued = rescue(site, "home", 3)
     assert {name.split(".aside-")[0]: content for name, content in rescued.items()} == dict.fromkeys(["found", "directory/x", "unreported"], "late")
