@@ -196,7 +196,9 @@ accept_backup(const struct message_lag *lag)
         run_end(END_KILL);
     }
     if (sim_now_ns() >= next_ns) {
-        sim_send(view_of("op"), &(struct message){ ACCEPT, .accept = { REMEDY_ID, lag->backup } },
+        /* The server finds disks in the real table of mounts, so it takes all of ours for one. */
+        sim_send(view_of("op"),
+            &(struct message){ ACCEPT, .accept = { REMEDY_ID, lag->backup, .forced = true } },
             NULL);
         next_ns = sim_now_ns() + TRIED_MS * (uint64_t) MS_NS;
         least_pending = UINT64_MAX; /* the backup has new work */

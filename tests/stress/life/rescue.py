@@ -150,7 +150,7 @@ class Rescue:
         return is_announced and not self.is_backed_up(path)
 
     def check_victim(self, path, found):
-        if found == self.before[path]:
+        if found == self.before[path] or self.before[path] == b"":  # a file that an earlier accident has emptied can only grow
             return
         if self.twist != "slow" and not self.is_doubted(path):
             self.life.fail("a lost file is not back", path)

@@ -69,7 +69,8 @@ def lacking(life, files):
 
 
 def await_backups(life, names):
-    life.real.knarr("wait", *(word for name in sorted(names) for word in ("--on", name)))
+    for name in sorted(names):
+        life.real.knarr("wait", "--on", name)
 
 
 def has_all_files(life, name):
