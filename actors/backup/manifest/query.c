@@ -218,6 +218,8 @@ move_item(struct item *to, struct item *from)
  *     1. The key changes, and a client removes the file at 12:00.
  *     2. The lagging backup gets the row with the new key at 12:05, and then the tombstone.
  *     3. At 12:02 the file was gone, although the row before the tombstone has not begun.
+ *
+ * The row of that next change may have been thinned out, but the end of the form still dates it.
  */
 static bool
 is_overtaken_form(const struct history *self, const struct history_query *query, const char *path,
@@ -228,9 +230,13 @@ is_overtaken_form(const struct history *self, const struct history_query *query,
 
     while (has_later && !is_overtaken && later.row.end_arrival > 0 &&
         history_is_same_change(&last->row, &later.row)) {
+        const struct message_item end = { .arrival = later.row.end_arrival,
+            .since_ns = later.row.end_ns };
+
         has_later = old_row(self, ITEMS_LATER, path, later.row.arrival, &later) ||
             present_row(self, path, &later);
-        is_overtaken = has_later && has_begun(&later.row, point, query);
+        is_overtaken =
+            has_begun(&end, point, query) || (has_later && has_begun(&later.row, point, query));
     }
     item_fini(&later);
     return is_overtaken;

@@ -44,7 +44,8 @@ put_row(struct message_item row, uint64_t end)
 
     item.row.path = view_of(name);
     item.row.origin = end > 0 ? row.path : view_of("");
-    item.row.end_arrival = item.row.end_ns = item.row.end_use_ns = end;
+    item.row.end_arrival = item.row.end_use_ns = end;
+    item.row.end_ns = row.end_ns > 0 ? row.end_ns : end;
     manifest_put(&manifest, &item, 0);
     item_fini(&item);
 }
@@ -58,6 +59,8 @@ put(const char *path, enum change_kind kind, uint64_t time, uint64_t end)
     put_row(row, end);
 }
 
+static bool has_gap; /* of the last path that was listed */
+
 static bool
 add_path(void *context, const char *path, const struct past_version *version)
 {
@@ -65,6 +68,7 @@ add_path(void *context, const char *path, const struct past_version *version)
     if (version->row) {
         bytes_add_text(&listed, path);
         bytes_add_text(&listed, " ");
+        has_gap = version->has_gap;
     }
     return true;
 }
@@ -234,7 +238,24 @@ a_version_finds_its_content_in_the_prior_of_a_later_append(void)
     check(has_path(&sources, prior_path(whole, prior)));
 }
 
+static void
+a_late_row_with_a_new_key_hides_no_thinned_version(void)
+{
+    struct message_item form = row_of("/a", 10), last = row_of("/a", 40);
+
+    begin();
+    put("/a", PUT, 10, 30);
+    form.arrival = form.since_ns = 30;
+    form.end_ns = last.previous_seq = 20; /* the thinned version */
+    put_row(form, 31);
+    put_row(last, 0);
+    check(lists("/", 19, "/a ") && !has_gap);
+    check(lists("/", 25, "/a ") && has_gap);
+}
+
 static const struct test tests[] = {
+    { "a late row with a new key hides no thinned version",
+        a_late_row_with_a_new_key_hides_no_thinned_version },
     { "a version finds its content in the prior of a later append",
         a_version_finds_its_content_in_the_prior_of_a_later_append },
     { "a version finds its content file by the id", a_version_finds_its_content_file_by_the_id },
