@@ -125,7 +125,7 @@ def test_another_file_does_not_pass_as_an_older_version(site):
     ends_with(site, {"two": "two", "six": "six"})
 
 
-def outranks_catalog(site, forge, *words):
+def outranks_catalog(site, forge, *words, code=0):
     """c is old. Its marker claims that the last run has ended before its first change, or belongs to another workspace."""
     begin(site)
     site.knarr("backup", "pause", "c")
@@ -133,7 +133,7 @@ def outranks_catalog(site, forge, *words):
     site.knarr("wait", "--on", "a")
     assert site.stop() == 0
     replace(site.path("c/.knarr-place"), forge(content_of(site.path("c/.knarr-place")).decode()))
-    site.knarr("recover", *words)
+    site.knarr("recover", *words, code=code)
     ends_with(site, {**FILES, "one": "newer"})
 
 
@@ -142,7 +142,8 @@ def test_a_marker_does_not_make_old_rows_newer_than_the_catalog(site):
 
 
 def test_the_marker_of_a_named_backup_does_not_make_old_rows_newer_than_the_catalog(site):
-    outranks_catalog(site, lambda text: text + "workspace other\n", "--from", "c")
+    """Nothing dates the rows of another workspace, so the recovery keeps c's version aside, and says so."""
+    outranks_catalog(site, lambda text: text + "workspace other\n", "--from", "c", code=1)
 
 
 def test_attributes_come_from_a_row_and_not_from_a_copy(site):
