@@ -227,11 +227,11 @@ struct retries {
 };
 
 struct pruning {
-    struct prune *running; /* or NULL */
-    uint64_t next_ms;      /* at a worker: the time for the next look for an order */
-    uint64_t mtime_s;      /* of the directory, at the last look */
-    unsigned looks;        /* that have found no order with this mtime */
-    struct bytes alarms;   /* of the last TUNE: see alarms.h */
+    struct prune *running;    /* or NULL */
+    uint64_t next_ms;         /* at a worker: the time for the next look for an order */
+    uint64_t mtime_s;         /* of the directory, at the last look */
+    uint64_t doubts_until_ms; /* an order may have that mtime, too; 0: we have looked since */
+    struct bytes alarms;      /* of the last TUNE: see alarms.h */
 };
 
 /* The options of the running scan. */

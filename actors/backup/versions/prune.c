@@ -428,7 +428,7 @@ read_order(struct backup *self, int directory, uid_t owner, bool overrules_alarm
 /*
  * Look for an order. The kernel caches the time of an open directory, so the disk can sleep.
  *
- * An order may come too soon to change that time, so we trust it only after a few looks. Our clock
+ * An order may come too soon to change that time, so we trust it only after a few seconds. Our clock
  * cannot tell whether it is old enough, because a NAS stamps the directory by its own. See "the
  * clock of its disk is behind" in tests/stories/versions/versions_story.py.
  */
@@ -447,11 +447,12 @@ prune_watch(struct backup *self)
     if (disk->stat(directory, &place) != 0)
         return;
     if ((uint64_t) place.st_mtime != watch->mtime_s)
-        watch->looks = 0;
+        watch->doubts_until_ms = clock_ms() + COARSE_TIME_S * 1000;
     watch->mtime_s = (uint64_t) place.st_mtime;
-    if (watch->looks * WATCH_MS > COARSE_TIME_S * 1000)
+    if (watch->doubts_until_ms == 0)
         return;
-    watch->looks++;
+    if (clock_ms() > watch->doubts_until_ms)
+        watch->doubts_until_ms = 0;
     read_order(self, directory, place.st_uid, false);
     if (!watch->running)
         read_order(self, directory, place.st_uid, true);

@@ -368,6 +368,7 @@ def test_at_names_a_file_that_came_and_went_while_the_backup_was_removed(site, c
     for _ in range(2):
         assert site.stop() == 0
         site.start()
+    until(lambda: not glob.glob(site.path("a/.knarr-prior/*")), "the backup without a history has freed the file")
     configure(disk(site, "b", 30))
     site.in_sync()
     done = site.run("get", "-r", ROOT, site.path("download"), "--at", then)
