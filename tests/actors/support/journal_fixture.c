@@ -125,6 +125,7 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
     to_verifier = inbox_open("verifier");
     to_reader = inbox_open("reader");
     check(catalog_open(&catalog, journal_directory, &report) == DONE);
+    journal_note_shared_disk(catalog, "", true); /* or the first session would ask for a flush */
     args.catalog = catalog;
     to_backup = inbox_open("backup/0");
     journal = actor_start(&journal_actor, "journal", &args, &report);
