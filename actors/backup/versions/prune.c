@@ -32,13 +32,19 @@ struct prune {
 
 /* ---- what goes ------------------------------------------------------------------------------ */
 
+static bool
+reaches(const struct prune_scope *scope, struct view path, uint64_t time_ns)
+{
+    const bool has_path = !scope->path[0] || view_is(path, scope->path) ||
+        (path.length > 0 && path_is_under(path, view_of(scope->path)));
+
+    return has_path && time_ns <= scope->before_ns;
+}
+
 bool
 prune_covers(const struct prune_scope *scope, const struct message_item *old)
 {
-    const bool has_path = !scope->path[0] || view_is(old->origin, scope->path) ||
-        (old->origin.length > 0 && path_is_under(old->origin, view_of(scope->path)));
-
-    return has_path && old->end_ns <= scope->before_ns;
+    return reaches(scope, old->origin, old->end_ns);
 }
 
 uint64_t
@@ -181,7 +187,24 @@ is_held(const struct backup *self, const struct prune *prune, struct message_ala
 
 /* ---- the removal ---------------------------------------------------------------------------- */
 
-/* Write or remove PRUNE_BEGUN. A prune must work without it, because the disk may be too full. */
+/* Read PRUNE_BEGUN. False: there is none. */
+static bool
+read_begun(struct blocking place, char path[PATH_BYTES_MAX + 1], uint64_t *before_ns)
+{
+    struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
+    struct report ignored;
+
+    if (blocking_read(place, &begun, &ignored) != DONE)
+        return false;
+    path[begun.got] = '\0';
+    *before_ns = begun.entry.mtime_ns;
+    return true;
+}
+
+/*
+ * Write or remove PRUNE_BEGUN, unless it describes an earlier prune that went further than this one.
+ * A prune must work without it, because the disk may be too full.
+ */
 static void
 change_begun(struct job *job, enum change_kind kind, const struct prune_scope *scope)
 {
@@ -192,9 +215,13 @@ change_begun(struct job *job, enum change_kind kind, const struct prune_scope *s
         .mtime_ns = scope->before_ns,
         .size = strlen(scope->path),
         .is_durable = kind == PUT };
+    char path[PATH_BYTES_MAX + 1];
+    uint64_t before_ns;
     struct report ignored;
 
-    if (job->backup->args.kind->directory)
+    if (!job->backup->args.kind->directory)
+        return;
+    if (!read_begun(job_place(job), path, &before_ns) || reaches(scope, view_of(path), before_ns))
         blocking_change(job_place(job), &change, scope->path, &ignored);
 }
 
@@ -204,18 +231,18 @@ change_begun(struct job *job, enum change_kind kind, const struct prune_scope *s
  *     1. We remove some versions. The disk is still too full for a segment.
  *     2. We crash, so their items come back.
  *     3. A scan reports the versions as damaged.
+ *
+ * See "that the manifest had no room for" in tests/stories/versions/versions_story.py.
  */
 bool
 prune_finish(struct backup *self, const struct item *missing)
 {
-    char path[PATH_BYTES_MAX + 1] = "";
-    struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
-    struct report ignored;
+    char path[PATH_BYTES_MAX + 1];
+    struct prune_scope begun = { .path = path };
 
     if (!self->args.kind->directory ||
-        blocking_read(backup_place(self, NULL), &begun, &ignored) != DONE ||
-        !covers_content(&self->manifest, &(struct prune_scope){ path, begun.entry.mtime_ns },
-            missing))
+        !read_begun(backup_place(self, NULL), path, &begun.before_ns) ||
+        !covers_content(&self->manifest, &begun, missing))
         return false;
     expiry_give_up_content(self, missing);
     manifest_forget(&self->manifest, missing->path);

@@ -525,13 +525,14 @@ def test_a_full_disk_names_the_command_that_frees_the_oldest_versions(site):
 
 
 def test_a_prune_that_the_manifest_had_no_room_for_leaves_no_damage_after_a_crash(site):
-    """A version that the prune did not cover must still be missed."""
+    """A second, narrower prune changes nothing about that. A version that no prune covered must still be missed."""
     def priors():
         return {content_of(path): path for path in glob.glob(site.path("b/.knarr-prior/*"))}
 
     needs_no_worker("the server prunes")
     site.configure([keeping(site)])
     site.start()
+    earlier = moment(site)
     for content in "first", "second":
         site.write("a", content, "--wait")
     between = moment(site)
@@ -541,6 +542,8 @@ def test_a_prune_that_the_manifest_had_no_room_for_leaves_no_damage_after_a_cras
     site.start()
     until(lambda: site.run("backup", "prune", "b", "--versions-before", between, "--yes").returncode == 0, "the prune")
     assert list(priors()) == [b"second"]
+    site.knarr("backup", "prune", "b", "--versions-before", earlier, "--yes")
+    site.knarr("backup", "prune", "b", ROOT + "other", "--versions-before", "0s", "--yes")
     site.stop(signal.SIGKILL)
     site.server_environment = {}
     site.start()
