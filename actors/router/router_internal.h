@@ -354,9 +354,9 @@ enum outcome request_lookup_attributes(struct request *, struct entry *, struct 
     struct report *);
 /* Find out whether the directory at the request's path has an entry. */
 enum outcome request_has_children(struct request *, bool *has_names, struct report *);
-/* Read the first `size` bytes of a small file, for a change of a part of the file. */
 /* Look on the primary itself, for a file that has no row. */
 enum outcome request_lookup_stored(struct request *, struct lookup *, struct report *);
+/* Read the first `size` bytes of a small file, for a change of a part of the file. */
 enum outcome read_whole(struct request *, uint64_t size, char *into, struct report *);
 bool is_unchecked(struct request *); /* the file has no block checksums */
 /* Check that every parent of path is a directory or does not exist. */

@@ -39,8 +39,8 @@ bool feed_find(const struct journal *, uint64_t serial, uint64_t session, unsign
 bool feed_is_promoted(const struct journal *, unsigned backup); /* for another server */
 /* Refuse if any backup is promoted. This server must then take no change. */
 enum outcome feeds_check_promoted(struct journal *, struct report *);
-void feed_examine_disk(struct journal *, unsigned backup,
-    struct view place_id); /* in a new session */
+/* Find out where the backup of a new session is mounted. */
+void feed_examine_disk(struct journal *, unsigned backup, struct view place_id);
 void feed_log_failure(struct journal *, unsigned backup, enum outcome, struct view why);
 
 /* assign.c */
