@@ -83,8 +83,7 @@ struct acceptance {
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
     bool is_own_place;             /* the same: the backup had this place before */
     bool awaits_mark;              /* the same: it has left the marker to acceptance_commit */
-    bool
-        is_forced; /* even onto the primary's disk, or if redirected files are lost with the old place */
+    bool is_forced;  /* even onto the primary's disk, or if redirected files are lost */
     bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
     bool is_served;  /* a server runs */
 };

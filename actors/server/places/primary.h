@@ -56,7 +56,7 @@ void primary_print_user(const struct conf *, char used_by[MARKER_USER_BYTES]);
 enum outcome primary_load_known(const struct conf *, struct workspace *, struct known_primary *,
     struct report *);
 
-/* Record the id in the primary's marker. The caller commits. */
+/* Record the ids in the primary's marker. The caller commits. */
 void primary_note_ids(struct catalog *, const struct marker *);
 void primary_read_id(struct catalog *, char id[PLACE_ID_BYTES]); /* "": none is recorded */
 
