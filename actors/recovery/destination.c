@@ -105,6 +105,7 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
     primary->place.kind = destination->kind;
     primary->answers = true;
     self->number = clock_wall_ns() >> 2;
+    destination->adds_fork = run_has_merged_fork(self) && run_seeks_newest(self);
     destination->passed_seq = destination->is_consistent ? self->base->recovery_seq + 1 : INT64_MAX;
     if (run_time(self))
         destination->passed_seq = MIN(self->point.seq, INT64_MAX - 1) + 1;

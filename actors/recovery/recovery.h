@@ -96,6 +96,7 @@ struct recovery_destination {
     uint64_t highest_seq; /* that any place or row has shown */
     uint64_t passed_seq;  /* the lowest seq that we passed over; else INT64_MAX */
     bool is_complete;     /* no file is missing or older */
+    bool adds_fork;       /* the named backup has changes that we would otherwise leave out */
 };
 
 struct recovery_args {

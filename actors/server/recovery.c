@@ -555,6 +555,35 @@ stop(struct offline_recovery *self)
     inbox_close(&s->inbox);
 }
 
+/* Return true if we write to a primary that already has files. A new one could go elsewhere. */
+static bool
+fills_old_primary(const struct offline_recovery *self)
+{
+    return !self->options->is_drill && !self->target.extraction && !self->target.is_in_place &&
+        !self->target.place.is_empty;
+}
+
+/*
+ * Say how to go on with a disk that has filled up. Its space may all belong to the primary, whose
+ * files only a running server can remove or move. So if we were only adding a backup's changes to an
+ * intact primary, we also name the way to a start. That backup then stays untouched, as before.
+ */
+static void
+advise_room(const struct offline_recovery *self, struct report *report)
+{
+    const bool only_adds = self->target.adds_fork && !self->options->fences;
+    const struct report full = *report;
+
+    report_set(report, RETRY, full.cause,
+        "%.270s. " ADVICE "Make room on that disk without removing any of knarr's files, or "
+        "enlarge it, and repeat the command%s",
+        full.text,
+        only_adds
+            ? ". Or, so that the server can start, leave out that backup's changes for now: " CMD
+              "knarr recover" CMD_END
+            : "");
+}
+
 enum outcome
 serve_recovery(struct conf *conf, struct recovery_options *options, struct report *report)
 {
@@ -592,6 +621,8 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         outcome = run(self, report);
     if (self->awaits_fence && prepare_second_run(self, report) == DONE)
         outcome = run(self, report);
+    if (outcome != DONE && report->cause == CAUSE_NO_SPACE && fills_old_primary(self))
+        advise_room(self, report);
     stop(self);
     free(self);
     return outcome;

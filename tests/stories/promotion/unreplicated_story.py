@@ -8,8 +8,9 @@ import sqlite3
 
 import pytest
 
-from support import ROOT, backup, content_of, encryption, has, replace, until
+from support import MIB, ROOT, backup, content_of, encryption, has, replace, until
 from support.buckets import store
+from support.disks import Mounted
 from support.expect import needs_no_worker
 from support.health import codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
@@ -58,7 +59,7 @@ def ends_well(site, place):
 def lose_primary_while_b_is_away(site):
     site.knarr("wait", "--on", "b")
     site.stop(signal.SIGKILL)
-    shutil.rmtree(site.path("data"))
+    shutil.rmtree(site.path("data"), ignore_errors=os.path.ismount(site.path("data")))
     os.rename(site.path("b"), site.path("away"))
     site.run("recover")
     site.start()
@@ -101,6 +102,37 @@ def pass_over_one_write(site, name="log", **more):
     lose_primary_while_b_is_away(site)
     site.write(name, "new")
     bring_b_back(site)
+
+
+@pytest.mark.parametrize("way", ["room", "start"])
+def test_recover_from_says_how_to_go_on_with_a_full_primary(site, way):
+    """Only a running server can remove the primary's files, so there must also be a way that needs no room for the writes."""
+    late = "late " * 200000
+    with Mounted(site, "data", 32 * MIB) as primary:
+        begin(site, "log", "untouched")
+        for name in "log", "untouched":
+            put(site, name, late)
+        lose_primary_while_b_is_away(site)
+        site.write("log", "new")
+        bring_b_back(site)
+        primary.fill()
+        os.truncate(site.path("data/.filler"), os.path.getsize(site.path("data/.filler")) - MIB // 2)
+        has(site.refused("recover", "--from", "b"), "No space", "Make room", "repeat the command", "for now: knarr recover\n")
+        has(site.run(name="knarrd").stderr.decode(), "To go on: knarr recover --from b")
+        if way == "start":
+            has(site.refused("recover"), "the server can start")
+            site.start()
+            assert site.knarr("cat", "log") == "new"
+            until(lambda: "knarr recover --from b" in site.knarr("status"), "the advice")
+            assert site.stop() == 0
+        primary.empty()
+        has(site.knarr("recover", "--from", "b", code=1), "unreplicated (1)")
+        site.start()
+        site.knarr("backup", "resume", "a")
+        site.in_sync()
+        assert [site.knarr("cat", name) for name in ("log", "untouched")] == ["new", late]
+        assert rescue(site, "primary", 1) == {"log": late}
+        ends_well(site, "primary")
 
 
 def test_a_crash_does_not_undo_a_rescue(site):
