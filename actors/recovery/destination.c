@@ -20,6 +20,7 @@
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "backends/place/walk.h"
+#include "base/mtime.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -339,6 +340,26 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
 }
 
 /*
+ * Return true if the primary's file is only the version that a merged fork has replaced. Seqs of two
+ * forks say nothing about their order, so it could pass for a later write with an earlier time:
+ *
+ *     1. A backup with a later write returns. A plain recovery leaves it out, and keeps some file
+ *        that has no row. So its catalog does not describe the primary.
+ *     2. Before any start, the operator adds the changes of that backup.
+ *     3. The primary's seqs are higher, so it seems to have had the write. We keep the old text.
+ */
+static bool
+precedes_fork(const struct attempt *attempt, const struct entry *file)
+{
+    struct catalog_row row;
+
+    return run_has_merged_fork(attempt->run) &&
+        catalog_row_get(attempt->run->destination->catalog, attempt->path, &row) &&
+        row.seq <= attempt->run->fork_seq && row.size == file->size &&
+        mtime_is_near(file->mtime_ns, row.mtime_ns);
+}
+
+/*
  * Return true if the primary's file is a later write. Reading one byte shows whether knarr wrote
  * it.
  */
@@ -353,7 +374,8 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
 
     if (run->rejoins && !is_exact(run, attempt->path))
         return adopted_keeps_file(attempt, &here->entry);
-    if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path))
+    if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path) ||
+        precedes_fork(attempt, &here->entry))
         return false;
     outcome = blocking_read(run_primary(run, attempt->fiber), &first, &report);
     return recovery_keeps_other_file(run->destination,

@@ -104,7 +104,7 @@ def pass_over_one_write(site, name="log", **more):
     bring_b_back(site)
 
 
-@pytest.mark.parametrize("way", ["room", "start"])
+@pytest.mark.parametrize("way", ["room", "start", "detour"])
 def test_recover_from_says_how_to_go_on_with_a_full_primary(site, way):
     """Only a running server can remove the primary's files, so there must also be a way that needs no room for the writes."""
     late = "late " * 200000
@@ -119,8 +119,11 @@ def test_recover_from_says_how_to_go_on_with_a_full_primary(site, way):
         os.truncate(site.path("data/.filler"), os.path.getsize(site.path("data/.filler")) - MIB // 2)
         has(site.refused("recover", "--from", "b"), "No space", "Make room", "repeat the command", "for now: knarr recover\n")
         has(site.run(name="knarrd").stderr.decode(), "To go on: knarr recover --from b")
-        if way == "start":
+        if way == "detour":  # the first run keeps a file without a row, so its catalog does not describe the primary
+            replace(site.path("data/viking/default/resources/stray"), "stray")
+        if way != "room":
             has(site.refused("recover"), "the server can start")
+        if way == "start":
             site.start()
             assert site.knarr("cat", "log") == "new"
             until(lambda: "knarr recover --from b" in site.knarr("status"), "the advice")
