@@ -621,17 +621,25 @@ assess_excludes(const struct folder_facts *folder, size_t index, struct health *
     }
 }
 
+/* We see an undo only in the folder's copy, so one may have happened while the watcher is failing. */
 static char *
 remedy_for_loss(const struct folder_facts *folder)
 {
+    const bool is_failing = *folder->trouble && folder->code == HEALTH_FOLDER_FAILING;
+    const char *end = is_failing
+        ? "The problem clears a few minutes after the watcher can send the restored files. If the "
+          "primary's disk is full, enlarge it, or make room for them by removing files that are "
+          "not knarr's"
+        : "The problem then clears by itself";
     char time[MOMENT_BYTES];
 
-    return memory_print("to undo the loss%s: " CMD "knarr restore %s --at %s%s" CMD_END
-                        ". The problem then clears by itself. If the loss is intended, give up "
-                        "these files: " CMD "knarr folder accept %s" CMD_END,
-        folder->is_external ? ", on the folder's machine" : "", shell_word(folder->directory).text,
+    return memory_print("to undo the loss%s%s: " CMD "knarr restore %s --at %s%s" CMD_END
+                        ". %s. If the loss is intended, give up these files: " CMD
+                        "knarr folder accept %s" CMD_END,
+        folder->is_external ? ", on the folder's machine" : "",
+        is_failing ? ", unless you have already done so" : "", shell_word(folder->directory).text,
         shell_word(moment_print(folder->before_loss_ns, time)).text,
-        folder->has_overwrites ? " --overwrite" : "", shell_word(folder->uri).text);
+        folder->has_overwrites ? " --overwrite" : "", end, shell_word(folder->uri).text);
 }
 
 static void

@@ -181,7 +181,8 @@ take_refusal(const char *refusal)
     since_ns = (uint64_t) found.st_mtim.tv_sec * 1000000000 + (uint64_t) found.st_mtim.tv_nsec;
     fputs(
         "knarr-worker: the alarm of a watched folder holds these versions, because they can "
-        "bring its lost files back. First undo that loss, as 'knarr status' shows on the server\n",
+        "bring its lost files back. On the server, 'knarr status' shows what is left to do before "
+        "the alarm ends\n",
         stderr);
     if (since_ns > 0)
         fprintf(stderr, "Until then, the latest time that the alarm allows is %s\n",

@@ -40,7 +40,7 @@ alarms_need_row(struct view alarms, const struct message_item *old)
 
 #define HOLDS_VERSIONS                                                                            \
     "the alarm of the folder %.200s holds these versions, because they can bring its lost files " \
-    "back. First undo that loss, as the status shows: " CMD "knarr status" CMD_END
+    "back. The status shows what is left to do before the alarm ends: " CMD "knarr status" CMD_END
 
 enum outcome
 alarm_refuse(const struct message_alarm *alarm, bool has_time, struct report *report)
@@ -77,7 +77,7 @@ alarm_replace_advice(struct report *reason)
 
         if (advice)
             report_set(reason, RETRY, full.cause,
-                "%.*s. " MAKE_ROOM ", or first undo the folder's loss", (int) (advice - full.text),
-                full.text);
+                "%.*s. " MAKE_ROOM ", or first deal with the folder's alarm",
+                (int) (advice - full.text), full.text);
     }
 }

@@ -290,16 +290,31 @@ warn_of_late_time(const struct restore *self, struct removals_left left)
 
 /*
  * An alarm can outlast its undo: a log may grow again before the watcher has seen it back, and an attack
- * in several passes may have overwritten its own files.
+ * in several passes may have overwritten its own files. But the loss must not be accepted before the
+ * watcher has sent the files:
+ *
+ *     1. The primary is full, so its copy still has the damage. The user accepts that as the folder.
+ *     2. She makes room, and the restored files replace the damaged ones. That raises a new alarm.
+ *     3. Its undo brings the damage back.
  */
 static void
 explain_lasting_alarm(const struct restore *self)
 {
-    if (is_finished_undo(self) && past_exit_code(EXIT_DONE) == EXIT_DONE && !options.json)
+    const struct folder *folder = self->folder.settings;
+
+    if (!is_finished_undo(self) || past_exit_code(EXIT_DONE) != EXIT_DONE || options.json)
+        return;
+    if (folder->state.watcher != WATCHER_ALIVE ||
+        (*folder->trouble && folder->code != HEALTH_FOLDER_POLLED))
+        text_advice(stdout,
+            "All files of that time are there, but the alarm stays until the watcher has sent "
+            "them. First solve its problem: %s",
+            *folder->trouble ? folder->trouble : "it is not running");
+    else
         text_advice(stdout,
             "All files of that time are there. If the alarm stays, end it: " CMD
             "knarr folder accept %s" CMD_END,
-            shell_word(self->folder.settings->uri).text);
+            shell_word(folder->uri).text);
 }
 
 enum exit_code

@@ -55,7 +55,8 @@ the_advice_of_every_release_is_replaced(void)
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
         report_set(&reason, RETRY, CAUSE_IO, "%s", reasons[i]);
         alarm_replace_advice(&reason);
-        check(strcmp(reason.text, "full. " MAKE_ROOM ", or first undo the folder's loss") == 0);
+        check(
+            strcmp(reason.text, "full. " MAKE_ROOM ", or first deal with the folder's alarm") == 0);
     }
 }
 

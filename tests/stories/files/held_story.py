@@ -24,10 +24,10 @@ WORKER = pytest.param("worker", marks=pytest.mark.slow)  # an idle worker looks 
 HELD = "holds these versions"
 
 
-def begin(site, how="disk", others=(), **more):
+def begin(site, how="disk", others=(), place="far", **more):
     """Watch the photos, with the backup "far". Return the first words of its prune."""
     needs_no_worker("the story has its own worker")
-    item = backup("far", site.path("far"), keep_days=30)
+    item = backup("far", site.path(place), keep_days=30)
     make(site, PHOTOS)
     settings = {"knarr": {**folder(site), "quarantine_ms": 200, "breaker_max_ms": 200}, **more}
     if how == "encrypted":
@@ -96,6 +96,31 @@ def test_after_an_attack_that_fills_the_backup_the_advice_leads_to_the_files_and
         has(run(site, prune + "0s --yes", code=1), HELD)
         undo(site)
         make_room_as_advised(site)
+
+
+@pytest.mark.parametrize("full", ["primary", "both", "shared"])
+def test_after_an_undo_with_a_full_primary_the_advice_leads_to_ok(site, full):
+    """The alarm stays until the watcher can send the files. To accept the loss would make the next alarm undo the undo."""
+    with Mounted(site, "data", 24 * MIB) as primary, Mounted(site, "far", 2 * MIB if full == "both" else 8 * MIB):
+        prune = begin(site, place="data/far" if full == "shared" else "far") + "0s --yes"
+        attack(site)
+        until(lambda: "No space" in site.knarr("status") if full == "both" else site.status("far")["state"] == "idle", "the backup rests")
+        primary.fill()
+        command = verdict(site)["items"][0]["commands"][0]
+        run(site, command)
+        assert {name: content_of(site.path("source", name)) for name in PHOTOS} == PHOTOS
+        expect(site, "folder_failing", URI, "no space left")
+        has(expect(site, "folder_lost_files", URI), "unless you have already done so", "If the primary's disk is full, enlarge it")
+        refusal, repetition = run(site, prune, code=1), run(site, command)
+        has(refusal, HELD)
+        has(repetition, "no space left")
+        assert "accept" not in repetition
+        assert not re.search("(?i)first undo", refusal + site.knarr("status"))
+        primary.empty()
+        site.run("wait", "--timeout", "1")  # only spares us the watcher's backoff
+        until(lambda: "folder_lost_files" not in problems(site), "the alarm ends")
+        make_room_as_advised(site)
+        assert site.run("cat", URI + "/0.jpg").stdout == PHOTOS["0.jpg"]
 
 
 @pytest.mark.parametrize("how", ["disk", WORKER])
