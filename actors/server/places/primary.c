@@ -179,6 +179,32 @@ check_backups_are_empty(const struct conf *conf, struct report *report)
     return outcome;
 }
 
+/*
+ * Refuse to start with an empty primary if `recover --location` has written ov.conf, but no file
+ * yet. The backups cannot always tell us:
+ *
+ *     1. The machine reboots while the recovery reads the manifests, or to get a larger disk.
+ *     2. The service starts before anybody has mounted the backup's disk.
+ *     3. It begins a new workspace, and reports OK without a file.
+ *
+ * Test: no_empty_server_starts_before_the_first_file, in recover_sweep_story.py.
+ */
+static enum outcome
+check_no_attempt(const struct conf *conf, struct report *report)
+{
+    char *record = memory_print("%s" ATTEMPT_ENDING, conf->file);
+    enum outcome outcome = DONE;
+
+    if (access(record, F_OK) == 0)
+        outcome = report_set(report, REFUSED, CAUSE_CONFIG,
+            "%.150s is new and empty, but a recovery onto this machine has begun. " ADVICE
+            "Is a disk not mounted? Otherwise repeat that command, with --location. To begin "
+            "without the files, remove %.150s",
+            conf->primary.place, record);
+    free(record);
+    return outcome;
+}
+
 /* Report which server uses the primary. The marker names its workspace, which has the pid. */
 static enum outcome
 report_other_server(const struct conf *conf, const struct conf_backend *primary,
@@ -551,7 +577,8 @@ inspect_for_start(struct startup *self, enum start_action *action, struct report
         return REFUSED;
     *action = ownership_decide_start(&self->known, conf->primary.place, &self->place, report);
     if (*action == START_EMPTY)
-        return check_backups_are_empty(conf, report);
+        return check_backups_are_empty(conf, report) == DONE ? check_no_attempt(conf, report)
+                                                             : REFUSED;
     if (*action == START_UNRECORDED && conf_keeps_manifests(conf))
         return ownership_refuse_unrecorded(&self->known, conf->primary.place,
             conf->cluster.name != NULL, report);

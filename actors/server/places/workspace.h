@@ -39,6 +39,7 @@ struct catalog *workspace_read_catalog(const char *workspace);
 int workspace_read_text(const char *directory, const char *name, char *text, size_t capacity);
 
 #define RECOVERING "recovering"    /* a file with the command, until the recovery has ended */
+#define ATTEMPT_ENDING ".recovery" /* after the name of ov.conf: cli/commands/recover/attempt.c */
 #define PROMOTING "knarr promote " /* begins that file during a promotion */
 enum outcome workspace_set_recovering(const struct workspace *,
     const char *command /* NULL: ended */, struct report *);

@@ -22,8 +22,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define RECORD_ENDING ".recovery"
-
 struct file_id {
     char text[2 * CONTENT_HASH_BYTES + 1];
 };
@@ -84,7 +82,7 @@ inherit_options(struct recovery *self)
 void
 attempt_load(struct recovery *self)
 {
-    char *path = memory_print("%s" RECORD_ENDING, self->file);
+    char *path = memory_print("%s" ATTEMPT_ENDING, self->file);
     struct conf *present = settings_load(self->file);
     const char *workspace_id;
 
@@ -156,7 +154,7 @@ attempt_note_file(struct recovery *self, const char *path, const char *text)
 enum outcome
 attempt_save(struct recovery *self, const char *settings)
 {
-    char *path = memory_print("%s" RECORD_ENDING, self->file), *text;
+    char *path = memory_print("%s" ATTEMPT_ENDING, self->file), *text;
     enum outcome outcome;
 
     attempt_note_file(self, self->file, settings);
@@ -180,7 +178,7 @@ attempt_save(struct recovery *self, const char *settings)
 void
 attempt_end(const struct recovery *self)
 {
-    char *path = memory_print("%s" RECORD_ENDING, self->file);
+    char *path = memory_print("%s" ATTEMPT_ENDING, self->file);
 
     disk->unlinkat(AT_FDCWD, path, 0);
     free(path);

@@ -104,6 +104,7 @@ FIRES = {
     "trusted_kit": lambda site, _: Fire(site, "--trust-kit", goes_back=True),
     "bucket": lambda site, stack: Fire(site, encrypts=True, service=stack.enter_context(bucket(site))),
 }
+AT_FENCE = "call=rename path=.knarr-place when=1"
 AMID_FILES = "call=rename,link path=large when=1"
 
 
@@ -136,3 +137,14 @@ def test_other_files_at_the_path_of_an_interrupted_attempt_are_still_refused(sit
     replace(site.path("disk/primary/thesis"), "mine")
     has(recover(site, *fire.words, code=1), "has other files")
     assert os.listdir(site.path("disk/primary")) == ["thesis"]
+
+
+def test_no_empty_server_starts_before_the_first_file(site):
+    """The machine has rebooted, and nobody has mounted the backup's disk yet."""
+    fire = FIRES["encrypted"](site, None)
+    assert fire.interrupt("child", AT_FENCE)
+    os.rename(site.path("a"), site.path("away"))
+    done = site.run(name="knarrd", timeout=20)
+    has(done.stderr.decode(), "repeat that command")
+    os.rename(site.path("away"), site.path("a"))
+    fire.finish()
