@@ -79,12 +79,26 @@ inherit_options(struct recovery *self)
         self->draft.port = (int) json_integer_value(member(self, "port"));
 }
 
+/*
+ * Return true if that attempt had a backup of another server. Its ov.conf may seem to name our
+ * backup, because the operator has swapped the disks, and we would mix the files of both.
+ * Test: an_attempt_with_the_wrong_disk_is_not_continued, in recover_sweep_story.py.
+ */
+static bool
+had_other_server(const struct recovery *self, const char *workspace_id)
+{
+    const char *wanted = self->place.marker.workspace;
+
+    return workspace_id && workspace_id[0] && wanted[0] && strcmp(workspace_id, wanted) != 0;
+}
+
 void
 attempt_load(struct recovery *self)
 {
     char *path = memory_print("%s" ATTEMPT_ENDING, self->file);
     struct conf *present = settings_load(self->file);
     const char *workspace_id;
+    bool has_written;
 
     attempt_fini(&self->attempt);
     if (present &&
@@ -92,10 +106,12 @@ attempt_load(struct recovery *self)
         attempt_end(self);
     self->attempt.record = self->probe ? json_load_file(path, 0, NULL) : NULL;
     workspace_id = json_string_value(member(self, "workspace"));
-    if (!workspace_id || strcmp(workspace_id, self->place.marker.workspace) != 0)
+    has_written =
+        present && json_object_get(member(self, "files"), identify(self->file, present->text).text);
+    self->attempt.is_foreign = has_written && had_other_server(self, workspace_id);
+    if (!workspace_id || strcmp(workspace_id, self->place.marker.workspace) != 0) {
         attempt_fini(&self->attempt);
-    if (present &&
-        json_object_get(member(self, "files"), identify(self->file, present->text).text)) {
+    } else if (has_written) {
         self->attempt.conf = conf_hold(present);
         inherit_options(self);
     }

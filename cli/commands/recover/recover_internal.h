@@ -57,6 +57,7 @@ struct earlier_attempt {
     struct conf *conf; /* the present ov.conf, if it is as that attempt wrote it; else NULL */
     bool has_dir;      /* --dir and --port, of that attempt or of this one */
     int port;
+    bool is_foreign; /* ov.conf is from an attempt with a backup of another server */
 };
 
 struct recovery {

@@ -216,7 +216,7 @@ examine_file(struct recovery *self)
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
-    if (present && self->probe && find_in_role(self, present))
+    if (present && self->probe && !self->attempt.is_foreign && find_in_role(self, present))
         outcome = keep_file(self, present);
     else if (present && survivor_awaits_backup(self, present))
         self->extended = conf_hold(present);

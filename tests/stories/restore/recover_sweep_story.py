@@ -15,7 +15,7 @@ import pytest
 
 from support import SAMPLE_STEP, SEED, has, replace, until
 from support.buckets import bucket, objects, store
-from support.new_machine import burn, configure, copy_key, recover
+from support.new_machine import burn, configure, copy_key, everything, recover
 from support.processes import children, has_ended, send, state_of
 from support.promotion import fill, serves_files
 from support.versions import moment
@@ -148,3 +148,29 @@ def test_no_empty_server_starts_before_the_first_file(site):
     has(done.stderr.decode(), "repeat that command")
     os.rename(site.path("away"), site.path("a"))
     fire.finish()
+
+
+def make_stranger(site):
+    """Leave the workspace and the backup of another server in `stranger`."""
+    os.mkdir(site.path("stranger"))
+    configure(site)
+    site.start()
+    site.write("a", "theirs", "--wait")
+    site.stop()
+    for name in "machine/data", "a":
+        os.rename(site.path(name), site.path("stranger", os.path.basename(name)))
+    shutil.rmtree(site.path("machine"))
+
+
+def test_an_attempt_with_the_wrong_disk_is_not_continued(site):
+    make_stranger(site)
+    fire = Fire(site, "--dir", site.path("disk/new"))
+    assert fire.interrupt("child", AMID_FILES)
+    shutil.rmtree(site.path("a"))
+    os.rename(site.path("stranger/a"), site.path("a"))
+    has(recover(site, "--dir", site.path("disk/new"), code=1), "has other settings")
+    os.remove(site.conf)
+    has(recover(site, "--dir", site.path("disk/new"), code=1), "has other files")
+    recover(site, "--dir", site.path("disk/other"))
+    site.start()
+    assert site.knarr("ls", "viking://resources").split() == ["a"]
