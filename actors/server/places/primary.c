@@ -302,6 +302,15 @@ primary_read_id(struct catalog *catalog, char id[PLACE_ID_BYTES])
     catalog_numbers(catalog, PRIMARY, take_id, id);
 }
 
+bool
+primary_has_workspace(struct catalog *catalog, const struct marker *marker)
+{
+    char id[PLACE_ID_BYTES] = "";
+
+    catalog_numbers(catalog, WORKSPACE, take_id, id);
+    return id[0] && strcmp(id, marker->workspace) == 0;
+}
+
 static void
 note_id(struct catalog *catalog, const char *prefix, const char *id)
 {

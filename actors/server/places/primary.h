@@ -59,6 +59,8 @@ enum outcome primary_load_known(const struct conf *, struct workspace *, struct 
 /* Record the ids in the primary's marker. The caller commits. */
 void primary_note_ids(struct catalog *, const struct marker *);
 void primary_read_id(struct catalog *, char id[PLACE_ID_BYTES]); /* "": none is recorded */
+/* True if the catalog has recorded the workspace of this marker. 1.1 recorded none. */
+bool primary_has_workspace(struct catalog *, const struct marker *);
 
 /* True if this backup was configured when the catalog was lost. */
 bool primary_has_older_backup(struct catalog *, const char *backup);

@@ -60,11 +60,11 @@ attempt_survivor(const struct recovery *self)
 /* ---- the earlier attempt ------------------------------------------------------------------- */
 
 static bool
-has_served(const struct conf *conf)
+has_served(const struct recovery *self, const struct conf *conf)
 {
     struct catalog *catalog = workspace_read_catalog(conf->workspace);
-    const bool has =
-        catalog && catalog_checkpoint_seq(catalog) > 0 && journal_passed_seq(catalog) == 0;
+    const bool has = catalog && catalog_checkpoint_seq(catalog) > 0 &&
+        journal_passed_seq(catalog) == 0 && !machine_is_stranger(self, catalog);
 
     catalog_close(&catalog);
     return has;
@@ -101,9 +101,8 @@ attempt_load(struct recovery *self)
     bool has_written;
 
     attempt_fini(&self->attempt);
-    if (present &&
-        has_served(present)) /* after this recovery, the catalog would no longer show it */
-        attempt_end(self);
+    if (present && has_served(self, present))
+        attempt_end(self); /* after this recovery, the catalog would no longer show it */
     self->attempt.record = self->probe ? json_load_file(path, 0, NULL) : NULL;
     workspace_id = json_string_value(member(self, "workspace"));
     has_written =

@@ -8,6 +8,7 @@
 
 #include "actors/catalog/catalog.h"
 #include "actors/server/places/identity.h"
+#include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/server/places/workspace.h"
 #include "base/health/remedy.h"
@@ -91,20 +92,39 @@ continues_attempt(const struct recovery *self)
     return self->attempt.conf && strcmp(self->attempt.conf->workspace, self->conf->workspace) == 0;
 }
 
-/* Refuse to follow the kit into the workspace of a server that does not know this backup. */
+static bool
+knows_backup(const struct recovery *self, struct catalog *catalog)
+{
+    struct catalog_backup known;
+
+    return catalog_backup_by_place(catalog, self->place.marker.id, &known);
+}
+
+bool
+machine_is_stranger(const struct recovery *self, struct catalog *catalog)
+{
+    return self->place.marker.workspace[0] && catalog_checkpoint_seq(catalog) > 0 &&
+        !primary_has_workspace(catalog, &self->place.marker) && !knows_backup(self, catalog);
+}
+
+/*
+ * Refuse to follow the kit into the workspace of a server that does not know this backup. One that
+ * has files is refused even if --dir or an earlier attempt has chosen it, because its primary may be
+ * elsewhere, and we would rewrite its catalog.
+ * Test: another_servers_workspace_stays_untouched, in recover_sweep_story.py.
+ */
 static enum outcome
 check_catalog(struct recovery *self)
 {
-    struct catalog *catalog = NULL;
-    struct catalog_backup known;
-    bool is_foreign;
+    const bool follows_kit =
+        self->promotes || (self->kit.settings && !self->draft.directory && !self->is_service);
+    struct catalog *catalog = self->probe && machine_keeps_catalog(self)
+        ? workspace_read_catalog(self->conf->workspace)
+        : NULL;
+    const bool is_foreign = catalog &&
+        (machine_is_stranger(self, catalog) ||
+            (follows_kit && !continues_attempt(self) && !knows_backup(self, catalog)));
 
-    if (self->promotes
-            ? machine_keeps_catalog(self)
-            : self->probe && self->kit.settings && !self->draft.directory && !self->is_service)
-        catalog = workspace_read_catalog(self->conf->workspace);
-    is_foreign = catalog && !continues_attempt(self) &&
-        !catalog_backup_by_place(catalog, self->place.marker.id, &known);
     catalog_close(&catalog);
     return is_foreign
         ? recovery_refuse(self,
@@ -136,7 +156,7 @@ check_primary(struct recovery *self)
     struct report ignored;
     struct place found;
 
-    if (self->keeps_file && !self->replaces_worker)
+    if (self->keeps_file && !self->replaces_worker && !self->attempt.conf)
         return DONE;
     if (recovery_has_primary(self))
         return survivor_check_workspace(self);
@@ -146,7 +166,7 @@ check_primary(struct recovery *self)
         place_inspect_timed(self->conf, primary, PRIMARY_TIMEOUT_MS, &found, &ignored) != DONE)
         return DONE;
     if (is_partly_recovered(self, &found.marker))
-        return DONE;
+        return check_catalog(self);
     if (!found.marker.workspace[0] ||
         strcmp(found.marker.workspace, self->place.marker.workspace) != 0)
         return found.is_empty

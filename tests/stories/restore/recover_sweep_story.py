@@ -13,9 +13,9 @@ import subprocess
 
 import pytest
 
-from support import SAMPLE_STEP, SEED, has, replace, until
+from support import SAMPLE_STEP, SEED, content_of, has, replace, tree, until
 from support.buckets import bucket, objects, store
-from support.new_machine import burn, configure, copy_key, everything, recover
+from support.new_machine import burn, configure, copy_key, recover
 from support.processes import children, has_ended, send, state_of
 from support.promotion import fill, serves_files
 from support.versions import moment
@@ -127,7 +127,8 @@ def test_it_survives_a_sample_of_the_kills(site, kind):
     assert fire.try_step("child", "call=point:recovery_committed")
 
 
-def test_other_files_at_the_path_of_an_interrupted_attempt_are_still_refused(site):
+@pytest.mark.parametrize("has_key", [True, False], ids=["with the kit", "without it"])
+def test_other_files_at_the_path_of_an_interrupted_attempt_are_still_refused(site, has_key):
     """The operator has interrupted the command to mount a disk, but has taken the wrong one."""
     fire = FIRES["primary_dir"](site, None)
     fire.reset()
@@ -135,7 +136,9 @@ def test_other_files_at_the_path_of_an_interrupted_attempt_are_still_refused(sit
     os.rename(site.path("disk/primary"), site.path("disk/hidden"))
     os.mkdir(site.path("disk/primary"))
     replace(site.path("disk/primary/thesis"), "mine")
-    has(recover(site, *fire.words, code=1), "has other files")
+    if not has_key:
+        shutil.rmtree(site.path("machine/keys"))
+    has(recover(site, *fire.words if has_key else (), code=1), "has other files")
     assert os.listdir(site.path("disk/primary")) == ["thesis"]
 
 
@@ -174,3 +177,22 @@ def test_an_attempt_with_the_wrong_disk_is_not_continued(site):
     recover(site, "--dir", site.path("disk/other"))
     site.start()
     assert site.knarr("ls", "viking://resources").split() == ["a"]
+
+
+@pytest.mark.parametrize("how", ["with its primary", "without it", "by --dir"])
+def test_another_servers_workspace_stays_untouched(site, how):
+    make_stranger(site)
+    if how != "with its primary":
+        shutil.rmtree(site.path("stranger/data/viking"))
+    fire = Fire(site, *["--dir", site.path("machine/data")] * (how == "by --dir"))
+    os.mkdir(site.path("machine"))
+    if how != "by --dir":
+        assert fire.interrupt("child", AMID_FILES)
+        shutil.rmtree(site.path("machine/data"))
+    os.rename(site.path("stranger/data"), site.path("machine/data"))
+    before = content_of(site.path("machine/data/.knarr/catalog.db")), tree(site.path("machine/data"))
+    for _ in range(2):
+        has(recover(site, *fire.words, code=1), "Name a new or empty directory with --dir")
+    assert (content_of(site.path("machine/data/.knarr/catalog.db")), tree(site.path("machine/data"))) == before
+    fire.words = [*fire.words[:2], "--dir", site.path("disk/new")]
+    fire.finish()
