@@ -129,14 +129,9 @@ may_lack_disk(const char *place, const char *workspace)
         stat_parent(place, &parent) && stat("/", &root) == 0 && parent.st_dev == root.st_dev;
 }
 
-void
-primary_dir_explain(const struct recovery *self)
+static void
+explain_disk(const struct recovery *self, const char *place)
 {
-    const struct conf *earlier = self->attempt.conf;
-    const char *place = self->conf->primary.place;
-
-    if (self->promotes || !self->old_primary)
-        return;
     if (strcmp(self->old_primary, place) != 0)
         recovery_say(self, "The old server had its files in %s. They now go to %s.%s",
             self->old_primary, place,
@@ -148,6 +143,18 @@ primary_dir_explain(const struct recovery *self)
             "%s will be on the system disk. If it needs a disk of its own, interrupt the command, "
             "mount that disk, and repeat it.",
             place);
+}
+
+void
+primary_dir_explain(const struct recovery *self)
+{
+    const struct conf *earlier = self->attempt.conf;
+    const char *place = self->conf->primary.place;
+
+    if (self->promotes)
+        return;
+    if (self->old_primary)
+        explain_disk(self, place);
     if (earlier && strcmp(earlier->primary.place, place) != 0 &&
         places_exists(earlier->primary.place))
         recovery_say(self, "Whatever the earlier attempt has copied to %s stays there.",

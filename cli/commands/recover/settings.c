@@ -193,7 +193,11 @@ keep_file(struct recovery *self, const struct conf *present)
     return DONE;
 }
 
-/* An earlier attempt may have had the key, or have reached a backup that does not answer now. */
+/*
+ * An earlier attempt may have had the key, or have reached a backup that does not answer now. But if
+ * we suspect the kit, its settings must not survive in that attempt's file.
+ * Test: at_drops_the_settings_that_an_attempt_took_from_the_kit, in recover_sweep_story.py.
+ */
 static bool
 replaces_attempt(const struct recovery *self)
 {
@@ -203,8 +207,9 @@ replaces_attempt(const struct recovery *self)
         (self->promotes || (recovery_has_primary(self) && earlier->backup_count > 0)))
         return false;
     return earlier &&
-        (self->newest.backup || self->kit.read_ns >= attempt_kit_ns(self) ||
-            contradicts_options(self, earlier) || !find_in_role(self, earlier));
+        (self->newest.backup || recovery_suspects_kit(self) ||
+            self->kit.read_ns >= attempt_kit_ns(self) || contradicts_options(self, earlier) ||
+            !find_in_role(self, earlier));
 }
 
 /* Decide about the ov.conf that this machine has. */

@@ -196,3 +196,14 @@ def test_another_servers_workspace_stays_untouched(site, how):
     assert (content_of(site.path("machine/data/.knarr/catalog.db")), tree(site.path("machine/data"))) == before
     fire.words = [*fire.words[:2], "--dir", site.path("disk/new")]
     fire.finish()
+
+
+def test_at_drops_the_settings_that_an_attempt_took_from_the_kit(site):
+    """The operator learns of the intruder while the files are on their way."""
+    fire = Fire(site, encrypts=True, goes_back=True)
+    fire.words, with_time = fire.words[:2], fire.words
+    assert fire.interrupt("child", AMID_FILES)
+    has(recover(site, *with_time), "An intruder may have written the settings", "the earlier attempt has copied")
+    assert b"my own comment" not in content_of(site.conf)
+    site.start()
+    serves_files(site)
