@@ -223,6 +223,33 @@ check_key(const struct conf *conf, struct report *report)
     return REFUSED;
 }
 
+/*
+ * If we repeat a recovery whose server has not started yet, give its primary the new number first.
+ * Otherwise:
+ *
+ *     1. A recovery ends with 1, and the operator repeats it, as we advise.
+ *     2. We raise the number on the backup, and are then interrupted or refused.
+ *     3. She starts the server with the first result, and our own fence stops it.
+ *
+ * A failure only leaves that risk. Test: a_repetition_does_not_fence_its_own_server, in
+ * recover_sweep_story.py.
+ */
+static void
+spare_own_primary(const struct offline_recovery *self, const struct marker *backup)
+{
+    const struct recovery_destination *target = &self->target;
+    const struct conf *conf = self->server.conf;
+    struct marker marker = target->place.marker;
+    struct report ignored;
+    struct place place;
+
+    if (!target->catalog || journal_passed_seq(target->catalog) == 0 || !marker.workspace[0] ||
+        strcmp(marker.workspace, backup->workspace) != 0 || marker.promoted_s < backup->promoted_s)
+        return;
+    marker.promoted_s = MAX(marker.promoted_s, self->promoted_s);
+    place_mark_timed(conf, &conf->primary, &marker, &place, &ignored);
+}
+
 /* Raise the number `promoted` in the backup's marker. With --at, an intruder's key is no obstacle. */
 static enum outcome
 mark_promoted(struct offline_recovery *self, const struct conf *conf,
@@ -240,8 +267,10 @@ mark_promoted(struct offline_recovery *self, const struct conf *conf,
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s of a backup",
             backup->place, PLACE_MARKER + 1);
     marker = place.marker;
-    marker.promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
-    self->promoted_s = marker.promoted_s;
+    self->promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
+    if (self->options->fences)
+        spare_own_primary(self, &marker);
+    marker.promoted_s = self->promoted_s;
     return place_mark_timed(conf, backup, &marker, &place, report);
 }
 

@@ -207,3 +207,15 @@ def test_at_drops_the_settings_that_an_attempt_took_from_the_kit(site):
     assert b"my own comment" not in content_of(site.conf)
     site.start()
     serves_files(site)
+
+
+@pytest.mark.parametrize("how", ["killed", "refused"])
+def test_a_repetition_does_not_fence_its_own_server(site, how):
+    fire = FIRES["encrypted"](site, None)
+    recover(site, *fire.words)
+    if how == "killed":
+        recover(site, *fire.words, code=137, env={**site.environment(), "KNARR_FAULT": "call=create path=recovery.log do=kill"})
+    else:
+        has(recover(site, *fire.words, "--at", "2001-01-01", "--overwrite", code=1), "nothing can be recovered")
+    site.start()
+    site.write("afterwards", "x", "--wait")
