@@ -401,6 +401,9 @@ extract(struct recovery *self)
     outdir_close(&outdir, outcome, &self->report);
     if (outcome == DONE || self->newest.ahead != 0) /* PATH may be only on that backup */
         advise_others(self, old, unread);
+    if (outcome == DONE && recovery_has_partial_primary(self))
+        outcome = recovery_refuse(self,
+            "files may be missing, because the recovery of this primary was interrupted");
     if (outcome == DONE && !(recovered.is_ok && has_all))
         outcome = recovery_refuse(self, "files may be missing or old%s",
             has_all ? "" : ". If you repeat the command, it fetches only the rest");

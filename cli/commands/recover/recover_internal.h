@@ -114,6 +114,14 @@ recovery_has_primary(const struct recovery *self)
     return self->probe && self->place.marker.id[0] && !self->place.marker.name[0];
 }
 
+/* Return true if that primary is what an interrupted recovery has left. No server has used it. */
+static inline bool
+recovery_has_partial_primary(const struct recovery *self)
+{
+    return recovery_has_primary(self) && !self->place.marker.workspace[0] &&
+        !self->place.marker.used_by[0];
+}
+
 static inline bool
 recovery_leaves_out(const struct recovery *self, const char *backup)
 {

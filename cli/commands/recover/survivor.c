@@ -76,6 +76,11 @@ survivor_open(struct recovery *self)
         return recovery_refuse(self,
             "%.200s is a primary, which has only its present files. Leave out %s, or name a backup",
             place, self->at ? "--at" : "--consistent");
+    if (recovery_has_partial_primary(self) && !self->to)
+        return recovery_refuse(self,
+            "%.200s has only the files that an interrupted recovery had fetched. Name a backup "
+            "instead%s",
+            place, recovery_hint(self));
     if (!self->draft.disk || self->draft.directory || self->to)
         return DONE;
     parent = view_dup(path_parent(view_of(place)));

@@ -219,3 +219,13 @@ def test_a_repetition_does_not_fence_its_own_server(site, how):
         has(recover(site, *fire.words, "--at", "2001-01-01", "--overwrite", code=1), "nothing can be recovered")
     site.start()
     site.write("afterwards", "x", "--wait")
+
+
+def test_a_partly_recovered_primary_does_not_pass_for_a_survivor(site):
+    fire = FIRES["primary_dir"](site, None)
+    fire.reset()
+    assert fire.interrupt("child", AMID_FILES)
+    shutil.rmtree(site.path("machine"))
+    has(recover(site, source="disk/primary", code=1), "Name a backup instead")
+    assert not os.path.exists(site.conf)
+    has(recover(site, "--to", "out", source="disk/primary", code=1), "was interrupted")
