@@ -41,10 +41,10 @@ static struct {
     uint64_t chance;
     unsigned backup, tries;
     bool renames, is_at_rest, is_waiting, has_work_begun;
-    uint64_t id;               /* of the last request */
-    uint64_t began_ns, due_ns; /* of this try; and of its next step */
-    uint64_t advanced_ns;      /* when this stage began, or its scan got further */
-    uint64_t scanned_files;
+    uint64_t id;                      /* of the last request */
+    uint64_t began_ns, due_ns;        /* of this try; and of its next step */
+    uint64_t advanced_ns;             /* when this stage began, or its scan got further */
+    char scanned[PATH_BYTES_MAX + 1]; /* the path in the last report of a scan */
     char refusal[REPORT_TEXT_BYTES];
 } * self;
 
@@ -97,7 +97,6 @@ enter(enum stage stage)
 {
     self->stage = stage;
     self->advanced_ns = sim_now_ns();
-    self->scanned_files = 0;
     self->has_work_begun = self->is_waiting = false;
 }
 
@@ -197,19 +196,11 @@ static void
 on_verified(struct view places)
 {
     bool is_busy = false;
-    uint64_t files = 0;
     struct message m;
 
     self->has_work_begun = true;
     while (self->stage != ENDING && message_next(&places, &m))
-        if (m.tag == VERIFIED) {
-            is_busy |= m.verified.is_busy;
-            files += m.verified.files;
-        }
-    if (files > self->scanned_files) {
-        self->scanned_files = files;
-        self->advanced_ns = sim_now_ns();
-    }
+        is_busy |= m.tag == VERIFIED && m.verified.is_busy;
     if (!is_busy)
         enter_next();
 }
@@ -308,6 +299,21 @@ __wrap_promotion_end(struct server *server, struct report *report)
 {
     roles_plan_crash(400, SWAP_CHANGES);
     return __real_promotion_end(server, report);
+}
+
+struct journal;
+void __real_scans_take_report(struct journal *, const struct message_scanned *, struct view seen);
+void __wrap_scans_take_report(struct journal *, const struct message_scanned *, struct view seen);
+
+/* The operator's count of files would stand still while a scan reads the segments of a manifest. */
+void
+__wrap_scans_take_report(struct journal *journal, const struct message_scanned *m, struct view seen)
+{
+    if (self->stage == SCANNING && !view_is(m->after, self->scanned)) {
+        snprintf(self->scanned, sizeof self->scanned, "%.*s", VIEW(m->after));
+        self->advanced_ns = sim_now_ns();
+    }
+    __real_scans_take_report(journal, m, seen);
 }
 
 /* ---- while no server runs ------------------------------------------------------------------- */
