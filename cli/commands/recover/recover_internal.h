@@ -229,8 +229,8 @@ bool files_each(int directory, bool (*each)(void *context, int directory, const 
 /* machine.c */
 enum outcome machine_check(struct recovery *);
 bool machine_keeps_catalog(const struct recovery *); /* the workspace has one, and it will stay */
-bool machine_is_stranger(const struct recovery *,
-    struct catalog *); /* it has another server's files */
+/* Return true if the catalog has the files of another server. */
+bool machine_is_stranger(const struct recovery *, struct catalog *);
 enum outcome machine_prepare(struct recovery *);
 
 /* backup_owner.c */
