@@ -21,6 +21,7 @@
 #include "actors/journal/core/upward.h"
 #include "actors/journal/feed/throttle.h"
 #include "actors/journal/rows/findings.h"
+#include "actors/journal/scans/scans.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -375,7 +376,7 @@ standby_end_row(struct journal *journal, uint64_t number, enum outcome outcome,
     mirror_free(self, mirror);
 }
 
-/* Remove a file without a row, for `knarr backup prune`. */
+/* Remove a file without a row, for `knarr backup prune`, or set it aside after a rescue. */
 static void
 take_task(struct journal *self, const struct message_task *m)
 {
@@ -390,6 +391,8 @@ take_task(struct journal *self, const struct message_task *m)
         primary_remove(self, item.path);
         finding_clear(self, 0, item.path);
     }
+    if (m->kind == TASK_SET_ASIDE && path_is_unreplicated(item.path))
+        extras_set_own_aside(self, item.path);
     standby_add_result(self,
         (struct message_result){ RESULT_TASK, item.row.path, .position = item.row.position });
     item_fini(&item);
@@ -537,7 +540,7 @@ open_session(struct journal *journal)
     send_progress(journal);
     catalog_rows_incomplete(journal->catalog, "", INT64_MAX, add_uncertain, self);
     while (catalog_finding_next(journal->catalog, 0, &finding))
-        if (finding.kind == FINDING_ASIDE)
+        if (finding.kind == FINDING_ASIDE || finding.kind == FINDING_UNREPLICATED)
             standby_note_aside(journal, finding.path, finding.size);
         else if (catalog_row_get(journal->catalog, finding.path, &row) && !row.is_uncertain)
             add_retry(self, finding.path, row.position, ATTEMPTS);

@@ -308,6 +308,12 @@ rename_rescued(struct journal *self, struct step *step)
     return outcome == DONE ? step_flush(self, step) : outcome;
 }
 
+void
+extras_set_own_aside(struct journal *self, const char *path)
+{
+    offload_prune_primary(self, (struct step){ .run = rename_rescued, .path = path });
+}
+
 static enum outcome
 set_rescued_aside(struct journal *self, struct view name, const char *path, struct report *report)
 {
@@ -318,7 +324,7 @@ set_rescued_aside(struct journal *self, struct view name, const char *path, stru
         catalog_finding_at(self->catalog, place_id(self, place), path) != FINDING_UNREPLICATED)
         return DONE;
     if (place == 0) {
-        offload_prune_primary(self, (struct step){ .run = rename_rescued, .path = path });
+        extras_set_own_aside(self, path);
         return DONE;
     }
     if (!feed_of(self, place - 1)->session.is_open)

@@ -30,6 +30,8 @@ void extras_found(struct journal *, unsigned backup, const char *path, uint64_t 
     enum extra_kind);
 /* Record that the backup keeps a file which the primary lacks. */
 void extras_hold(struct journal *, unsigned backup, const char *path, uint64_t size);
+/* Turn a rescued file on our own primary into an ordinary file that is set aside. */
+void extras_set_own_aside(struct journal *, const char *path);
 /* Let a lost primary become an ordinary backup, if it has no unreplicated files left. */
 void extras_end_rescue(struct journal *, unsigned backup);
 /* Drop the rows of the files that a recovery has missed, once no backup can have these files. */

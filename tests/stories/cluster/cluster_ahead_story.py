@@ -2,12 +2,13 @@
 
 import contextlib
 import glob
+import os
 import signal
 import time
 
-from support import content_of, has, until
+from support import content_of, has, replace, until
 from support.cluster import NAMES, in_cluster, take_snapshots, with_worker
-from support.health import expect, problems
+from support.health import expect, follow, problems
 
 
 def serve_alone(rig, name, **files):
@@ -172,3 +173,24 @@ def test_the_first_node_acknowledges_alone_but_only_until_its_first_standby_is_c
     assert "no_standby_yet" not in problems(rig)
     rig.stop("b")
     has(rig.knarr("write", "refused", "--content", "x", code=1), "See knarr cluster status")
+
+
+@in_cluster()
+def test_the_leader_reports_the_unreplicated_files_of_a_standby(rig):
+    """A recovery keeps such files on its node, which may become a standby later."""
+    assert rig.await_complete() == "a"
+    rig.stop("c")
+    path = rig.path("c", "data/viking/.knarr-aside/unreplicated-0000000000000001/default/resources/doc")
+    os.makedirs(os.path.dirname(path))
+    replace(path, "late")
+    rig.start_node("c")
+    rig.await_complete()
+    remedy = expect(rig, "files_unreplicated", "c")
+    follow(rig, remedy, "knarr backup rescue c", rig.path("rescued"))
+    assert content_of(rig.path("rescued/default/resources/doc")) == b"late"
+    until(lambda: not os.path.exists(path), "the standby has set the file aside")
+    rig.stop("c")
+    rig.start_node("c")
+    expect(rig, "files_set_aside", "c")
+    assert "files_unreplicated" not in problems(rig)
+    assert set_aside(rig, "c", "doc") == [b"late"]
