@@ -16,8 +16,9 @@ choose_name(struct recovery_run *self, struct fiber *fiber, const char *path,
     if (name && !destination_has(self, fiber, &(struct lookup){ .path = name }))
         return name;
     free(name);
-    return history_has_former_primary(self) ? aside_name_of_unreplicated(path, entry->version)
-                                            : aside_name(path, ++self->number);
+    if (history_has_former_primary(self) && !superseded_has_file(self, fiber, path, entry))
+        return aside_name_of_unreplicated(path, entry->version);
+    return aside_name(path, ++self->number);
 }
 
 void

@@ -19,6 +19,7 @@
  *     aside.c        keeps the files that make way
  *     unreplicated.c keeps and reports the answered writes that we pass over
  *     stages.c       finds such writes in the stages of a primary
+ *     superseded.c   tells earlier versions from such writes
  *     limits.c       what the destination cannot store, and whether the files fit
  *     in_place.c     for a promotion: keeps the files that the manifest vouches for
  *     adopted.c      a primary that has survived its machine
@@ -92,6 +93,7 @@ struct recovery_source {
 
     struct offered_kit kit;
     struct manifest manifest; /* stays open for kept versions, and for an earlier time */
+    struct manifest history;  /* the same with all old rows, once superseded.c needs them */
 
     /* Only for an earlier time. */
     struct report guard_refusal; /* the guard does not fit the key; or an empty text */
@@ -263,7 +265,11 @@ struct recovery_run {
         size_t count;         /* that are being read from buckets */
         struct waiter *queue; /* of the jobs that wait to begin one */
     } large_copies;
-    uint64_t number; /* of the last change of the primary */
+    struct {
+        bool are_read;
+        struct waiter *queue; /* of the jobs that need them */
+    } histories;              /* of the sources */
+    uint64_t number;          /* of the last change of the primary */
 
     struct summary summary;
     enum outcome outcome; /* of the first failure that ends the run */
@@ -431,6 +437,8 @@ void sources_close(struct recovery_run *);
 enum outcome source_reach(struct recovery_run *, struct recovery_source *, struct fiber *,
     struct report *);
 fiber_job source_load;
+enum outcome source_open_manifest(const struct recovery_run *, const struct recovery_source *,
+    struct fiber *, struct manifest *, struct report *);
 void source_add_row(struct recovery_run *, struct recovery_source *, struct message_item,
     enum row_role, enum presence, const char *at);
 enum outcome sources_load_catalog(struct recovery_run *, struct report *);
@@ -569,6 +577,12 @@ bool unreplicated_keep_version(const struct attempt *, const struct candidate *)
 /* Record that the attempt's content is lacking. `stand_in` has come back instead; or is NULL. */
 void unreplicated_note_lacking(const struct attempt *, const struct candidate *stand_in);
 enum outcome unreplicated_conclude(struct recovery_run *, struct fiber *, struct report *);
+
+/* superseded.c. Return true if a backup has the write that these bytes on the primary come from. */
+bool superseded_has_file(struct recovery_run *, struct fiber *, const char *path,
+    const struct entry *);
+bool superseded_has_stage(void *run, struct fiber *, const char *owner, const struct fingerprint *,
+    uint64_t mtime_ns);
 
 /* limits.c */
 /*

@@ -123,6 +123,7 @@ sources_close(struct recovery_run *self)
     for (struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++) {
         manifest_close(&source->manifest);
+        manifest_close(&source->history);
         bytes_free(&source->kit.sealed);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
@@ -532,15 +533,21 @@ add_items(struct recovery_run *self, struct recovery_source *source, struct fibe
         run_check(self, RETRY, &report);
 }
 
-/*
- * Add a backup's manifest to the inventory. If it holds plain hashes of an encrypted primary's
- * files, we keep its index in memory.
- */
+/* If the manifest holds plain hashes of an encrypted primary's files, we keep its index in memory. */
+enum outcome
+source_open_manifest(const struct recovery_run *self, const struct recovery_source *source,
+    struct fiber *fiber, struct manifest *manifest, struct report *report)
+{
+    const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
+
+    return segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
+}
+
+/* Add a backup's manifest to the inventory. */
 static enum outcome
 read_manifest(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
     struct report *report)
 {
-    const bool has_secrets = self->conf->primary.is_encrypted && !source->backup->is_encrypted;
     struct manifest *manifest = &source->manifest;
     const struct message_segment *head = &manifest->head;
     enum outcome outcome;
@@ -548,7 +555,7 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
 
     manifest_close(manifest);
     manifest->omits_history = !run_time(self);
-    outcome = segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
+    outcome = source_open_manifest(self, source, fiber, manifest, report);
     /*
      * A manifest from before the place was the primary can only tell us about the past:
      *

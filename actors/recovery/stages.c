@@ -197,6 +197,21 @@ forget_replicated(void *stages, const struct catalog_row *row)
     return true;
 }
 
+/* A backup's row cannot tell two writes with the same content apart, so it explains neither. */
+static bool
+is_in_history(const struct stage_search *search, const struct stages *all,
+    const struct stage *stage)
+{
+    for (const struct stage *other = all->at; other < all->at + all->count; other++)
+        if (other->entry.version != stage->entry.version &&
+            memcmp(other->content.hash, stage->content.hash, CONTENT_HASH_BYTES) == 0 &&
+            other->entry.mtime_ns == stage->entry.mtime_ns)
+            return false;
+    return search->catalog &&
+        search->is_in_history(search->context, search->primary.fiber, stage->origin,
+            &stage->content, stage->entry.mtime_ns);
+}
+
 static enum outcome
 keep_stage(struct blocking primary, const struct stage *stage, struct report *report)
 {
@@ -228,7 +243,7 @@ stages_keep(const struct stage_search *search, struct report *report)
         catalog_rows_after(search->catalog, journal_hidden_position(search->catalog),
             forget_replicated, &all);
     for (size_t i = 0; i < all.count; i++) {
-        if (outcome == DONE && all.at[i].origin)
+        if (outcome == DONE && all.at[i].origin && !is_in_history(search, &all, &all.at[i]))
             outcome = keep_stage(primary, &all.at[i], report);
         free(all.at[i].path);
         free(all.at[i].origin);

@@ -14,6 +14,8 @@
  * (backends/place/aside.h), name them, and end with a fault. The server then reports them until
  * `knarr backup rescue primary` has copied them out.
  *
+ * An earlier version that a backup still has is no such write (superseded.c).
+ *
  * If we find no content for a write, we leave a record, in case the place that has it returns later.
  *
  * Tests: unreplicated_story.py.
@@ -123,7 +125,8 @@ unreplicated_conclude(struct recovery_run *self, struct fiber *fiber, struct rep
     const struct recovery_destination *destination = self->destination;
     const struct stage_search search = { run_primary(self, fiber), self->conf->keys,
         destination->directory,
-        self->summary.counts[NOTE_MISSING] == 0 ? destination->catalog : NULL };
+        self->summary.counts[NOTE_MISSING] == 0 ? destination->catalog : NULL, superseded_has_stage,
+        self };
     enum outcome outcome = DONE;
 
     if (destination->extraction)

@@ -21,9 +21,9 @@ LARGE = "large " * 50000  # goes through a stage
 WITH_ENCRYPTION = pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.slow)])
 
 
-def begin(site, *names, is_encrypted=False, agfs=None):
+def begin(site, *names, is_encrypted=False, agfs=None, **items):
     """Write these files to the backups "a" and "b". Then "a" begins to lag."""
-    encryption.configure(site, disk(site, "a"), disk(site, "b"), on=is_encrypted, agfs=agfs)
+    encryption.configure(site, disk(site, "a", **items), disk(site, "b", **items), on=is_encrypted, agfs=agfs)
     site.start()
     for name in "same", *names:
         site.write(name, "old")
@@ -337,15 +337,57 @@ def test_a_snapshot_of_the_primary_has_no_unreplicated_files(site):
     ends_ok(site, "files_set_aside")
 
 
+@WITH_ENCRYPTION
+def test_the_earlier_versions_in_a_snapshot_from_before_a_recovery_are_only_set_aside(site, is_encrypted):
+    begin(site, "before", "after", "removed", is_encrypted=is_encrypted, keep_days=30)
+    site.knarr("backup", "resume", "a")
+    until(lambda: os.path.exists(site.path("data/viking/.knarr-place-seq")), "a checkpoint")
+    shutil.copytree(site.path("data/viking"), site.path("home"), ignore=shutil.ignore_patterns(".knarr-stage"))
+    site.write("before", "new")
+    site.in_sync()
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data/viking"))
+    recover_and_resume(site)
+    site.write("after", "new")
+    site.knarr("backup", "pause", "a")  # keeps the tombstone
+    site.knarr("rm", "removed")
+    site.knarr("wait", "--on", "b")
+    plug_in_at_old_path(site)
+    has(site.knarr("recover"), "aside (3)")
+    site.start()
+    site.knarr("backup", "resume", "a")
+    ends_ok(site, "files_set_aside")
+
+
+def test_a_last_write_that_brings_back_an_earlier_version_is_unreplicated(site):
+    begin(site, "thesis", keep_days=30)
+    first = os.stat(stored(site, "data/viking", "thesis"))
+    site.write("thesis", "bad")
+    site.knarr("wait", "--on", "b")
+    site.knarr("backup", "pause", "b")
+    site.write("thesis", "old")
+    unplug_primary(site)
+    os.utime(stored(site, "home", "thesis"), ns=(first.st_atime_ns, first.st_mtime_ns))  # as a restore does
+    shutil.rmtree(site.path("data"))
+    site.run("recover")
+    site.start()  # "a" may still have the first version as its newest
+    plug_in_at_old_path(site)
+    has(site.knarr("recover", code=1), "unreplicated (1)", ROOT + "thesis")
+
+
 # ---- stages --------------------------------------------------------------------------------------------
+
+
+def begin_without_checkpoints(site, *names, **more):
+    begin(site, *names, **more)
+    assert site.stop() == 0
+    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
+    site.start()
 
 
 def cut_power_after_large_writes(site, is_encrypted, account="ann"):
     """Both writes are answered and lie in their stages, but their links were not durable. Only "copied" has reached a backup."""
-    begin(site, "torn", is_encrypted=is_encrypted)
-    assert site.stop() == 0
-    site.knarr("config", "set", "knarr.checkpoint_interval_ms", "60000")
-    site.start()
+    begin_without_checkpoints(site, "torn", is_encrypted=is_encrypted)
     put(site, "copied", LARGE.upper(), "--acks", "1")
     site.knarr("wait", "--on", "b")
     os.rename(site.path("b"), site.path("away"))  # a pause would cause a checkpoint
@@ -407,6 +449,38 @@ def test_a_stage_is_kept_if_the_primary_survives_its_workspace(site, is_encrypte
     has(site.knarr("verify", code=1), "unnamed-")
     assert list(rescue(site, "primary", 1).values()) == [LARGE]
     ends_well(site, "primary")
+
+
+@WITH_ENCRYPTION
+def test_the_stage_of_a_version_that_a_backup_has_is_not_unreplicated(site, is_encrypted):
+    begin_without_checkpoints(site, is_encrypted=is_encrypted, keep_days=30)
+    for name in "replaced", "removed", "newest":
+        put(site, name, name + LARGE)
+    site.knarr("wait", "--on", "b")
+    put(site, "replaced", LARGE)
+    site.knarr("rm", "removed")
+    site.knarr("wait", "--on", "b")
+    os.rename(site.path("b"), site.path("away"))
+    put(site, "newest", "only here" + LARGE)
+    site.stop(signal.SIGKILL)
+    os.rename(site.path("away"), site.path("b"))
+    assert len(os.listdir(site.path("data/viking/.knarr-stage"))) >= 5
+    shutil.rmtree(site.path("data/.knarr"))
+    for _ in "first", "again":
+        assert "unreplicated" not in site.knarr("recover")
+
+
+def test_a_backups_version_explains_only_one_stage(site):
+    begin_without_checkpoints(site, keep_days=30)
+    put(site, "photo", LARGE)
+    shutil.copy2(stored(site, "data/viking", "photo"), site.path("first"))
+    site.knarr("wait", "--on", "b")
+    site.write("photo", "bad")
+    site.knarr("wait", "--on", "b")
+    site.stop(signal.SIGKILL)
+    os.rename(site.path("first"), site.path("data/viking/.knarr-stage/1"))  # as a restore leaves it, if its link is lost
+    shutil.rmtree(site.path("data/.knarr"))
+    has(site.knarr("recover", code=1), "unreplicated (", "unnamed-")
 
 
 @pytest.mark.slow
