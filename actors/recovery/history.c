@@ -11,6 +11,8 @@
  *     survives      any              the catalog's              left out; merged if that is named
  *     is lost       yes              the backup's               left out
  *     is lost       no               of the last recovery       left out; else the run is refused
+ *
+ * A merge also covers the other backups that have only changes of the same fork.
  */
 #include "actors/recovery/recovery_internal.h"
 
@@ -230,6 +232,14 @@ handle_fork(struct recovery_run *self, struct recovery_source *source, bool is_g
     return DONE;
 }
 
+/* Return true if this other backup belongs to a merged fork, and has no changes beyond it. */
+static bool
+follows_named(const struct recovery_run *self, const struct recovery_source *source)
+{
+    return run_has_merged_fork(self) && source->backup && source != self->named &&
+        are_related(self->line, source) && includes(self->named, source);
+}
+
 /*
  * Each recovery begins a new epoch. A marker that knows the end of its last run is from a recovery
  * after which no server has started, and so has no writes of its own.
@@ -324,6 +334,8 @@ choose_base(struct recovery_run *self)
     for (struct recovery_source *source = self->sources;
          self->base && source < self->sources + self->source_count; source++) {
         source->floor = self->base == newest ? newest->recovery_seq : shared_seq(catalog, source);
+        if (follows_named(self, source)) /* it may lag, and must not revive a removed file */
+            source->floor = MAX(source->floor, self->named->recovery_seq);
         if (self->base == catalog && passed_seq > 0 && source->floor >= passed_seq)
             source->floor = passed_seq - 1;
     }
@@ -427,7 +439,7 @@ history_choose(struct recovery_run *self, struct report *report)
     for (unsigned i = 0; i < self->source_count && outcome == DONE; i++) {
         self->sources[i].limit = NO_FORK;
         if (i >= SOURCE_BACKUPS && self->sources[i].has_rows &&
-            !includes(self->line, &self->sources[i]))
+            !includes(self->line, &self->sources[i]) && !follows_named(self, &self->sources[i]))
             outcome = handle_fork(self, &self->sources[i], is_guess, report);
     }
     if (outcome != DONE)

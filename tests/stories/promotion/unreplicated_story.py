@@ -375,6 +375,36 @@ def test_a_last_write_that_brings_back_an_earlier_version_is_unreplicated(site):
     has(site.knarr("recover", code=1), "unreplicated (1)", ROOT + "thesis")
 
 
+@pytest.mark.parametrize("lags", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_recover_from_also_takes_a_backup_that_has_no_further_changes(site, lags):
+    begin(site, "thesis")
+    site.knarr("backup", "pause", "b")
+    site.write("thesis", "late")
+    assert site.stop() == 0
+    os.rename(site.path("data"), site.path("home"))
+    recover_and_resume(site)
+    for name in "thesis", "removed":
+        site.write(name, "new")
+    site.in_sync()
+    if lags:
+        site.knarr("backup", "pause", "b")
+    site.knarr("rm", "removed")
+    site.knarr("wait", "--on", "a")
+    if not lags:
+        site.in_sync()
+    assert site.stop() == 0
+    shutil.rmtree(site.path("data"))
+    os.rename(site.path("home"), site.path("data"))
+    assert "--from b" not in site.knarr("recover", "--from", "a", code=1)
+    site.start()
+    for name in "a", "b":
+        site.knarr("backup", "resume", name)
+    site.in_sync()
+    assert site.knarr("ls", ROOT).split() == ["same", "thesis"]
+    assert rescue(site, "primary", 1) == {"thesis": "new"}
+    ends_ok(site, "files_set_aside", "files_set_aside", "files_set_aside")
+
+
 # ---- stages --------------------------------------------------------------------------------------------
 
 
