@@ -22,6 +22,7 @@ struct stage {
     struct entry entry;
     char *origin;               /* the client's path; NULL: we need not keep the stage */
     struct fingerprint content; /* only with a catalog */
+    char *row_path;             /* of a row with that content; or NULL */
 };
 
 struct stages {
@@ -184,17 +185,31 @@ hash_stage(struct blocking primary, struct stage *stage)
 }
 
 static bool
-forget_replicated(void *stages, const struct catalog_row *row)
+match_row(void *stages, const struct catalog_row *row)
 {
     struct stages *all = stages;
 
     for (struct stage *stage = all->at; stage < all->at + all->count; stage++)
         if (fingerprint_is_known(&stage->content) &&
             memcmp(row->hash, stage->content.hash, CONTENT_HASH_BYTES) == 0) {
-            free(stage->origin);
-            stage->origin = NULL;
+            free(stage->row_path);
+            stage->row_path = view_dup(view_of(row->path));
         }
     return true;
+}
+
+/* Return true if the server has the stage's content. A missing file keeps its row, too. */
+static bool
+is_served(const struct stage_search *search, const struct stage *stage)
+{
+    struct verification reading = { .path = stage->row_path };
+    struct report ignored;
+    const bool has_content = stage->row_path &&
+        (!search->lacks_files ||
+            verify_copy(search->primary, &reading, &stage->content, &ignored) == DONE);
+
+    verification_fini(&reading);
+    return has_content;
 }
 
 /* A backup's row cannot tell two writes with the same content apart, so it explains neither. */
@@ -240,13 +255,15 @@ stages_keep(const struct stage_search *search, struct report *report)
             hash_stage(primary, &all.at[i]);
     }
     if (all.count > 0 && search->catalog)
-        catalog_rows_after(search->catalog, journal_hidden_position(search->catalog),
-            forget_replicated, &all);
+        catalog_rows_after(search->catalog, journal_hidden_position(search->catalog), match_row,
+            &all);
     for (size_t i = 0; i < all.count; i++) {
-        if (outcome == DONE && all.at[i].origin && !is_in_history(search, &all, &all.at[i]))
+        if (outcome == DONE && all.at[i].origin && !is_served(search, &all.at[i]) &&
+            !is_in_history(search, &all, &all.at[i]))
             outcome = keep_stage(primary, &all.at[i], report);
         free(all.at[i].path);
         free(all.at[i].origin);
+        free(all.at[i].row_path);
     }
     free(all.at);
     bytes_free(&all.list);

@@ -33,7 +33,8 @@ struct stage_search {
     struct blocking primary;
     struct keys *keys;       /* or NULL */
     const char *directory;   /* that may have a list; or NULL */
-    struct catalog *catalog; /* the server has the content of all its visible rows; or NULL */
+    struct catalog *catalog; /* or NULL */
+    bool lacks_files;        /* else the server has the content of all its visible rows */
     /* Only with a catalog: return true if a backup has the write with this content and time. */
     bool (*is_in_history)(void *context, struct fiber *, const char *owner,
         const struct fingerprint *, uint64_t mtime_ns);

@@ -124,9 +124,8 @@ unreplicated_conclude(struct recovery_run *self, struct fiber *fiber, struct rep
 {
     const struct recovery_destination *destination = self->destination;
     const struct stage_search search = { run_primary(self, fiber), self->conf->keys,
-        destination->directory,
-        self->summary.counts[NOTE_MISSING] == 0 ? destination->catalog : NULL, superseded_has_stage,
-        self };
+        destination->directory, destination->catalog, self->summary.counts[NOTE_MISSING] > 0,
+        superseded_has_stage, self };
     enum outcome outcome = DONE;
 
     if (destination->extraction)

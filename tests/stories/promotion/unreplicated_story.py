@@ -500,6 +500,21 @@ def test_the_stage_of_a_version_that_a_backup_has_is_not_unreplicated(site, is_e
         assert "unreplicated" not in site.knarr("recover")
 
 
+def test_a_missing_file_casts_no_doubt_on_the_stage_of_another(site):
+    begin_without_checkpoints(site, without="private")
+    put(site, "copied", LARGE.upper())
+    put(site, "private/photo", LARGE)
+    site.knarr("wait", "--on", "b")
+    until(lambda: "private/photo" in site.run("drill", "b").stdout.decode(), "'b' lists the excluded file")
+    site.stop(signal.SIGKILL)
+    for name in "copied", "private/photo":
+        os.remove(stored(site, "data/viking", name))
+    shutil.rmtree(site.path("data/.knarr"))
+    has(site.knarr("recover", code=1), "missing (1)", "unreplicated (1)")
+    site.start()
+    assert list(rescue(site, "primary", 1).values()) == [LARGE]
+
+
 def test_a_backups_version_explains_only_one_stage(site):
     begin_without_checkpoints(site, keep_days=30)
     put(site, "photo", LARGE)
