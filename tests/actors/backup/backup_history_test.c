@@ -528,10 +528,10 @@ an_unrecorded_version_may_look_like_the_recorded_copy(void)
     check(offer_pulls(++position, "/b", "other"));
     tick();
     stop_backup();
-    check(in_place("cp -p b was && printf other > b && touch -r was b && rm was"));
+    check(in_place("printf other > new && touch -r b new && mv new b"));
     start_backup();
     change("/b", "third");
-    check(in_place("grep -rqx other .knarr-prior"));
+    check(in_place("grep -rqx first .knarr-prior && grep -rqx other .knarr-prior"));
     end_backup();
 }
 
