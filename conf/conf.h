@@ -119,6 +119,11 @@ struct conf_http {
     uint64_t package_max_ratio;
 };
 
+/* Return the host in `public_url`, or an empty view. */
+struct view conf_public_host(const struct conf_http *);
+/* Return true if HTTP has a public address, but asks nobody for a key. */
+bool conf_is_public_without_keys(const struct conf_http *);
+
 /* The connection of a worker to its server; see conf_load_worker(). */
 struct conf_worker {
     char *server;            /* "tcp://knarr.example.com:1935" */

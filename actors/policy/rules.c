@@ -296,6 +296,7 @@ rules_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_
         .backups = backups,
         .backup_count = conf->backup_count,
         .required_acks = rules_quorum(conf, conf_receivers(conf)),
+        .is_public_without_keys = conf_is_public_without_keys(&conf->http),
         .is_quorum_reduced = conf_quorum_needs_memory(conf),
         .max_lag_ms = conf->settings.max_lag_s * 1000 };
 }

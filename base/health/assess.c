@@ -130,6 +130,9 @@ static void
 assess_server(const struct health_facts *facts, struct health *health)
 {
     assess_services(&facts->services, "", health);
+    if (facts->is_public_without_keys)
+        add(health, HEALTH_PUBLIC_WITHOUT_KEYS, "", NULL,
+            "server.public_base_url gives HTTP a public address, but the server has no keys");
     if (facts->no_answer)
         add(health, HEALTH_NO_ANSWER, "", NULL, "cannot get the server's status: %s",
             facts->no_answer);

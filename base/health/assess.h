@@ -119,6 +119,7 @@ struct health_facts {
     const char *no_answer, *no_leader, *start_refusal;
 
     struct service_facts services;
+    bool is_public_without_keys;
 
     const char *detached_primary; /* the path, which no longer leads to the open directory */
     bool is_full;

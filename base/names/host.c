@@ -17,6 +17,14 @@ host_bare(struct view host)
     return has_brackets ? memory_copy(host.at + 1, host.length - 2) : view_dup(host);
 }
 
+struct view
+host_without_port(const char *address)
+{
+    if (*address == '[')
+        return (struct view){ address + 1, strcspn(address + 1, "]") };
+    return (struct view){ address, strcspn(address, ":/") };
+}
+
 char *
 host_with_port(struct view host, unsigned port)
 {

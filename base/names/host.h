@@ -16,6 +16,8 @@
 /* Return the host without brackets, on the heap. */
 char *host_bare(struct view host);
 
+/* Return the host of "HOST", "HOST:PORT" or "HOST/PATH", without brackets. */
+struct view host_without_port(const char *address);
 /* Return "HOST:PORT" on the heap, with an IPv6 address in brackets. */
 char *host_with_port(struct view host, unsigned port);
 

@@ -51,7 +51,6 @@ admits_without_key(const struct conf_http *http)
     return http->auth == AUTH_DEV || (http->auth == AUTH_TRUSTED && !http->root_key);
 }
 
-/* Read and check the section.  For `json` NULL, all settings keep their defaults. */
 /* A name such as 127.0.0.1.nip.io counts, too, because it has needed no key since 1.0. */
 static bool
 is_private_host(const char *host)
@@ -59,6 +58,25 @@ is_private_host(const char *host)
     return host_is_loopback(host) || view_begins(view_of(host), "127.");
 }
 
+struct view
+conf_public_host(const struct conf_http *http)
+{
+    const char *scheme_end = http->public_url ? strstr(http->public_url, "://") : NULL;
+
+    return scheme_end ? host_without_port(scheme_end + strlen("://")) : view_of("");
+}
+
+bool
+conf_is_public_without_keys(const struct conf_http *http)
+{
+    char *host = view_dup(conf_public_host(http));
+    const bool is_public = *host && !host_is_loopback(host);
+
+    free(host);
+    return http->is_on && http->auth == AUTH_DEV && is_public;
+}
+
+/* Read and check the section.  For `json` NULL, all settings keep their defaults. */
 void
 read_server(struct conf_reader *self, json_t *json, const struct json_path *where)
 {

@@ -314,6 +314,8 @@ find_by_mode(struct request *request)
 
     if (peer == PEER_UNKNOWN)
         return false;
+    if (peer == PEER_REFUSED && !origin_is_allowed(request))
+        return true; /* a proxy needs keys, and must not be told to join the socket's group */
     if (peer == PEER_REFUSED)
         peer_refuse(request);
     else if (conf->auth == AUTH_KEY)

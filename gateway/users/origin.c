@@ -1,5 +1,6 @@
 #include "gateway/users/origin.h"
 
+#include "base/names/host.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 
@@ -7,14 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* Return the name without the port: "name:80", "[::1]:80", or without a port. */
-static struct view
-without_port(const char *host)
-{
-    if (*host == '[')
-        return (struct view){ host + 1, strcspn(host + 1, "]") };
-    return (struct view){ host, strcspn(host, ":/") };
-}
+#define ADD_KEY "On the server, run 'knarr access add NAME', and use the key that it prints"
 
 static bool
 is_same(struct view name, struct view other)
@@ -34,16 +28,32 @@ is_address(struct view name)
     return inet_pton(AF_INET, text, address) == 1 || inet_pton(AF_INET6, text, address) == 1;
 }
 
-/* Return true for a name that a foreign server cannot redirect to this machine. */
+/*
+ * Return true for a name that a foreign server cannot redirect to this machine. The public name counts
+ * only if its proxy is trusted to log users in.
+ */
 static bool
 is_ours(const struct conf_http *conf, const char *host)
 {
-    const struct view name = without_port(host);
-    const char *url = conf->public_url ? strstr(conf->public_url, "://") : NULL;
-    const bool is_configured =
-        is_same(name, view_of(conf->host)) || (url && is_same(name, without_port(url + 3)));
+    const struct view name = host_without_port(host);
+    const bool is_public = conf->auth == AUTH_TRUSTED && is_same(name, conf_public_host(conf));
 
-    return is_address(name) || is_same(name, view_of("localhost")) || is_configured;
+    return is_address(name) || is_same(name, view_of("localhost")) ||
+        is_same(name, view_of(conf->host)) || is_public;
+}
+
+/* Return the header by which a proxy or a tunnel has marked the request as forwarded, or NULL. */
+static const char *
+find_mark_of_proxy(const struct request *request)
+{
+    static const char *const names[] = { "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host",
+        "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-IP", "CF-Connecting-IP",
+        "True-Client-IP" };
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (request_header(request, names[i]))
+            return names[i];
+    return NULL;
 }
 
 /*
@@ -74,10 +84,20 @@ origin_is_allowed(struct request *request)
 {
     const struct conf_http *conf = &request->gateway->conf->http;
     const char *host = request_header(request, "Host"), *origin = request_header(request, "Origin");
+    const char *mark = conf->auth == AUTH_DEV ? find_mark_of_proxy(request) : NULL;
 
+    if (mark) {
+        answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+            "this request has come through a proxy (%s), but a server without keys is only for its "
+            "own machine. " ADD_KEY,
+            mark);
+        return false;
+    }
     if (host && *host && !is_ours(conf, host)) {
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-            "%.200s is not the name of this server; set server.public_base_url if it is", host);
+            "%.200s is not the name of this server%s", host,
+            conf->auth == AUTH_DEV ? ", and without keys it is only for its own machine. " ADD_KEY
+                                   : "; set server.public_base_url if it is");
         return false;
     }
     if (!origin || is_own_page(origin, host) || is_listed(conf, origin))

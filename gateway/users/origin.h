@@ -2,7 +2,7 @@
 #define GATEWAY_USERS_ORIGIN_H
 
 /*
- * origin - protects a server without keys from foreign web pages.
+ * origin - protects a server without keys from foreign web pages, and from the clients of a proxy.
  *
  * A browser on this machine can reach 127.0.0.1, and every page in the browser can send requests
  * there.  Two headers reveal such requests, and a page cannot change them:
@@ -10,12 +10,16 @@
  *     Origin: https://elsewhere.example     the page comes from another server
  *     Host: elsewhere.example:1933          the page's name leads to this machine (DNS rebinding)
  *
- * A server with keys needs no such check, because a foreign page has no key.
+ * A proxy or a tunnel on this machine connects as a local user, often as root, on behalf of anybody. So
+ * we refuse what it has marked as forwarded, unless auth_mode is `trusted`. We cannot see a proxy that
+ * marks nothing and sends our own address as the Host.
+ *
+ * A server with keys needs no such checks, because a stranger has no key.
  */
 
 #include "gateway/request.h"
 
-/* Check Host and Origin.  False: the request is refused, and the error is answered. */
+/* Check the marks of a proxy, Host and Origin.  False: the request is refused, and the error is answered. */
 bool origin_is_allowed(struct request *);
 
 /* Return the value for Access-Control-Allow-Origin: "*", the origin, or NULL. */

@@ -106,6 +106,29 @@ def test_a_trusted_proxy_names_the_user(site):
         assert ask(site, "POST", STATUS, {"uri": A}, headers={**who, "X-OpenViking-Role": role}).status == status, role
 
 
+def test_a_proxy_reaches_no_file_of_a_server_without_keys(site):
+    """It connects as the server's own user. An ov.conf of 1.1 may have followed the advice to name the public address."""
+    serve(site, server={"public_base_url": "https://files.example.com"})
+    assert write(site, "mine").status == 200
+    marks = [{name: "198.51.100.7"} for name in ("Forwarded", "Via", "X-Forwarded-For", "x-forwarded-host", "X-Forwarded-Proto", "X-Real-IP")]
+    for headers in *marks, {"X-Forwarded-For": ""}, {"Host": "files.example.com"}:
+        for answer in read(site, **headers), write(site, "junk", **headers), ask(site, "GET", "/webdav/resources/a", headers=headers):
+            answer.error(403, "PERMISSION_DENIED")
+            assert b"knarr access add NAME" in answer.body and b"public_base_url" not in answer.body
+        assert ask(site, "GET", "/ready", headers=headers).status == 200
+        assert "user_id" not in ask(site, "GET", "/health", headers=headers).json()
+    key = user_key(site, "ann")
+    until(lambda: read(site, **marks[2]).status == 401, "the gateway asks for keys")
+    assert read(site, **{"X-API-Key": key, "Host": "files.example.com", **marks[2]}).result() == "mine"
+
+
+def test_a_trusted_proxy_needs_no_key_under_the_public_name(site):
+    serve(site, server={"auth_mode": "trusted", "public_base_url": "https://files.example.com"})
+    who = {"X-OpenViking-Account": "team", "X-OpenViking-User": "dora", "X-Forwarded-For": "198.51.100.7"}
+    assert write(site, "dora's", **who, Host="files.example.com").status == 200
+    read(site, **who, Host="elsewhere.example").error(403, "PERMISSION_DENIED")
+
+
 def test_foreign_web_pages_are_refused(site):
     """A page that a browser on this machine shows can reach the server, too."""
     serve(site)
@@ -132,11 +155,12 @@ def test_foreign_web_pages_are_refused(site):
     assert (answer.status, answer.headers["Access-Control-Allow-Headers"]) == (204, "x-api-key")
 
 
-def status_for_nobody(site):
+def status_for_nobody(site, *header):
     done = subprocess.run(["/usr/bin/python3", "-c", "import sys, urllib.request, urllib.error\n"
-                           "try: print(urllib.request.urlopen(sys.argv[1]).status)\n"
+                           "request = urllib.request.Request(sys.argv[1], headers=dict(zip(sys.argv[2:], sys.argv[3:])))\n"
+                           "try: print(urllib.request.urlopen(request).status)\n"
                            "except urllib.error.HTTPError as error: print(error.code, error.read().decode())",
-                           site.url + "/api/v1/fs/ls?uri=viking://resources"],
+                           site.url + "/api/v1/fs/ls?uri=viking://resources", *header],
                           capture_output=True, text=True, user=65534, group=65534, extra_groups=[])
     return done.stdout
 
@@ -148,6 +172,8 @@ def test_without_a_key_other_users_of_the_machine_are_refused(site):
         return
     serve(site)
     has(status_for_nobody(site), "403", "usermod -aG")
+    has(status_for_nobody(site, "X-Forwarded-For", "198.51.100.7"), "403", "knarr access add")
+
     site.stop()
     os.chmod(site.directory, 0o755)
     site.as_user = {"umask": 0o007, "group": 65534}  # the group of nobody may connect

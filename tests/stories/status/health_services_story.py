@@ -32,6 +32,17 @@ def test_an_api_whose_port_is_taken_is_a_problem_until_the_port_is_free(site):
     until(lambda: ask(site, "GET", "/ready").status == 200, "the server is ready")
 
 
+def test_a_public_address_without_keys_is_a_problem_until_either_remedy(site):
+    port, = free_ports(1)
+    site.configure(knarr={"http": True}, server={"port": port, "public_base_url": "http://localhost:8080"})
+    site.start()
+    ends_ok(site)
+    for command in "knarr config unset server.public_base_url", "knarr access add NAME":
+        site.knarr("config", "set", "server.public_base_url", "https://files.example.com")
+        follow(site, expect(site, "public_without_keys"), command)
+        ends_ok(site)
+
+
 def test_http_that_nobody_has_asked_for_is_no_problem(site):
     """Nobody has asked for HTTP. If the story cannot take the port, another program has it."""
     with contextlib.ExitStack() as stack:
