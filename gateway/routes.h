@@ -21,6 +21,7 @@ enum {              /* flags of a row */
     BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
     /* The handler reads the monitor.  Like INLINE, but after a rest of the monitor like NO_SESSION. */
     MONITORED = 64,
+    HEAVY = 128, /* keeps one of the server's threads busy for long: see gateway/http/budget.h */
 };
 
 struct route {

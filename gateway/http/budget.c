@@ -8,6 +8,7 @@ enum {
     TIGHT_DIVISOR = 8,
     THREADS_MIN = 2,
     THREADS_MAX = 64,
+    HEAVY_THREADS = 2,
     CONNECTIONS_PER_THREAD = 16, /* a thread's session needs descriptors, too */
 };
 
@@ -18,10 +19,12 @@ budgets_init(struct budget *readers, struct budget *guests, size_t connections_m
         MIN(MAX(connections_max / CONNECTIONS_PER_THREAD, THREADS_MIN), THREADS_MAX);
 
     *readers = (struct budget){ .jobs = jobs_new(threads),
+        .heavy_jobs = jobs_new(HEAVY_THREADS),
         .waits_max = threads / 2,
         .max = { connections_max / 2, READERS_BYTES } };
     *guests = (struct budget){ .parent = readers,
         .jobs = jobs_new(threads / 2),
+        .heavy_jobs = readers->heavy_jobs,
         .waits_max = threads, /* only uploads wait, on the threads of writers */
         .max = { connections_max / 4, READERS_BYTES / 2 } };
 }

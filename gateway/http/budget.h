@@ -11,6 +11,10 @@
  * A budget bounds connections, job threads, and the bytes that answers hold in memory or in a
  * spool. So guests cannot lock out a read-only key, and no reader can lock out a key that writes.
  *
+ * Nor may readers hold up the writes. The journal and each backup have one thread, and answer all
+ * waiting questions before they go on. So the requests of readers for HEAVY routes, such as those about
+ * the history, take turns on two threads.
+ *
  * Any thread may call these functions. A budget of NULL has no limits.
  */
 
@@ -27,8 +31,9 @@ enum {
 enum resource { CONNECTIONS, ANSWER_BYTES, RESOURCES };
 
 struct budget {
-    struct budget *parent; /* pays for everything, too; or NULL */
-    struct jobs *jobs;     /* gateway/http/jobs.h */
+    struct budget *parent;   /* pays for everything, too; or NULL */
+    struct jobs *jobs;       /* gateway/http/jobs.h */
+    struct jobs *heavy_jobs; /* the same for all readers */
     size_t max[RESOURCES];
     atomic_size_t used[RESOURCES];
     size_t waits_max;

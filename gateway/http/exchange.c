@@ -205,9 +205,11 @@ void
 exchange_add_job(const struct exchange *self, struct job *job)
 {
     const struct budget *budget = exchange_budget(self);
+    const bool is_heavy = self->route && self->route->flags & HEAVY;
 
     if (budget)
-        jobs_add_fairly(budget->jobs, job, self->client->address, SIZE_MAX);
+        jobs_add_fairly(is_heavy ? budget->heavy_jobs : budget->jobs, job, self->client->address,
+            SIZE_MAX);
     else
         jobs_add(self->request.gateway->jobs, job);
 }

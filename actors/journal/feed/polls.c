@@ -26,6 +26,7 @@ enum {
     PAGE_ENTRIES = 1000,
     PAGE_BYTES = 256 << 10,
     VISITS_MAX = 10000, /* rows for one page, wanted or not */
+    TURN_VISITS = 1000, /* after so many rows, the other polls wait for the journal's next turn */
     WAIT_MS_MAX = 3600000,
     HASH_WAIT_MS = 1000,   /* beyond `wait_ms`, or a client would spin until the hash is there */
     COMMIT_WAIT_MS = 2000, /* a checkpoint hangs while the primary does */
@@ -442,9 +443,15 @@ deliver(struct journal *self, struct poll *poll)
     return UINT64_MAX;
 }
 
-/* Look for new rows, and answer if it is time. Returns the next due time. */
+/*
+ * Look for new rows, and answer if it is time. Returns the next due time.
+ *
+ * `*visits` counts the rows that all polls have seen in this turn. Without a limit, a read-only key
+ * could ask for many pages at once, and every step of every write would wait for all of them.
+ * Test: polls_test.c.
+ */
 static uint64_t
-advance(struct journal *self, struct poll *poll)
+advance(struct journal *self, struct poll *poll, uint64_t *visits)
 {
     const bool has_news = poll->head != catalog_head(self->catalog) || poll->stop == AWAITS_HASH;
     struct report report;
@@ -456,8 +463,12 @@ advance(struct journal *self, struct poll *poll)
         refuse(self, poll, REFUSED, &report);
         return UINT64_MAX;
     }
-    if (has_news)
+    if (has_news && *visits >= TURN_VISITS)
+        return 0;
+    if (has_news) {
         fill_page(self, poll);
+        *visits += poll->visits;
+    }
     if (catalog_is_broken(self->catalog, &report)) { /* a failed read looks like a missing row */
         refuse(self, poll, RETRY, &report);
         return UINT64_MAX;
@@ -472,12 +483,12 @@ advance(struct journal *self, struct poll *poll)
 uint64_t
 polls_answer(struct journal *self)
 {
-    uint64_t earliest_ms = UINT64_MAX;
+    uint64_t earliest_ms = UINT64_MAX, visits = 0;
     struct poll *poll, *next;
 
     DL_FOREACH_SAFE(self->feeds->polls, poll, next)
     {
-        const uint64_t due_ms = advance(self, poll);
+        const uint64_t due_ms = advance(self, poll, &visits);
 
         earliest_ms = MIN(earliest_ms, due_ms);
     }

@@ -5,6 +5,8 @@ import glob
 import json
 import os
 import re
+import select
+import signal
 import socket
 import struct
 import urllib.parse
@@ -12,6 +14,7 @@ import urllib.parse
 import pytest
 
 from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, s3_api, until
+from support.folders import keeping
 from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, user_key
 from support.processes import children
 from support.trees import make
@@ -202,6 +205,27 @@ def test_writers_who_wait_for_a_backup_leave_a_reader_its_wait(site):
         scene.send(site.url, "POST", "/api/v1/system/wait", scene.writer)
     for key in scene.writer, scene.reader:
         assert ask(site, "POST", "/api/v1/system/wait", {"timeout": 0.5}, headers=key).status == 504
+
+
+def test_readers_get_only_two_heavy_requests_to_the_server_at_once(site):
+    """A backup answers all waiting questions about its history before it copies again. Here it hangs, so that we can count them."""
+    def send(target):
+        return scene.send(*scene.by_reader("GET", "/api/v1/" + target))
+
+    scene = Scene(site, items=site.workers.take([keeping(site)]))
+    site.write(ROOT + "a", "kept", "--wait")
+    worker, = site.workers.running.values()
+    worker.send_signal(signal.SIGSTOP)
+    waiting = [send("fs/deletion?uri=" + ROOT + "a")]
+    assert ask(site, "GET", "/api/v1/observer/failures", headers=scene.reader).status == 200
+    waiting.append(send("fs/deleted?uri=" + ROOT))
+    assert ask(site, "GET", LS, headers=scene.reader).status == 200
+    waiting += [send(target) for target in ("observer/failures", "observer/findings/b1", "fs/versions", "fs/version")]
+    for key, target in (scene.writer, "/api/v1/observer/failures"), (scene.reader, LS):
+        assert ask(site, "GET", target, headers=key).status == 200
+    assert select.select(waiting, [], [], 0.5)[0] == []
+    worker.send_signal(signal.SIGCONT)
+    assert [int(connection.recv(12)[9:]) for connection in waiting[1:]] == [200, 200, 200, 400, 400]
 
 
 def test_stalled_uploads_of_a_link_leave_a_writer_its_wait(site):
