@@ -15,7 +15,7 @@ services:
     command: knarr-worker --config /etc/openviking/worker.conf
     network_mode: none
     healthcheck: { disable: true }
-    volumes: ["${KNARR_DISK:-disk}:/var/lib/knarr", "socket:/run/knarr"]
+    volumes: ["${KNARR_DISK:-disk}:/var/lib/knarr:${KNARR_DISK_MODE:-rw}", "socket:/run/knarr"]
   bucket: # a second knarr, as an S3 service
     <<: *knarr
     environment: { OPENVIKING_CONFIG_FILE: /etc/openviking/bucket.conf, S3_SECRET_KEY: "${S3_SECRET_KEY}" }

@@ -13,8 +13,8 @@ import sys
 import pytest
 
 from services import free_ports
-from support import LeftOut, document, project_path, registries, replace, until
-from support.transcript import Shell
+from support import LeftOut, document, needs_private_mounts, needs_root, project_path, registries, replace, until
+from support.transcript import Shell, steps_of
 
 sys.path.append(project_path("docker/harness"))
 import engine  # noqa: E402
@@ -26,18 +26,35 @@ NOBODY = 65534
 
 
 @contextlib.contextmanager
+def shared_mount(directory):
+    """A volume with rslave must lie in a shared mount, as all mounts are under systemd."""
+    os.makedirs(directory)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "--make-shared", "none", directory], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", directory], check=True)
+
+
+@contextlib.contextmanager
 def docker_with_image(site):
+    needs_root()
+    if not shutil.which("dpkg-query"):
+        raise LeftOut("the image is made of Debian's packages")
     is_private = shutil.which("docker") and not engine.answers()
+    if is_private:  # a running engine would not see private mounts
+        needs_private_mounts()
     stage = re.search(r"(?s)FROM scratch AS program\n.*?\n\n", document("docker/Dockerfile"))[0]
-    with contextlib.ExitStack() as stack:
+    with shared_mount(site.path("ann/mnt")), contextlib.ExitStack() as stack:
         try:
             stack.enter_context(engine.engine())
         except engine.Unable as reason:
             raise LeftOut(str(reason)) from None
         if is_private:
             os.chmod(os.path.dirname(docker_socket()), 0o711)
-        engine.must(project_path("docker/collect"), site.programs, site.path("context/image"))
-        replace(site.path("context/Dockerfile"), stage.replace("--from=build /image", "image"))
+        engine.must(project_path("docker/collect"), site.programs, site.path("image"))
+        shutil.make_archive(site.path("context/image"), "tar", site.path("image"))  # a context's files would lose their owners
+        replace(site.path("context/Dockerfile"), stage.replace("COPY --from=build /image", "ADD image.tar"))
         engine.must("docker", "build", "-t", NAME, site.path("context"), env={"DOCKER_BUILDKIT": "0", **os.environ})
         stack.callback(engine.run, "docker", "image", "rm", NAME)
         yield
@@ -49,14 +66,14 @@ def docker_socket():
 
 def shell_of_ann(site):
     """She is in Docker's group, and has a copy of the sources, because pip builds there."""
-    for directory in "ann/application", "ann/knarr", "ann/usb":
+    for directory in "ann/application", "ann/knarr", "ann/mnt/usb":
         os.makedirs(site.path(directory))
     subprocess.run(["cp", "-r", "--parents", *PYTHON_SOURCES, site.path("ann/knarr")], cwd=project_path(), check=True)
     user = {}
     if os.geteuid() == 0:
         subprocess.run(["chown", "-R", "%d:%d" % (NOBODY, NOBODY), site.path("ann")], check=True)
         user = {"user": NOBODY, "group": NOBODY, "extra_groups": [os.stat(docker_socket()).st_gid]}
-    stand_ins = {"image: knarr": "image: " + NAME, "/mnt/usb": site.path("ann/usb"), "sudo install": "install",
+    stand_ins = {"image: knarr": "image: " + NAME, "/mnt": site.path("ann/mnt"), "sudo install": "install",
                  "127.0.0.1:9000": "127.0.0.1:%d" % free_ports(1)[0]}
     if engine.run("docker", "compose", "version").returncode != 0:
         stand_ins["docker compose"] = "docker-compose"
@@ -99,3 +116,90 @@ def test_the_page_leads_from_a_compose_file_to_a_follower_and_through_a_recovery
     assert shell.run("stat -c %a .env app.env run")[1].split() == ["600", "600", "700"]
     shell.run("docker compose stop; mv /mnt/usb/knarr /mnt/usb/unplugged; docker compose start")
     until(lambda: "UNHEALTHY" in shell.run("docker compose exec -T knarr knarr status --check --max-lag 1h")[1], "the check fails")
+
+
+# ---- a disk that comes late, as install.md describes it ------------------------------------------
+
+
+class Disk:
+    """The disk for /mnt/usb, with a directory that belongs to the container's user."""
+
+    def __init__(self, site, directory, owner):
+        self.files, self.place = site.path("stick"), site.path("ann/mnt/usb")
+        self.backup = os.path.join(self.files, directory)
+        os.makedirs(self.backup)
+        os.chmod(self.files, 0o755)
+        os.chown(self.backup, owner, owner)
+        os.chown(self.place, 0, 0)
+
+    def mount(self):
+        subprocess.run(["mount", "--bind", self.files, self.place], check=True)
+
+    def unmount(self):
+        subprocess.run(["umount", self.place], check=True)
+
+
+@pytest.fixture
+def ann(site):
+    with docker_with_image(site), shell_of_ann(site) as shell:
+        try:
+            yield shell
+        finally:
+            print(shell.run("docker compose logs --tail 30; docker compose down --volumes")[1])
+
+
+def must(shell, command):
+    status, output = shell.run(command)
+    assert status == 0, output
+
+
+def write(shell, name):
+    until(lambda: shell.run("docker compose exec -T knarr knarr write %s --content x" % name)[0] == 0, "the server takes " + name)
+
+
+def await_copy(disk, name):
+    until(lambda: os.path.exists(os.path.join(disk.backup, "default/resources", name)), "the disk has " + name)
+
+
+def catches_up(shell, disk, name):
+    write(shell, name)
+    until(lambda: "Is the disk mounted?" in shell.run("docker compose exec -T knarr knarr status")[1], "the disk is missed")
+    assert os.listdir(disk.place) == []
+    disk.mount()
+    await_copy(disk, name)
+
+
+def boots_without(shell, disk):
+    write(shell, "first")
+    await_copy(disk, "first")
+    must(shell, "docker compose stop")
+    disk.unmount()
+    must(shell, "docker compose start")
+    catches_up(shell, disk, "late")
+
+
+def test_the_page_finds_a_late_disk_and_lets_go_of_it_with_the_directory_above(site, ann):
+    disk = Disk(site, "knarr", NOBODY)
+    disk.mount()
+    for step in steps_of(PAGE.partition("## A key")[0]):
+        ann.take(step)
+    boots_without(ann, disk)
+
+    must(ann, "sed -i 's|/mnt/usb:/mnt/usb:rslave|/mnt:/mnt:rslave|' compose.yaml && docker compose up -d")
+    write(ann, "before")
+    await_copy(disk, "before")
+    must(ann, "docker compose exec -T knarr knarr backup pause disk")
+    disk.unmount()
+    must(ann, "docker compose exec -T knarr knarr backup resume disk")
+    catches_up(ann, disk, "swapped")
+
+
+def test_the_example_with_a_worker_finds_a_late_disk(site, ann):
+    settings = re.findall(r"`(KNARR_DISK\w*=[^`]+)`", document("docs/users/install.md"))
+    shutil.copy(project_path("packaging/examples/backups/compose.yaml"), site.path("ann/application"))
+    disk = Disk(site, "backup", 1934)
+    disk.mount()
+    must(ann, "export KNARR_IMAGE=%s KNARR_PORT=%d KNARR_ROOT_KEY=secret S3_SECRET_KEY=another-secret %s" % (
+        NAME, free_ports(1)[0], " ".join(settings)))
+    must(ann, "docker compose up -d --no-build")
+    boots_without(ann, disk)
