@@ -1,4 +1,4 @@
-# knarr in a container: its programs and the libraries they load, and nothing else, not even a shell.
+# knarr in a container: its programs, the libraries they load, their licenses and the time zones, but not even a shell.
 #
 #     docker build -f docker/Dockerfile -t knarr .
 #     docker run -d -v knarr:/var/lib/knarr --name knarr knarr
@@ -10,7 +10,7 @@ ARG BASE=debian:bookworm-slim
 FROM ${BASE} AS packages
 WORKDIR /src
 COPY cmake/packages.sh cmake/
-RUN . cmake/packages.sh && packages_install $packages_build ca-certificates
+RUN . cmake/packages.sh && packages_install $packages_build ca-certificates tzdata
 
 FROM packages AS build
 COPY . .

@@ -13,7 +13,7 @@ from world import until
 
 PARTS = ("worker-b", "store-c", "server")
 KNARR = ("server", "worker-b")
-IMAGE_MAX_MB = 40  # docs/users/install.md has it, too
+IMAGE_MAX_MB = 45  # docs/users/install.md has it, too
 
 
 def small_and_healthy(world, pace):

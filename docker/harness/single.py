@@ -2,8 +2,10 @@
 
 import http.client
 import os
+import pathlib
 import shutil
 import socket
+import tempfile
 
 from engine import ROOT, must, run
 from world import until
@@ -16,6 +18,24 @@ def ready(container):
     until(lambda: run("docker", "exec", container, "knarr", "health").returncode == 0, "the server is ready")
 
 
+def follows_time_zone():
+    def listing(zone):
+        return must("docker", "exec", "-e", "TZ=" + zone, NAME, "knarr", "ls", "-l", URI)
+
+    # The second form needs no file.
+    assert listing("Asia/Tokyo") == listing("JST-9") != listing("UTC"), "the image ignores TZ"
+
+
+def has_licenses():
+    with tempfile.TemporaryDirectory(prefix="knarr-rig-") as directory:
+        must("docker", "cp", NAME + ":/usr/share/doc/knarr/.", directory)
+        licenses = pathlib.Path(directory, "licenses")
+        packages = [line.split()[0].split(":")[0] for line in (licenses / "DEBIAN-PACKAGES").read_text().splitlines()]
+        assert {"libc6", "libgmp10", "uthash-dev"} <= set(packages), packages  # direct, indirect, and compiled in
+        for name in *packages, "common-licenses/LGPL-2.1", "../LICENSE":
+            assert (licenses / name).read_bytes(), name
+
+
 def one_command(image):
     start = ("docker", "run", "-d", "--network", "none", "-v", NAME + ":/var/lib/knarr", "--name", NAME, image)
     try:
@@ -26,6 +46,8 @@ def one_command(image):
         must(*start)
         ready(NAME)
         assert must("docker", "exec", NAME, "knarr", "read", URI) == "hello"
+        follows_time_zone()
+        has_licenses()
     finally:
         run("docker", "rm", "-f", NAME)
         run("docker", "volume", "rm", NAME)

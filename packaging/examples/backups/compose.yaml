@@ -5,7 +5,7 @@ services:
     <<: *knarr
     build: { context: ../../.., dockerfile: docker/Dockerfile }
     environment:
-      { OPENVIKING_CONFIG_FILE: /etc/openviking/backups.conf, KNARR_ROOT_KEY: "${KNARR_ROOT_KEY:?choose a long random key}",
+      { OPENVIKING_CONFIG_FILE: /etc/openviking/backups.conf, KNARR_ROOT_KEY: "${KNARR_ROOT_KEY:?choose a long random key}", TZ: "${TZ:-UTC}",
         S3_ENDPOINT: "${S3_ENDPOINT:-http://bucket:9000}", S3_BUCKET: "${S3_BUCKET:-backup}", S3_REGION: "${S3_REGION:-us-east-1}",
         S3_ACCESS_KEY: "${S3_ACCESS_KEY:-knarr}", S3_SECRET_KEY: "${S3_SECRET_KEY:?choose another long random key}" }
     ports: ["127.0.0.1:${KNARR_PORT:-1933}:1933"]

@@ -28,6 +28,7 @@ x-node: &node
     KNARR_ROOT_KEY: ${KNARR_ROOT_KEY:?choose a long random key}
     KNARR_BACKUPS: '{ "items": [] }'
     KNARR_REDIRECTS: "[]"
+    TZ: ${TZ:-UTC}
   stop_grace_period: 20s
   depends_on: { key: { condition: service_completed_successfully } }
 
