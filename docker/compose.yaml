@@ -36,6 +36,12 @@ x-region: &region
   extra_hosts: ["storage:198.18.1.10"]
   depends_on: [wan]
 
+# Docker 28 drops a packet for a container that comes from another network's bridge.  With the kernel's br_netfilter, that
+# hits every packet on its way to `wan`.  Routed networks have no such rule.  Docker 26 and older ignore this option, and
+# Docker 27 would refuse the mode nat-unprotected.
+x-routed: &routed
+  driver_opts: { com.docker.network.bridge.gateway_mode_ipv4: routed }
+
 services:
   wan:
     <<: *tools
@@ -112,9 +118,9 @@ services:
     depends_on: [region-c]
 
 networks:
-  a: { ipam: { config: [{ subnet: 198.18.1.0/24 }] } }
-  b: { ipam: { config: [{ subnet: 198.18.2.0/24 }] } }
-  c: { ipam: { config: [{ subnet: 198.18.3.0/24 }] } }
+  a: { <<: *routed, ipam: { config: [{ subnet: 198.18.1.0/24 }] } }
+  b: { <<: *routed, ipam: { config: [{ subnet: 198.18.2.0/24 }] } }
+  c: { <<: *routed, ipam: { config: [{ subnet: 198.18.3.0/24 }] } }
 
 volumes:
   region-a:

@@ -60,7 +60,7 @@ def engine(is_to_stay=False):
         daemon = subprocess.Popen(
             ["setpriv", "--pdeathsig", "TERM", "dockerd", "--data-root", directory + "/data", "--exec-root", directory + "/exec", "--pidfile",
              directory + "/pid", "--host", os.environ["DOCKER_HOST"], "--bridge=none", "--iptables=false",
-             "--ip-forward=false", "--ip-masq=false"], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+             "--ip6tables=false", "--ip-forward=false", "--ip-masq=false"], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             start_new_session=True)
         try:
             end = time.monotonic() + START_SECONDS
