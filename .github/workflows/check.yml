@@ -34,10 +34,21 @@ jobs:
           name: knarr-${{ matrix.debian }}
           path: dist/
 
+  image:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Build the container image
+        run: docker build --pull --file docker/Dockerfile --tag knarr .
+      - name: Start the container image
+        run: python3 docker/harness/single.py knarr
+
   # Only this job may write, and only the two steps that upload get its token.
   release:
     if: github.ref_type == 'tag'
-    needs: check
+    needs: [check, image]
     runs-on: ubuntu-latest
     permissions:
       contents: write # the draft release
@@ -74,6 +85,8 @@ jobs:
           gh release upload "$tag" --clobber dist/*
       - name: Build the container image
         run: docker build --pull --file docker/Dockerfile --tag knarr .
+      - name: Start the container image
+        run: python3 docker/harness/single.py knarr
       - name: Push the container image
         env:
           REGISTRY: ${{ vars.REGISTRY }}

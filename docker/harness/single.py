@@ -1,10 +1,14 @@
-"""single - the image as a newcomer starts it: with one command, and with the compose files in packaging/examples."""
+"""single - the image as a newcomer starts it: with one command, and with the compose files in packaging/examples.
+
+    python3 docker/harness/single.py IMAGE        only starts this image with one command, and checks it
+"""
 
 import http.client
 import os
 import pathlib
 import shutil
 import socket
+import sys
 import tempfile
 
 from engine import ROOT, must, run
@@ -136,3 +140,7 @@ def with_backups(world, pace):
         project.up()
         assert project.knarr("read", URI) == "again"
     return "the gateways are confined, and both backups outlive a restart and the server's volume"
+
+
+if __name__ == "__main__":
+    one_command(sys.argv[1])
