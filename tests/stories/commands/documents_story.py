@@ -12,32 +12,14 @@ import json
 import os
 import re
 import shlex
-import shutil
 
 import pytest
 
 from services import free_ports
 from support import backup, content_of, document, files_in, has, project_path
-from support.documents import beginning, recipes, services_for, title_of
-from support.transcript import Shell, is_equal
+from support.documents import PROGRAMS, SERVICE, beginning, new_machine, recipes, services_for, title_of
+from support.transcript import is_equal
 
-PROGRAMS = "knarr", "knarrd", "knarr-worker", "knarr-gateway", "openviking", "openviking-server"
-
-
-# A quick imitation of the package.  tests/stories/install/package_story.py has the real service, and also runs NEEDS_PACKAGE.
-SERVICE = """sudo() { "$@"; }
-install() { mkdir -p "${@: -1}"; }
-plug() { mkdir -p /mnt/.$1$2 && mv /mnt/.$1$2 /mnt/$1; }
-unplug() { mv /mnt/$1 /mnt/.$1; }
-systemctl() {
-    case $1 in
-    start) knarrd >>knarrd.log 2>&1 & server=$!; until knarr health; do kill -0 $server || return; done ;;
-    stop) kill $server; wait $server ;;
-    kill) kill -9 $server; wait $server ;;
-    esac >/dev/null 2>&1
-    true
-}
-knarr init --dir /var/lib/knarr && systemctl start"""
 GUIDE = ["export OPENVIKING_CONFIG_FILE=$PWD/ov.conf",
          "openviking-server doctor",
          "openviking-server 2>knarrd.log &",
@@ -45,27 +27,6 @@ GUIDE = ["export OPENVIKING_CONFIG_FILE=$PWD/ov.conf",
          "openviking read viking://resources/multiwrite-check.txt",
          "cat data/backup/default/resources/multiwrite-check.txt"]
 NEEDS_PACKAGE = re.compile("knarr-worker join|apt install|; burn")
-
-
-def new_machine(site, more=()):
-    """A shell of ann.  The programs are copies, because ann may have no right to enter the build."""
-    http, workers, s3 = free_ports(3)
-    if os.geteuid() == 0:
-        site.run_as_nobody()
-    for directory in "bin", "home/ann", "mnt":
-        os.makedirs(site.path(directory))
-        os.chown(site.path(directory), site.as_user.get("user", -1), -1)
-    for name in PROGRAMS:
-        shutil.copy(os.path.join(site.programs, name), site.path("bin"))
-    stand_ins = {"/home/ann": site.path("home/ann"), "/mnt/": site.path("mnt/"), "/var/lib/knarr": site.path("home/ann/service"),
-                 "/etc/knarr/root/master.key": site.path("home/ann/.openviking/./master.key"),
-                 "knarr init ": "knarr init --port %d " % http,
-                 "127.0.0.1:1933": "127.0.0.1:%d" % http, "127.0.0.1:9000": "127.0.0.1:%d" % s3, "*:1935": "*:%d" % workers,
-                 " --worker ": " --worker --port %d " % workers,
-                 "storage.example.com:1935": "localhost:%d" % workers, "storage.example.com": "localhost", **dict(more)}
-    environment = {"HOME": site.path("home/ann"), "PATH": site.path("bin") + ":/usr/bin:/bin", "LC_ALL": "C.UTF-8",
-                   **{name: value for name, value in os.environ.items() if name == "LD_PRELOAD"}}
-    return Shell(["bash"], stand_ins, cwd=site.path("home/ann"), env=environment, umask=0o022, **site.as_user)
 
 
 def check_transcript(site, text):
