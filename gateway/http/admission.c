@@ -5,9 +5,13 @@
 #include "gateway/gateway.h"
 #include "gateway/users/peer.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/epoll.h>
 #include <sys/param.h>
+#include <unistd.h>
 #include <utlist.h>
 #include <xxhash.h>
 
@@ -22,6 +26,8 @@ enum {
     LINGER_MS = 1000,
     STOP_LINGER_MS = 250,
     UNSENT_BYTES = 128 << 10,
+    DISCARDED_CLIENTS = 16,     /* in one turn of the loop */
+    DISCARDED_BYTES = 64 << 10, /* of each */
 };
 
 /* ---- a connection ------------------------------------------------------------------------ */
@@ -124,8 +130,102 @@ add_client(struct admission *self, struct MHD_Connection *connection)
         client->user = peer_owner(self->gateway->conf, client->fd);
     set_state(client, HTTP_UNAUTHENTICATED);
     DL_APPEND(self->clients, client);
+    self->count++;
     self->gateway->connections++;
     return client;
+}
+
+static void
+remove_client(struct admission *self, struct http_client *client)
+{
+    if (client->is_discarding) {
+        epoll_ctl(self->epoll, EPOLL_CTL_DEL, client->fd, NULL);
+        close(client->fd);
+        self->discarding--;
+    }
+    DL_DELETE(self->clients, client);
+    leave_budget(client);
+    self->count--;
+    self->gateway->connections--;
+    free(client);
+}
+
+/* ---- refused bodies ---------------------------------------------------------------------- */
+
+/* Keep the socket that the library is about to close.  False: let the connection end. */
+static bool
+begin_discarding(struct admission *self, struct http_client *client)
+{
+    struct epoll_event event = { EPOLLIN, { .ptr = client } };
+    int fd;
+
+    if (client->discard == DISCARD_NOTHING || client->state == HTTP_CLOSING)
+        return false;
+    fd = fcntl(client->fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    if (epoll_ctl(self->epoll, EPOLL_CTL_ADD, fd, &event) != 0) {
+        close(fd);
+        return false;
+    }
+    client->fd = fd;
+    client->is_discarding = true;
+    self->discarding++;
+    leave_budget(client);
+    set_state(client, HTTP_UNAUTHENTICATED);
+    return true;
+}
+
+/* A draining gateway renews no deadline, or an endless body would keep the process alive. */
+static void
+discard_piece(struct admission *self, struct http_client *client)
+{
+    char unused[DISCARDED_BYTES]; /* with MSG_TRUNC, the kernel copies nothing */
+    const ssize_t got = recv(client->fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC);
+
+    if (got == 0 || (got < 0 && errno != EAGAIN) || client->state == HTTP_CLOSING)
+        remove_client(self, client);
+    else if (got > 0 && client->discard == DISCARD_UNTIL_SILENCE && !self->gateway->is_draining)
+        client->deadline_ms = clock_ms() + LOGIN_TIMEOUT_MS;
+}
+
+void
+admission_discard(struct admission *self)
+{
+    struct epoll_event events[DISCARDED_CLIENTS];
+    const int count =
+        self->discarding > 0 ? epoll_wait(self->epoll, events, DISCARDED_CLIENTS, 0) : 0;
+
+    for (int i = 0; i < count; i++)
+        discard_piece(self, events[i].data.ptr);
+}
+
+/*
+ * End the oldest discarding client, if possible one with the newcomer's address.  The library no
+ * longer counts these clients, so they could otherwise take the descriptors that files need.
+ */
+static void
+make_room_for(struct admission *self, const struct http_client *newcomer)
+{
+    struct http_client *chosen = NULL;
+
+    for (struct http_client *at = self->clients; at; at = at->next) {
+        if (at->is_discarding && (!chosen || at->address == newcomer->address))
+            chosen = at;
+        if (chosen && chosen->address == newcomer->address)
+            break;
+    }
+    if (chosen)
+        remove_client(self, chosen);
+}
+
+/* ---- the clients of a loop --------------------------------------------------------------- */
+
+bool
+admission_init(struct admission *self, struct gateway *gateway)
+{
+    *self = (struct admission){ .gateway = gateway, .epoll = epoll_create1(EPOLL_CLOEXEC) };
+    return self->epoll >= 0;
 }
 
 void
@@ -137,17 +237,16 @@ admission_on_connection(void *admission, struct MHD_Connection *connection, void
 
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         *context = add_client(self, connection);
-        return;
+        if (self->count > self->gateway->connections_max / HTTP_THREADS)
+            make_room_for(self, *context);
+    } else if (!begin_discarding(self, client)) {
+        remove_client(self, client);
     }
-    DL_DELETE(self->clients, client);
-    leave_budget(client);
-    self->gateway->connections--;
-    free(client);
 }
 
 /* ---- the budget -------------------------------------------------------------------------- */
 
-/* Shut the connection down.  The library sees the end of the connection, and closes the socket. */
+/* Shut the connection down.  Its reader sees the end of the connection, and closes the socket. */
 static void
 disconnect(struct http_client *client)
 {
@@ -224,13 +323,22 @@ lingers(const struct http_client *client, uint64_t now_ms)
         now_ms < MAX(client->active_ms, gateway->drained_ms) + LINGER_MS;
 }
 
+/* Return true if a draining gateway need not wait for this client. */
+static bool
+is_dispensable(const struct http_client *client, uint64_t now_ms)
+{
+    if (client->is_discarding)
+        return client->admission->gateway->is_stopping;
+    return !client->has_request && !lingers(client, now_ms) &&
+        recv(client->fd, &(char){ 0 }, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+}
+
 /* If we left this to the exit, requests would still arrive while the kernel frees our memory. */
 static void
 disconnect_idle(struct admission *self, uint64_t now_ms)
 {
     for (struct http_client *at = self->clients; at; at = at->next)
-        if (at->state != HTTP_CLOSING && !at->has_request && !lingers(at, now_ms) &&
-            recv(at->fd, &(char){ 0 }, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
+        if (at->state != HTTP_CLOSING && is_dispensable(at, now_ms))
             disconnect(at);
 }
 

@@ -15,6 +15,12 @@
  * gateway has no free connection, the address with the most such clients loses the oldest.  So an
  * address has no fixed limit: a proxy may use all connections for admitted clients.
  *
+ * A request that is refused before its body gets the answer at once, and the library closes the
+ * connection.  But many clients read only after they have sent the body, and a close with unread
+ * bytes resets the connection, so they would never see the answer (RFC 9112, section 9.6).  We
+ * therefore keep the socket, and discard what arrives, even TLS records, until the client closes.
+ * Such a client is unauthenticated, and yields its place to a new connection.
+ *
  * While the gateway drains, each answer ends its connection.  An idle connection lingers, because its
  * next request may be on its way, and some clients repeat nothing.  HTTP has no other way to warn
  * them, so a request can still cross our close, but only after a pause as long as the linger.
@@ -33,6 +39,12 @@ struct gateway;
 
 enum http_client_state { HTTP_UNAUTHENTICATED, HTTP_ADMITTED, HTTP_IDLE, HTTP_CLOSING };
 
+enum http_discard { /* how long to discard the body of a refused request */
+    DISCARD_NOTHING,
+    DISCARD_UNTIL_TIMEOUT, /* LOGIN_TIMEOUT_MS after the answer */
+    DISCARD_UNTIL_SILENCE, /* LOGIN_TIMEOUT_MS after the last byte */
+};
+
 struct http_client { /* a connection */
     struct admission *admission;
     struct http_client *prev, *next;
@@ -40,28 +52,35 @@ struct http_client { /* a connection */
     uint64_t address; /* a hash; the same for all addresses of an IPv6 network */
     uid_t user;       /* without keys: gateway/users/peer.h */
     enum http_client_state state;
+    enum http_discard discard;
     struct budget *budget;  /* counts this connection, also while it is idle; or NULL */
     bool has_authenticated; /* in any request */
     bool was_answered;      /* at least once */
     bool has_request;       /* under way */
     bool has_job;           /* so the connection cannot end now */
+    bool is_discarding;     /* the library has let go, and `fd` is ours */
     uint64_t since_ms;      /* the beginning of the state */
     uint64_t active_ms;     /* the accept, or the end of the last answer */
     uint64_t deadline_ms;
 };
 
-struct admission { /* begins with the gateway, and zeros */
+struct admission {
     struct gateway *gateway;
     struct http_client *clients; /* the oldest first */
+    size_t count, discarding;    /* of the clients */
+    int epoll;                   /* readable if admission_discard() has work */
     uint64_t swept_ms;
     bool had_clients; /* at the last sweep */
 };
 
+bool admission_init(struct admission *, struct gateway *); /* false: see errno */
 /* Add or remove a client.  The callback for MHD_OPTION_NOTIFY_CONNECTION. */
 void admission_on_connection(void *admission, struct MHD_Connection *, void **client,
     enum MHD_ConnectionNotificationCode);
 /* End connections over their budget.  Return the time until the next call; -1: no limit. */
 int admission_sweep(struct admission *);
+/* Discard a piece of some refused bodies, without blocking. */
+void admission_discard(struct admission *);
 
 struct http_client *http_client_of(struct MHD_Connection *);
 void http_client_begin_request(struct http_client *); /* a request line has arrived */

@@ -416,6 +416,17 @@ respond(struct exchange *self)
 }
 
 /*
+ * Answer before the body.  Many WebDAV clients send a whole file without a password, and only then
+ * read that they need one.  So that body may take as long as an upload.
+ */
+static enum MHD_Result
+respond_early(struct exchange *self)
+{
+    self->client->discard = self->is_challenged ? DISCARD_UNTIL_SILENCE : DISCARD_UNTIL_TIMEOUT;
+    return respond(self);
+}
+
+/*
  * Check the headers, and admit or refuse the request.  If a body follows, a refusal is usually
  * answered at once, and the connection is closed.  Otherwise the answer waits for the end of the
  * request, and the client can use the connection again.
@@ -441,8 +452,10 @@ begin(struct exchange *self, const char *method, const char *version)
         admit_connection(self);
     if (self->protocol->count_begin)
         self->protocol->count_begin(&self->request);
-    if (problem || (self->is_answered && !self->drains && framing_has_body(self->connection)))
+    if (problem)
         return respond(self);
+    if (self->is_answered && !self->drains && framing_has_body(self->connection))
+        return respond_early(self);
     return MHD_YES;
 }
 

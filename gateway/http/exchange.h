@@ -7,7 +7,7 @@
  *
  *     target ─▶ headers ─▶ body ─▶ handler ─▶ answer ─▶ end
  *       │          │         └─ full buffers go to the server or into a file, by a job
- *       └──────────┴─ refused: answered at once, and the connection is closed
+ *       └──────────┴─ refused: answered at once; admission.h discards the body
  *
  * The exchange lives until the library has ended the request and no job uses the exchange.
  */
@@ -53,6 +53,7 @@ struct exchange {
     size_t buffered;      /* bytes that count in the gateway's sum */
     uint64_t buffered_ms; /* arrival of the first of these bytes */
     bool drains;          /* after a refusal, read the body to its end before the answer */
+    bool is_challenged;   /* the refusal asks for a password, so the client will try again */
     bool needs_hash;      /* the next lookup checks a password hash */
     bool has_key_in_body; /* the protocol must look at the start of the body */
     bool is_guest;        /* admitted by a link or a form, or as a public reader */

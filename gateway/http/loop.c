@@ -201,9 +201,9 @@ sleep_ms(struct loop *self, int max_ms)
 static void
 await_events(struct loop *self, int max_ms)
 {
-    struct pollfd all[3 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 },
-        { self->ping_input, POLLIN, 0 } };
-    struct pollfd *answers = all + 3;
+    struct pollfd all[4 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 },
+        { self->ping_input, POLLIN, 0 }, { self->admission.epoll, POLLIN, 0 } };
+    struct pollfd *answers = all + 4;
     const uint64_t now_ms = clock_ms();
     const int timeout_ms = sleep_ms(self, max_ms);
     eventfd_t wakeups;
@@ -213,7 +213,7 @@ await_events(struct loop *self, int max_ms)
     self->polled_ms = now_ms;
     for (size_t i = 0; i < self->count; i++)
         answers[i] = (struct pollfd){ put_descriptor(self->watched[i]->quick->put), POLLIN, 0 };
-    poll(all, 3 + self->count, timeout_ms);
+    poll(all, 4 + self->count, timeout_ms);
     for (size_t i = 0; i < self->count; i++)
         self->watched[i]->quick->may_have_answer = answers[i].revents != 0;
     if (all[1].revents)
@@ -251,6 +251,7 @@ run_thread(void *context)
             stop_accepting(self);
         poll_writes(self);
         self->has_resumed = false;
+        admission_discard(&self->admission);
         MHD_run(self->daemon);
         poll_writes(self); /* the first poll of new writes */
         if (has_ping)
@@ -296,11 +297,10 @@ loop_start(struct gateway *gateway, int listener, unsigned connections_max)
     const int wakeup = daemon ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
     pthread_t thread;
 
-    if (wakeup < 0) {
+    if (wakeup < 0 || !admission_init(&self->admission, gateway)) {
         free(self);
         return NULL;
     }
-    self->admission.gateway = gateway;
     self->daemon = daemon;
     self->wakeup = wakeup;
     self->ping_input = -1;

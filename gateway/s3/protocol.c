@@ -96,6 +96,14 @@ bucket_in_host(const struct call *self)
     return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
 }
 
+static struct view
+public_host(const struct conf_s3 *conf)
+{
+    const char *host = conf->public_url ? strstr(conf->public_url, "://") + 3 : "";
+
+    return (struct view){ host, strcspn(host, "/") };
+}
+
 /* Verify the signature with a key of ov.conf, or else a key of the list. */
 static bool
 verify_key(struct call *self)
@@ -106,19 +114,22 @@ verify_key(struct call *self)
         own ? NULL : credential_take(self->request, self->signature.access_key);
     const struct conf_s3_key *parent = listed ? listed_key_parent(listed, conf) : own;
     const char *secret = parent ? self->service->secrets[parent - conf->keys] : NULL;
+    const struct conf_s3_key *key = listed ? &listed->s3 : own;
     char derived[KEY_SECRET_DIGITS + 1];
+    bool is_valid;
 
     if (!secret)
         return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
             "The access key is unknown, revoked or expired, or the server cannot read its secret.");
     if (listed)
         listed_key_secret(listed, secret, derived);
-    if (!signature_verify(&self->signature, &self->head, listed ? derived : secret,
-            (int64_t) (self->began_ns / 1000000000), &self->refusal))
-        return false;
-    self->access = listed ? &listed->s3 : own;
-    self->request->exchange->access_key = self->access->access_key;
-    return true;
+    is_valid = signature_verify(&self->signature, &self->head, listed ? derived : secret,
+        (int64_t) (self->began_ns / 1000000000), &self->refusal);
+    if (is_valid || self->signature.has_changed_header) /* or fail2ban would ban a right key */
+        self->request->exchange->access_key = key->access_key;
+    if (is_valid)
+        self->access = key;
+    return is_valid;
 }
 
 /*
@@ -291,6 +302,7 @@ read_head(struct call *self)
     MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
     head_add_linked(&self->head);
     self->head.host_bucket = bucket_in_host(self);
+    self->head.public_host = public_host(&self->service->gateway->conf->s3);
 }
 
 /*

@@ -100,7 +100,8 @@ void
 identity_refuse(struct request *request, const char *why)
 {
     answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
-    if (strncmp(request->path, "/webdav", strlen("/webdav")) == 0)
+    request->exchange->is_challenged = view_begins(view_of(request->path), "/webdav");
+    if (request->exchange->is_challenged)
         answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
 }
 

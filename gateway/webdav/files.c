@@ -375,7 +375,7 @@ answer_lock(struct request *request, const char *uri, const char *owner, int sta
     bytes_add_text(&text, "</D:owner><D:timeout>Second-3600</D:timeout><D:locktoken><D:href>");
     xml_add_text(&text, token);
     bytes_add_text(&text, "</D:href></D:locktoken><D:lockroot><D:href>");
-    webdav_add_href(&text, uri, false);
+    webdav_add_href(&text, request, uri, false);
     bytes_add_text(&text, "</D:href></D:lockroot></D:activelock></D:lockdiscovery></D:prop>\n");
     answer_bytes(request, status, "application/xml; charset=utf-8", &text);
     answer_header(request, "Lock-Token", "<%s>", token);

@@ -168,10 +168,11 @@ add_missing(struct bytes *into, const struct webdav_body *body, const struct kna
 }
 
 static void
-add_response(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+add_response(struct bytes *into, const struct request *request, const struct webdav_body *body,
+    const struct knarr_entry *entry)
 {
     bytes_add_text(into, "<D:response><D:href>");
-    webdav_add_href(into, entry->uri, entry->is_directory);
+    webdav_add_href(into, request, entry->uri, entry->is_directory);
     bytes_add_text(into, "</D:href><D:propstat><D:prop>");
     add_wanted(into, body, entry);
     bytes_add_text(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
@@ -211,7 +212,7 @@ add_entry(void *context, const struct knarr_entry *entry)
     struct report report;
 
     self->is_directory = entry->is_directory;
-    add_response(buffer, &self->body, entry);
+    add_response(buffer, self->request, &self->body, entry);
     if (!hold_entry(self, buffer->length - before)) {
         self->has_failed = true;
     } else if (upload_spool(self->spool, self->request->gateway->uploads, &report) != DONE) {
@@ -365,7 +366,7 @@ answer_patch(struct request *request, const char *uri, const struct webdav_body 
     struct bytes text = { NULL, 0, 0 };
 
     bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
-    webdav_add_href(&text, uri, text_ends_with_slash(request->path));
+    webdav_add_href(&text, request, uri, text_ends_with_slash(request->path));
     bytes_add_text(&text, "</D:href><D:propstat><D:prop>");
     for (size_t i = 0; i < body->count; i++)
         xml_add_element(&text, body->names[i]);

@@ -10,11 +10,15 @@
 #include "base/names/percent.h"
 #include "base/names/uri.h"
 #include "gateway/copy.h"
+#include "gateway/gateway.h"
 #include "gateway/text.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #define SCHEME "viking://"
+
+enum { PREFIX_BYTES = 256 }; /* each entry of a listing repeats the prefix */
 
 char *
 webdav_uri(const struct request *request, const char *path)
@@ -40,13 +44,64 @@ path_of(const char *address)
     return path ? path : "/";
 }
 
+/* Return true if the request has come by way of the URL, and not straight to our port. */
+static bool
+came_through(const struct request *request, const char *url)
+{
+    const char *host = request_header(request, "Host"), *name = strstr(url, "://");
+    const size_t length = name ? strcspn(name + 3, "/") : 0;
+
+    return request_header(request, "X-Forwarded-For") || request_header(request, "Forwarded") ||
+        (name && host && strlen(host) == length && strncasecmp(host, name + 3, length) == 0);
+}
+
+/*
+ * Find the path that a proxy has removed: decoded, without a final slash, and usually empty.  Any
+ * client can send the header, so the prefix never selects a file.  One that is not a plain path
+ * counts as empty: "//host" would lead to another server.
+ */
+static void
+find_prefix(const struct request *request, char prefix[PREFIX_BYTES])
+{
+    const char *url = request->gateway->conf->http.public_url;
+    const char *path = request_header(request, "X-Forwarded-Prefix");
+    struct target target;
+
+    *prefix = '\0';
+    if (!path && url && came_through(request, url))
+        path = path_of(url);
+    if (!path || strlen(path) >= PREFIX_BYTES)
+        return;
+    if (!target_parse(&target, path) && !strstr(target.path, "//"))
+        snprintf(prefix, PREFIX_BYTES, "%.*s",
+            (int) strlen(target.path) - text_ends_with_slash(target.path), target.path);
+    target_fini(&target);
+}
+
+/* Skip the prefix in an encoded path, if /webdav/ follows it. */
+static const char *
+without_prefix(const struct request *request, const char *path)
+{
+    char prefix[PREFIX_BYTES], *start;
+    const char *rest = path;
+    bool has_prefix;
+
+    find_prefix(request, prefix);
+    for (const char *slash = strchr(prefix, '/'); slash && *rest; slash = strchr(slash + 1, '/'))
+        rest += 1 + strcspn(rest + 1, "/");
+    start = view_dup((struct view){ path, (size_t) (rest - path) });
+    has_prefix = target_decode(start) && strcmp(start, prefix) == 0;
+    free(start);
+    return has_prefix && view_begins(view_of(rest), WEBDAV_ROOT "/") ? rest : path;
+}
+
 char *
 webdav_uri_at(const struct request *request, const char *address)
 {
     struct target target;
     char *uri = NULL;
 
-    if (!target_parse(&target, path_of(address)) &&
+    if (!target_parse(&target, without_prefix(request, path_of(address))) &&
         strncmp(target.path, WEBDAV_ROOT "/", strlen(WEBDAV_ROOT "/")) == 0)
         uri = webdav_uri(request, target.path);
     target_fini(&target);
@@ -71,10 +126,14 @@ webdav_destination(struct request *request)
 }
 
 void
-webdav_add_href(struct bytes *into, const char *uri, bool is_directory)
+webdav_add_href(struct bytes *into, const struct request *request, const char *uri,
+    bool is_directory)
 {
     char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
+    char prefix[PREFIX_BYTES];
 
+    find_prefix(request, prefix);
+    percent_encode(into, view_of(prefix), "/");
     bytes_add_text(into, WEBDAV_ROOT "/");
     percent_encode(into, view_of(path), "/");
     if (is_directory && *path)

@@ -6,6 +6,9 @@
  *
  *     /webdav/resources/a%20b.pdf  ◀──▶  viking://resources/a b.pdf
  *
+ * A proxy may serve us below a prefix such as /knarr, which it removes from the request's path.  The
+ * addresses in an answer then need the prefix, and those in Destination and If may have it.
+ *
  * Every request for a lock succeeds, because some clients write only with a lock.  A lock does not
  * stop other clients.
  */
@@ -22,12 +25,12 @@
  * Return the one URI of a decoded path below /webdav, with the escapes for a write; free() the URI.
  */
 char *webdav_uri(const struct request *, const char *path);
-/* The same for a URL or an encoded path.  NULL: the address is not below /webdav/. */
+/* The same for a URL or an encoded path, with or without the prefix.  NULL: not below /webdav/. */
 char *webdav_uri_at(const struct request *, const char *address);
 /* Return the URI in the header Destination.  NULL: the error is answered. */
 char *webdav_destination(struct request *);
-/* Add the percent-encoded path of a URI of the server. */
-void webdav_add_href(struct bytes *, const char *uri, bool is_directory);
+/* Add the percent-encoded path of a URI of the server, with the prefix. */
+void webdav_add_href(struct bytes *, const struct request *, const char *uri, bool is_directory);
 
 /* Find out whether a file or a directory has the URI.  IS_UNKNOWN: the error is answered. */
 enum presence webdav_lookup(struct request *, const char *uri);

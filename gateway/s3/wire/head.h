@@ -16,6 +16,7 @@ struct head {
     char method[8];              /* "" for a longer method */
     const struct target *target; /* belongs to the caller */
     struct view host_bucket;     /* the bucket in the name of the host, or empty */
+    struct view public_host;     /* of s3_api.public_url, with the port; or empty */
     struct bytes headers;        /* "name\0value\0...": names in lower case, values trimmed */
     uint64_t name_lengths;       /* bit N % 64 for a name of N bytes: most searches end here */
 };

@@ -288,12 +288,28 @@ next_name(struct view *rest, struct view *name)
     return end || name->length > 0;
 }
 
+/* What a header may have been before a proxy changed it. */
+struct original {
+    const char *name;
+    struct view value;
+};
+
+static void
+add_original(struct bytes *into, const struct original *original)
+{
+    bytes_add_text(into, original->name);
+    bytes_add_text(into, ":");
+    bytes_add(into, original->value);
+    bytes_add_text(into, "\n");
+}
+
 /*
- * Add the canonical request.  Return false if a name comes twice: the canonical request could
- * otherwise grow without a limit.
+ * Add the canonical request, with the original unless that is NULL.  Return false if a name comes
+ * twice: the canonical request could otherwise grow without a limit.
  */
 static bool
-add_canonical(struct bytes *into, const struct signature *self, const struct head *head)
+add_canonical(struct bytes *into, const struct signature *self, const struct head *head,
+    const struct original *original)
 {
     struct view rest = self->signed_headers, name, previous = { "", 0 };
 
@@ -306,7 +322,10 @@ add_canonical(struct bytes *into, const struct signature *self, const struct hea
     for (; next_name(&rest, &name); previous = name) {
         if (view_compare(previous, name) >= 0)
             return false;
-        add_header(into, head, name);
+        if (original && view_is(name, original->name))
+            add_original(into, original);
+        else
+            add_header(into, head, name);
     }
     bytes_add_text(into, "\n");
     bytes_add(into, self->signed_headers);
@@ -324,6 +343,25 @@ is_signed(const struct signature *self, const char *wanted)
         if (view_is(name, wanted))
             return true;
     return false;
+}
+
+/* Return the number of signed headers that the request lacks, and find the last one. */
+static size_t
+count_missing(const struct signature *self, const struct head *head, struct view *last)
+{
+    struct view rest = self->signed_headers, name;
+    size_t count = 0;
+
+    while (next_name(&rest, &name)) {
+        char *text = view_dup(name);
+
+        if (!head_header(head, text)) {
+            *last = name;
+            count++;
+        }
+        free(text);
+    }
+    return count;
 }
 
 /*
@@ -365,14 +403,14 @@ is_equal(struct view given, const char *right)
     return given.length == strlen(right) && CRYPTO_memcmp(given.at, right, given.length) == 0;
 }
 
+/* Refuse a signature without knowing why it differs. */
 static bool
-refuse_mismatch(struct refusal *refusal, struct bytes *string)
+refuse_mismatch(struct refusal *refusal, struct view signed_headers)
 {
-    refuse(refusal, S3_SIGNATURE_MISMATCH,
-        "The signature is wrong. Check the secret key. A proxy in front of this server must pass "
-        "the header Host unchanged, with its port.");
-    document_text(&refusal->details, "StringToSign", bytes_text(string));
-    return false;
+    return refuse(refusal, S3_SIGNATURE_MISMATCH,
+        "The signature does not match. Either the secret key is wrong, or a proxy has changed the "
+        "path or a signed header: %.*s",
+        VIEW(signed_headers));
 }
 
 /*
@@ -404,6 +442,60 @@ find_key(struct signature *self, const char *secret)
 }
 
 static bool
+was_signed_with(const struct signature *self, const struct head *head,
+    const struct original *original)
+{
+    struct bytes canonical = { NULL, 0, 0 }, string = { NULL, 0, 0 };
+    char right[SIGV4_HEX_BYTES];
+
+    if (original->value.length == 0 || !is_signed(self, original->name))
+        return false;
+    add_canonical(&canonical, self, head, original);
+    sigv4_add_string(&string, self->time, self->region, bytes_view(&canonical));
+    sigv4_sign(self->key, bytes_view(&string), right);
+    bytes_free(&canonical);
+    bytes_free(&string);
+    return is_equal(self->given, right);
+}
+
+/*
+ * Refuse a signature that differs, and name the cause if possible.  A signature does not tell what
+ * was signed, so we try the usual values of the headers that proxies change.  A match proves the key.
+ */
+static void
+explain_mismatch(struct signature *self, const struct head *head, struct refusal *refusal)
+{
+    const char *forwarded_host = head_header(head, "x-forwarded-host");
+    const struct original originals[] = {
+        { "accept-encoding", view_of("identity") },
+        { "accept-encoding", view_of("gzip") },
+        { "expect", view_of("100-continue") },
+        { "host", head->public_host },
+        { "host", view_of(forwarded_host ? forwarded_host : "") },
+    };
+    struct view missing = { "", 0 };
+    const size_t missing_count = count_missing(self, head, &missing);
+
+    for (size_t i = 0; missing_count <= 1 && i < sizeof originals / sizeof *originals; i++) {
+        self->has_changed_header = was_signed_with(self, head, &originals[i]);
+        if (self->has_changed_header) {
+            refuse(refusal, S3_SIGNATURE_MISMATCH,
+                "A proxy has changed the signed header %s, which the client sent as '%.*s'. Make "
+                "the proxy pass it on unchanged.",
+                originals[i].name, VIEW(originals[i].value));
+            return;
+        }
+    }
+    if (missing_count > 0)
+        refuse(refusal, S3_SIGNATURE_MISMATCH,
+            "The signed header %.*s has not arrived. The client must send it, and a proxy must "
+            "pass it on.",
+            VIEW(missing));
+    else
+        refuse_mismatch(refusal, self->signed_headers);
+}
+
+static bool
 verify(struct signature *self, const struct head *head, const char *secret, struct refusal *refusal)
 {
     struct bytes canonical = { NULL, 0, 0 }, string = { NULL, 0, 0 };
@@ -411,16 +503,19 @@ verify(struct signature *self, const struct head *head, const char *secret, stru
 
     bytes_more(&canonical, head->headers.length + 256);
     bytes_more(&string, 256);
-    is_right = add_canonical(&canonical, self, head) ||
+    is_right = add_canonical(&canonical, self, head, NULL) ||
         refuse(refusal, self->kind == IN_LINK ? S3_LINK_MALFORMED : S3_HEADER_MALFORMED,
             "The signed headers must be sorted, and each name may come only once.");
     if (is_right) {
         sigv4_add_string(&string, self->time, self->region, bytes_view(&canonical));
         find_key(self, secret);
         sigv4_sign(self->key, bytes_view(&string), self->last);
-        is_right = is_equal(self->given, self->last) || refuse_mismatch(refusal, &string);
-        if (!is_right)
+        is_right = is_equal(self->given, self->last);
+        if (!is_right) {
+            explain_mismatch(self, head, refusal);
+            document_text(&refusal->details, "StringToSign", bytes_text(&string));
             document_text(&refusal->details, "CanonicalRequest", bytes_text(&canonical));
+        }
     }
     bytes_free(&canonical);
     bytes_free(&string);
@@ -524,7 +619,10 @@ verify_v2(const struct signature *self, const struct head *head, const char *sec
     add_v2_headers(&string, head);
     add_v2_resource(&string, head);
     sign_v2(secret, bytes_view(&string), right);
-    is_right = is_equal(self->given, right) || refuse_mismatch(refusal, &string);
+    is_right = is_equal(self->given, right) ||
+        refuse_mismatch(refusal, view_of("content-md5;content-type;x-amz-*"));
+    if (!is_right)
+        document_text(&refusal->details, "StringToSign", bytes_text(&string));
     bytes_free(&string);
     return is_right;
 }

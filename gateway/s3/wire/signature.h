@@ -26,6 +26,7 @@ struct signature { /* the views point into the head */
     int64_t time_s, expires_s; /* since the epoch */
     uint8_t key[SIGV4_KEY_BYTES];
     char last[SIGV4_HEX_BYTES]; /* the newest signature in the chain of request and chunks */
+    bool has_changed_header;    /* refused, although the key is right */
 };
 
 bool signature_is_absent(const struct head *);

@@ -19,7 +19,7 @@ from support.transcript import Shell
 USERS = """
 useradd ann; usermod -aG knarr ann; useradd --create-home bob
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
-echo "127.0.0.1 localhost storage.example.com $(hostname)" >/etc/hosts
+echo "127.0.0.1 localhost storage.example.com files.example.com $(hostname)" >/etc/hosts
 mkdir /disks; mount -t tmpfs none /disks
 """
 
@@ -72,7 +72,7 @@ MISUSED = {"cluster join LINE": "the line is damaged"}
 
 @pytest.fixture(scope="module")
 def machine(build):
-    with machine_of(build, "sudo curl rclone rsync nginx-light python3-venv python3-zmq python3-msgpack") as machine:
+    with machine_of(build, "sudo curl openssl rclone rsync nginx-light python3-venv python3-zmq python3-msgpack") as machine:
         until(machine.has_booted, "the boot")
         machine.shell(USERS)
         machine.share_network()
