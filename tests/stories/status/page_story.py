@@ -12,6 +12,7 @@ import pytest
 from support import backup, content_of, flaky, has, same, tree, until
 from support.gateway import addresses, ask, await_gateway, metrics, serve, user_key
 from support.health import verdict
+from support.nginx import behind_nginx, needs_nginx
 from support.s3_uris import with_s3
 
 try:
@@ -34,7 +35,7 @@ def browser(site, host="127.0.0.1"):
     """A tab with the page.  In the end nothing came from elsewhere, and the browser complained of nothing."""
     options = webdriver.ChromeOptions()
     url = site.url.replace("127.0.0.1", host)
-    for word in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+    for word in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--ignore-certificate-errors",
                  "--host-resolver-rules=MAP elsewhere.example 127.0.0.1", "--user-data-dir=" + site.path("browser")):
         options.add_argument(word)
     options.add_experimental_option("prefs", {"download.default_directory": site.path("downloads")})
@@ -178,6 +179,28 @@ def test_a_deleted_file_comes_back_and_is_shared(site):
         click(tab, ACT)
         shows(tab, "dialog", "The link expires", "only on this machine")
         assert ask(site, "GET", tab.switch_to.active_element.get_attribute("value")).body == b"old"
+
+
+@needs_nginx
+def test_the_page_works_below_a_path_of_nginx(site):
+    with open(site.path("a"), "wb") as file:
+        file.write(os.urandom(3000000))
+    with behind_nginx(site) as proxy:
+        site.url = proxy.url
+        with browser(site) as tab:
+            shows(tab, "h1", "This server needs a key")
+            press(tab, proxy.key + "\n")
+            lists(tab, "photos", "phone.jpg")
+            tab.find_element(By.ID, "upload-files").send_keys(site.path("a"))
+            lists(tab, "photos", "a", "phone.jpg")
+            click(tab, "[aria-label='Rename: a']")
+            press(tab, "b\n")
+            lists(tab, "photos", "b", "phone.jpg")
+            click(tab, "[aria-label='Share: b']")
+            click(tab, ACT)
+            shows(tab, "dialog", "The link expires")
+            proxy.run("curl -sfo shared '%s'" % tab.switch_to.active_element.get_attribute("value"))
+            assert content_of(site.path("home/ann/shared")) == content_of(site.path("a"))
 
 
 def test_a_deleted_folder_comes_back(site):
