@@ -42,9 +42,8 @@ is_ours(const struct conf_http *conf, const char *host)
         is_same(name, view_of(conf->host)) || is_public;
 }
 
-/* Return the header by which a proxy or a tunnel has marked the request as forwarded, or NULL. */
-static const char *
-find_mark_of_proxy(const struct request *request)
+const char *
+origin_mark_of_proxy(const struct request *request)
 {
     static const char *const names[] = { "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host",
         "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-IP", "CF-Connecting-IP",
@@ -84,7 +83,7 @@ origin_is_allowed(struct request *request)
 {
     const struct conf_http *conf = &request->gateway->conf->http;
     const char *host = request_header(request, "Host"), *origin = request_header(request, "Origin");
-    const char *mark = conf->auth == AUTH_DEV ? find_mark_of_proxy(request) : NULL;
+    const char *mark = conf->auth == AUTH_DEV ? origin_mark_of_proxy(request) : NULL;
 
     if (mark) {
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,

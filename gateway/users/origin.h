@@ -22,6 +22,9 @@
 /* Check the marks of a proxy, Host and Origin.  False: the request is refused, and the error is answered. */
 bool origin_is_allowed(struct request *);
 
+/* Return the name of a header by which a proxy or a tunnel has marked the request, or NULL. */
+const char *origin_mark_of_proxy(const struct request *);
+
 /* Return the value for Access-Control-Allow-Origin: "*", the origin, or NULL. */
 const char *origin_for_cors(const struct request *);
 

@@ -12,6 +12,7 @@
 #include "gateway/copy.h"
 #include "gateway/gateway.h"
 #include "gateway/text.h"
+#include "gateway/users/origin.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -51,7 +52,7 @@ came_through(const struct request *request, const char *url)
     const char *host = request_header(request, "Host"), *name = strstr(url, "://");
     const size_t length = name ? strcspn(name + 3, "/") : 0;
 
-    return request_header(request, "X-Forwarded-For") || request_header(request, "Forwarded") ||
+    return origin_mark_of_proxy(request) ||
         (name && host && strlen(host) == length && strncasecmp(host, name + 3, length) == 0);
 }
 
