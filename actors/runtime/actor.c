@@ -6,6 +6,7 @@
 
 #include "actors/runtime/actor.h"
 
+#include "actors/runtime/binding.h"
 #include "actors/runtime/connection_limit.h"
 #include "actors/runtime/curve.h"
 #include "actors/runtime/mailbox.h"
@@ -13,7 +14,6 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/pool.h"
-#include "base/system/socket_file.h"
 #include "base/system/thread.h"
 #include "transport/peer.h"
 
@@ -169,8 +169,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     zsock_set_router_mandatory(socket, 1);
     zsock_set_linger(socket, 1000);
     host->limit = connection_limit_open(zsock_resolve(socket), connections_max);
-    if (!socket_file_may_bind(endpoint) || zsock_bind(socket, "%s", endpoint) < 0 ||
-        !connection_limit_restrict(endpoint)) {
+    if (!binding_open(socket, endpoint) || !connection_limit_restrict(endpoint)) {
         report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
         connection_limit_close(&host->limit);

@@ -1,5 +1,6 @@
 #include "actors/worker/hub.h"
 
+#include "actors/runtime/binding.h"
 #include "actors/runtime/curve.h"
 #include "actors/runtime/sender.h"
 #include "actors/worker/hub_internal.h"
@@ -84,7 +85,7 @@ bind_for_workers(struct hub *self, const char *endpoint, const char *curve_dir,
         zactor_destroy(&zap);
     else
         self->zap = zap;
-    if (!socket_file_may_bind(endpoint) || zsock_bind(self->workers, "%s", endpoint) < 0)
+    if (!binding_open(self->workers, endpoint))
         return report_set(report, REFUSED, CAUSE_CONFIG, "cannot listen for workers at %s: %s",
             endpoint, zmq_strerror(errno));
     self->endpoint = zsock_last_endpoint(self->workers);

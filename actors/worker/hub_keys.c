@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/host.h"
+#include "base/system/listener.h"
 
 #include <stdio.h>
 
@@ -124,15 +126,31 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
     return key && !first;
 }
 
+static void
+explain_absence(const struct hub *self, char reason[REASON_BYTES])
+{
+    char *missing = listener_missing_host(self->endpoint);
+
+    if (missing)
+        snprintf(reason, REASON_BYTES,
+            "no worker can connect, because %s" LISTENER_IS_MISSING
+            ". Bring up its network, such as a VPN, or correct knarr.worker_endpoint",
+            host_unmapped(missing));
+    else
+        snprintf(reason, REASON_BYTES, "no worker has connected");
+    free(missing);
+}
+
 /* Name a duplicate key as the reason, unless the backup also has a key of its own. */
 void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
     const struct roster *keys = keys_now(self);
-    const char *absence = "no worker has connected";
 
-    snprintf(reason, REASON_BYTES, "%s",
-        is_node(self, backup) ? "the node has not connected" : absence);
+    if (is_node(self, backup))
+        snprintf(reason, REASON_BYTES, "the node has not connected");
+    else
+        explain_absence(self, reason);
     for (size_t i = 0; i < keys->count; i++) {
         const struct roster_key *key = &keys->keys[i], *first = NULL;
 
@@ -143,7 +161,7 @@ keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
             explain(key, first, reason);
             continue;
         }
-        snprintf(reason, REASON_BYTES, "%s", absence);
+        explain_absence(self, reason);
         return;
     }
 }

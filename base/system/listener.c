@@ -17,7 +17,7 @@
 enum { BACKLOG = 4096 };
 
 static int
-listen_at(const struct addrinfo *address, bool takes_both_families)
+listen_at(const struct addrinfo *address, bool takes_both_families, bool may_be_missing)
 {
     const int yes = 1, no = 0;
     const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -28,6 +28,8 @@ listen_at(const struct addrinfo *address, bool takes_both_families)
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     if (takes_both_families) /* whatever net.ipv6.bindv6only says */
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &no, sizeof no);
+    if (may_be_missing)
+        setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes);
     if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0)
         return fd;
     error = errno;
@@ -77,12 +79,77 @@ listener_open(const char *host, unsigned port, struct report *report)
         return -1;
     }
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next)
-        fd = listen_at(at, takes_both_families);
-    if (fd < 0)
+        fd = listen_at(at, takes_both_families, false);
+    if (fd < 0 && errno == EADDRNOTAVAIL)
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s" LISTENER_IS_MISSING, host);
+    else if (fd < 0)
         report_errno(report, errno, "cannot listen at %s port %u", host, port);
     freeaddrinfo(found);
     return fd;
 }
+
+/* ---- addresses that come later -------------------------------------------------------------- */
+
+static bool
+is_missing(const struct addrinfo *address)
+{
+    const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const bool is_refused =
+        fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) != 0 && errno == EADDRNOTAVAIL;
+
+    if (fd >= 0)
+        close(fd);
+    return is_refused;
+}
+
+bool
+listener_lacks_host(const char *host)
+{
+    struct addrinfo *found = NULL;
+    bool lacks_all = true;
+
+    if (host_is_any(host) || look_up(host, 0, &found) != 0)
+        return false;
+    for (const struct addrinfo *at = found; at; at = at->ai_next)
+        lacks_all = lacks_all && is_missing(at);
+    freeaddrinfo(found);
+    return lacks_all;
+}
+
+char *
+listener_missing_host(const char *endpoint)
+{
+    const char *begin;
+    char *host;
+
+    if (!endpoint || !view_begins(view_of(endpoint), "tcp://"))
+        return NULL;
+    begin = endpoint + strlen("tcp://");
+    host = host_bare((struct view){ begin, (size_t) (strrchr(begin, ':') - begin) });
+    if (listener_lacks_host(host))
+        return host;
+    free(host);
+    return NULL;
+}
+
+int
+listener_open_early(const char *host, unsigned port)
+{
+    struct addrinfo *found = NULL;
+    int fd, error;
+
+    if (look_up(host, port, &found) != 0) {
+        errno = EADDRNOTAVAIL;
+        return -1;
+    }
+    fd = listen_at(found, false, true);
+    error = errno;
+    freeaddrinfo(found);
+    errno = error;
+    return fd;
+}
+
+/* ---- open sockets --------------------------------------------------------------------------- */
 
 static bool
 listens_at(int fd, const char *endpoint)

@@ -2,9 +2,9 @@
 #define BASE_SYSTEM_LISTENER_H
 
 /*
- * listener - the TCP socket of the HTTP gateway.
+ * listener - the TCP sockets at which the server listens.
  *
- * The server opens the socket, and the gateway process inherits it. So during a restart of the
+ * The server opens the socket of a gateway, and the process inherits it. So during a restart of the
  * gateway, new clients wait and are not refused.
  */
 
@@ -17,6 +17,21 @@ enum { LISTENER_URL_BYTES = 128 };
  * a name, of which the first usable address counts. Returns the socket, or -1 with a report.
  */
 int listener_open(const char *host, unsigned port, struct report *);
+
+/* Follows a host that the machine lacks, in a message. */
+#define LISTENER_IS_MISSING " is not an address of this machine at the moment"
+
+/* Return true if this machine lacks the host's addresses: a VPN is down, or the host is mistyped. */
+bool listener_lacks_host(const char *host);
+
+/* Return the host of "tcp://HOST:PORT" on the heap, if this machine lacks it; else NULL. */
+char *listener_missing_host(const char *endpoint);
+
+/*
+ * Listen at an address that this machine lacks. The kernel accepts connections as soon as the address
+ * is there (IP_FREEBIND). Returns the socket, or -1 with errno.
+ */
+int listener_open_early(const char *host, unsigned port);
 
 /*
  * Return a second descriptor for the socket on which libzmq listens at this endpoint, so that the

@@ -20,14 +20,21 @@
 enum { LISTEN_MS = 10000, ANSWER_SECONDS = 3, DAY_S = 86400 };
 enum { SECRET_BYTES_LEAST = 16, SECRET_DISTINCT_LEAST = 6 /* different characters */ };
 
+/* The server waits for such an address, so it is the doctor who must point at a typing error. */
 static void
-try_endpoint(struct checks *checks, const char *label, const char *endpoint)
+report_missing(struct checks *checks, const char *label, const char *host, const char *setting)
 {
-    zsock_t *socket;
+    char *remedy = memory_print("bring up its network, such as a VPN, or correct %s", setting);
 
-    if (!endpoint || strncmp(endpoint, "tcp://", 6) != 0)
-        return;
-    socket = zsock_new(ZMQ_ROUTER);
+    checks_fail(checks, label, remedy, "%s" LISTENER_IS_MISSING, host);
+    free(remedy);
+}
+
+static void
+try_bind(struct checks *checks, const char *label, const char *endpoint)
+{
+    zsock_t *socket = zsock_new(ZMQ_ROUTER);
+
     peer_choose_family(zsock_resolve(socket), endpoint);
     if (zsock_bind(socket, "%s", endpoint) >= 0)
         checks_pass(checks, label, "%s is free", endpoint);
@@ -39,6 +46,18 @@ try_endpoint(struct checks *checks, const char *label, const char *endpoint)
         checks_fail(checks, label, "correct the address", "cannot listen at %s: %s", endpoint,
             zmq_strerror(errno));
     zsock_destroy(&socket);
+}
+
+static void
+try_endpoint(struct doctor *doctor, const char *label, const char *endpoint, const char *setting)
+{
+    char *missing = listener_missing_host(endpoint);
+
+    if (missing)
+        report_missing(doctor->checks, label, missing, setting);
+    else if (!doctor->is_running && endpoint && strncmp(endpoint, "tcp://", 6) == 0)
+        try_bind(doctor->checks, label, endpoint); /* a running server uses the port itself */
+    free(missing);
 }
 
 /* ---- HTTP -------------------------------------------------------------------------------- */
@@ -246,16 +265,22 @@ try_endpoints(void *context)
     struct doctor *doctor = context;
 
     doctor->checks->is_child = true;
-    if (!doctor->is_running) { /* otherwise the server uses the ports */
-        try_endpoint(doctor->checks, "Port", doctor->conf->listen_endpoint);
-        try_endpoint(doctor->checks, "Port for workers", doctor->conf->worker_endpoint);
-    }
-    try_http(doctor);
+    try_endpoint(doctor, "Port", doctor->conf->listen_endpoint, "knarr.endpoint");
+    try_endpoint(doctor, "Port for workers", doctor->conf->worker_endpoint,
+        "knarr.worker_endpoint");
+    if (doctor->conf->http.is_requested && doctor->conf->http.is_on &&
+        listener_lacks_host(doctor->conf->http.host))
+        report_missing(doctor->checks, "HTTP", doctor->conf->http.host, "server.host");
+    else
+        try_http(doctor);
     if (doctor->conf->http.is_on)
         try_tls(doctor, "HTTP TLS", doctor->conf->http.host, &doctor->conf->http.listener);
     warn_if_weak(doctor, "server.root_api_key", doctor->conf->http.root_key);
     if (doctor->conf->s3.is_on) {
-        try_s3_port(doctor);
+        if (listener_lacks_host(doctor->conf->s3.host))
+            report_missing(doctor->checks, "S3 API", doctor->conf->s3.host, "s3_api.listen");
+        else
+            try_s3_port(doctor);
         try_secrets(doctor);
         try_tls(doctor, "S3 TLS", doctor->conf->s3.host, &doctor->conf->s3.listener);
     }

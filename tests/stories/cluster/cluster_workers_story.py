@@ -278,3 +278,16 @@ def test_a_new_leader_knows_of_the_unreplicated_files_of_a_former_primary(rig):
     switch(rig, "b")
     follow(rig, expect(rig, "files_unreplicated", "far"), "knarr backup rescue far", rig.path("rescued"))
     assert content_of(rig.path("rescued/default/resources/last")) == b"only here"
+
+
+def with_missing_address(rig, name, conf):
+    with_worker(rig, name, conf)
+    conf["storage"]["agfs"]["knarr"]["worker_endpoint"] = "tcp://100.64.0.5:1935"
+
+
+@in_cluster(with_missing_address)
+def test_a_leader_without_its_address_for_workers_still_serves_its_standbys(rig):
+    assert rig.await_complete() == "a"
+    expect(rig, "backup_down", "far", "100.64.0.5 is not an address of this machine")
+    switch(rig, "b")
+    rig.write("after", b"x")
