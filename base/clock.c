@@ -1,7 +1,6 @@
 #include "base/clock.h"
 
 #include <pthread.h>
-#include <time.h>
 
 static uint64_t
 read_clock(clockid_t id)
@@ -71,4 +70,11 @@ uint64_t
 clock_other_thread_ns(uint64_t clock)
 {
     return read_clock((clockid_t) clock);
+}
+
+struct tm *
+clock_local(time_t seconds, struct tm *parts)
+{
+    tzset(); /* one stat(), unless /etc/localtime has changed */
+    return localtime_r(&seconds, parts);
 }

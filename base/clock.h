@@ -9,6 +9,7 @@
  */
 
 #include <stdint.h>
+#include <time.h>
 
 struct clock_source {
     uint64_t (*monotonic_ns)(void);
@@ -26,5 +27,8 @@ uint64_t clock_thread_ns(void); /* processor time of the calling thread */
 /* The same for another thread, which has passed on its clock_of_thread(). */
 uint64_t clock_of_thread(void);
 uint64_t clock_other_thread_ns(uint64_t clock);
+
+/* Like localtime_r(), but in the time zone that the machine has now, not in that of our start. */
+struct tm *clock_local(time_t seconds, struct tm *parts);
 
 #endif

@@ -302,6 +302,7 @@ story(regions server)
 story(ipv6 quick)
 story(addresses lines)
 story(late_address lines)
+story(time_zone server)
 story(many buckets BUSY)
 # The package in a machine of its own.  cpack writes into the build, as form/install does.
 story(service package)

@@ -27,7 +27,7 @@ enum {
     BACKOFF_MAX_MS = 5000, /* also between two looks at unusable files */
     EXPIRY_MS = 60000,     /* between two looks at the clock, which may be set */
     STANDBY_MS = 1500,     /* until a load balancer knows that this node no longer leads */
-    USERS_MS = 1000,       /* at least, between two starts for new users and groups */
+    ETC_MS = 1000,         /* at least, between two starts for changes in /etc */
     POLL_MS = 10,
     DAY_S = 86400,
 };
@@ -37,7 +37,7 @@ gateways_init(struct gateway_process all[GATEWAYS])
 {
     for (int i = 0; i < GATEWAYS; i++)
         all[i] = (struct gateway_process){ i == GATEWAY_S3, .listener = -1, .counters = -1,
-            .users_watch = -1, .watchdog.socket = -1 };
+            .etc_watch = -1, .watchdog.socket = -1 };
 }
 
 /* Return the shorter of two waits; -1: no limit. */
@@ -319,47 +319,52 @@ stamp_of(const char *path)
     return stat(path, &found) == 0 ? found.st_ino + (uint64_t) found.st_ctim.tv_nsec : 0;
 }
 
-/* Ask for a SIGIO at the next change of users or groups. False: the system refuses. */
+/* Ask for a SIGIO at the next change of the time zone, users or groups. False: the system refuses. */
 static bool
-watch_users(struct gateway_process *self)
+watch_etc(struct gateway_process *self, bool needs_users)
 {
     const uint32_t changes = IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF; /* IN_ATTRIB: a lost name */
     char events[1024];
 
-    if (self->users_watch < 0)
-        self->users_watch = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-    if (self->users_watch < 0)
+    if (self->etc_watch < 0)
+        self->etc_watch = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
+    if (self->etc_watch < 0)
         return false;
-    while (read(self->users_watch, events, sizeof events) > 0)
+    while (read(self->etc_watch, events, sizeof events) > 0)
         continue;
-    return fcntl(self->users_watch, F_SETOWN, getpid()) == 0 &&
-        fcntl(self->users_watch, F_SETFL, O_NONBLOCK | O_ASYNC) == 0 &&
-        inotify_add_watch(self->users_watch, "/etc/passwd", changes) >= 0 &&
-        inotify_add_watch(self->users_watch, "/etc/group", changes) >= 0;
+    return fcntl(self->etc_watch, F_SETOWN, getpid()) == 0 &&
+        fcntl(self->etc_watch, F_SETFL, O_NONBLOCK | O_ASYNC) == 0 &&
+        inotify_add_watch(self->etc_watch, "/etc", IN_CREATE | IN_MOVED_TO) >= 0 &&
+        (!needs_users ||
+            (inotify_add_watch(self->etc_watch, "/etc/passwd", changes) >= 0 &&
+                inotify_add_watch(self->etc_watch, "/etc/group", changes) >= 0));
 }
 
 /*
- * Replace the gateway after a change of users or groups. Without keys, the gateway looks up the
- * groups of a user. usermod replaces the files, and the sandbox allows only the old inodes. Returns
- * the time until the next check, or -1.
+ * Replace the gateway after a change of the time zone, users or groups. It needs the zone for
+ * {calendar:today}, and without keys it looks up the groups of a user. Tools such as usermod replace
+ * the files, and the sandbox allows only the old inodes. Returns the time until the next check, or -1.
  */
 static int
-follow_users(struct gateway_process *self, const struct conf *conf)
+follow_etc(struct gateway_process *self, const struct conf *conf)
 {
     const uint64_t age_ms = clock_ms() - self->began_ms;
+    const bool needs_users = !conf->http.root_key;
     uint64_t stamp;
     bool is_watched;
 
-    if (self->is_s3 || conf->http.root_key)
+    if (self->is_s3)
         return -1;
-    if (self->pid > 0 && age_ms < USERS_MS)
-        return (int) (USERS_MS - age_ms);
-    is_watched = watch_users(self);
-    stamp = stamp_of("/etc/passwd") + stamp_of("/etc/group");
-    if (stamp != self->users_stamp)
+    if (self->pid > 0 && age_ms < ETC_MS)
+        return (int) (ETC_MS - age_ms);
+    is_watched = watch_etc(self, needs_users);
+    stamp = stamp_of("/etc/localtime");
+    if (needs_users)
+        stamp += stamp_of("/etc/passwd") + stamp_of("/etc/group");
+    if (stamp != self->etc_stamp)
         retire(self);
-    self->users_stamp = stamp;
-    return is_watched ? -1 : USERS_MS;
+    self->etc_stamp = stamp;
+    return is_watched ? -1 : ETC_MS;
 }
 
 /* Watch a running gateway. Returns the time until its state may change, or -1. */
@@ -388,7 +393,7 @@ supervise(struct gateway_process *self, const struct conf *conf)
         self->failures = 0;
         return -1;
     }
-    check_ms = follow_users(self, conf);
+    check_ms = follow_etc(self, conf);
     follow_files(self, conf);
     if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->restart_ms == 0)
         self->restart_ms = now_ms + STANDBY_MS;
@@ -544,8 +549,8 @@ gateways_stop(struct gateway_process all[GATEWAYS], uint64_t by_ms)
             }
         free(self->running);
         json_decref(self->keys);
-        if (self->users_watch >= 0)
-            close(self->users_watch);
+        if (self->etc_watch >= 0)
+            close(self->etc_watch);
     }
     if (all[GATEWAY_S3].counters >= 0)
         close(all[GATEWAY_S3].counters);

@@ -44,8 +44,8 @@ struct gateway_process {
     bool is_suspended;        /* by a signal */
     struct watchdog watchdog; /* of `pid` */
     struct gateway_files files; /* of `pid` */
-    uint64_t users_stamp;       /* of /etc/passwd and /etc/group, before the start of `pid` */
-    int users_watch;            /* an inotify descriptor for these files, or -1 */
+    uint64_t etc_stamp;         /* of localtime, passwd and group, before the start of `pid` */
+    int etc_watch;              /* an inotify descriptor for these files, or -1 */
 };
 
 void gateways_init(struct gateway_process[GATEWAYS]);

@@ -1,5 +1,6 @@
 #include "backends/place/ownership.h"
 
+#include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
 
@@ -16,7 +17,7 @@ print_time(uint64_t seconds, char text[TIME_BYTES])
     const time_t time = (time_t) seconds;
     struct tm parts;
 
-    if (seconds == 0 || !localtime_r(&time, &parts) ||
+    if (seconds == 0 || !clock_local(time, &parts) ||
         strftime(text, TIME_BYTES, "%Y-%m-%d %H:%M", &parts) == 0)
         return "at an unknown time";
     return text;

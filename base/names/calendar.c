@@ -1,5 +1,7 @@
 #include "base/names/calendar.h"
 
+#include "base/clock.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -36,7 +38,7 @@ calendar_text(struct view name, time_t now, char into[CALENDAR_BYTES])
 
         if (!view_is(name, dates[i].name))
             continue;
-        localtime_r(&now, &date);
+        clock_local(now, &date);
         date.tm_mday += dates[i].days;
         date.tm_hour = 12; /* noon exists on every day, also when the clocks change */
         date.tm_isdst = -1;

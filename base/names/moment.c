@@ -1,5 +1,7 @@
 #include "base/names/moment.h"
 
+#include "base/clock.h"
+
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,7 +52,7 @@ subtract_months(uint64_t now_ns, int count, uint64_t *at_ns)
     struct tm parts, last_day;
     time_t seconds;
 
-    localtime_r(&(time_t){ (time_t) (now_ns / NS_PER_S) }, &parts);
+    clock_local((time_t) (now_ns / NS_PER_S), &parts);
     parts.tm_mon -= count;
     parts.tm_isdst = -1;
     last_day = (struct tm){ .tm_year = parts.tm_year, .tm_mon = parts.tm_mon + 1, .tm_mday = 0 };
@@ -104,7 +106,7 @@ parse_day(const char *text, uint64_t now_ns, struct tm *day)
     for (int days_ago = 0; days_ago < 2 && !rest; days_ago++)
         if (strncmp(text, names[days_ago], strlen(names[days_ago])) == 0) {
             rest = text + strlen(names[days_ago]);
-            localtime_r(&(time_t){ (time_t) (now_ns / NS_PER_S) }, &date);
+            clock_local((time_t) (now_ns / NS_PER_S), &date);
             date.tm_mday -= days_ago;
             timegm(&date);
         }
@@ -202,8 +204,7 @@ moment_print(uint64_t at_ns, char text[MOMENT_BYTES])
 {
     const time_t seconds = (time_t) (at_ns / NS_PER_S);
     struct tm parts;
-    size_t length =
-        strftime(text, MOMENT_BYTES, "%Y-%m-%dT%H:%M:%S", localtime_r(&seconds, &parts));
+    size_t length = strftime(text, MOMENT_BYTES, "%Y-%m-%dT%H:%M:%S", clock_local(seconds, &parts));
 
     length += (size_t) snprintf(text + length, MOMENT_BYTES - length, ".%09u",
         (unsigned) (at_ns % NS_PER_S));

@@ -474,7 +474,7 @@ print_key_line(struct json *json, const struct listed_key *key, const char *stat
     struct tm time;
 
     (void) json;
-    if (key->end_s && localtime_r(&(time_t){ key->end_s }, &time))
+    if (key->end_s && clock_local(key->end_s, &time))
         strftime(end, sizeof end, "%FT%R", &time);
     bytes_add_text(&scope, key->user ? key->user : "");
     for (char *const *at = key->s3.buckets; !key->user && *at; at++) {

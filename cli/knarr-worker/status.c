@@ -2,6 +2,7 @@
 
 #include "actors/backup/manifest/manifest.h"
 #include "backends/place/place.h"
+#include "base/clock.h"
 #include "cli/output/json.h"
 #include "cli/output/text.h"
 
@@ -44,7 +45,7 @@ print_change(const char *label, uint64_t seq, uint64_t at_ns, const char *otherw
     char time[TEXT_FIELD_BYTES] = "";
     struct tm parts;
 
-    if (localtime_r(&seconds, &parts))
+    if (clock_local(seconds, &parts))
         strftime(time, sizeof time, "%F %T %z", &parts);
     if (at_ns > 0)
         printf("%-16s%" PRIu64 ", at %s\n", label, seq, time);

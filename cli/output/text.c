@@ -1,5 +1,6 @@
 #include "cli/output/text.h"
 
+#include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -143,9 +144,9 @@ is_ambiguous(time_t seconds, const struct tm *parts)
         struct tm other = *parts;
         long offset;
 
-        localtime_r(&(time_t){ seconds + day }, &other);
+        clock_local(seconds + day, &other);
         offset = other.tm_gmtoff;
-        localtime_r(&(time_t){ seconds + parts->tm_gmtoff - offset }, &other);
+        clock_local(seconds + parts->tm_gmtoff - offset, &other);
         if (offset != parts->tm_gmtoff && other.tm_gmtoff == offset)
             return true;
     }
@@ -159,7 +160,7 @@ local_time(uint64_t wall_ns, const char *fraction, char into[TEXT_FIELD_BYTES])
     char clock[sizeof "2026-11-22 19:30:01"], zone[sizeof "+0200"] = "";
     struct tm parts;
 
-    if (!localtime_r(&seconds, &parts) || strftime(clock, sizeof clock, "%F %T", &parts) == 0)
+    if (!clock_local(seconds, &parts) || strftime(clock, sizeof clock, "%F %T", &parts) == 0)
         return strcpy(into, "?");
     if (is_ambiguous(seconds, &parts))
         strftime(zone, sizeof zone, "%z", &parts);

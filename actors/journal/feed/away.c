@@ -34,7 +34,7 @@ date_text(uint64_t at_s, char text[DATE_BYTES])
 {
     struct tm parts = { .tm_mday = 1 };
 
-    localtime_r(&(time_t){ (time_t) at_s }, &parts);
+    clock_local((time_t) at_s, &parts);
     strftime(text, DATE_BYTES, "%Y-%m-%d %H:%M", &parts);
     return text;
 }

@@ -248,7 +248,7 @@ is_within_hours(const struct feed *feed, uint64_t wall_ms)
     struct tm local = { 0 };
     uint64_t minute;
 
-    localtime_r(&seconds, &local);
+    clock_local(seconds, &local);
     minute = (uint64_t) (60 * local.tm_hour + local.tm_min);
     return from < to ? minute >= from && minute < to : minute >= from || minute < to;
 }

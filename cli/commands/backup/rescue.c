@@ -11,6 +11,7 @@
  */
 
 #include "backends/place/marker.h"
+#include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
@@ -75,7 +76,7 @@ default_directory(const char *backup)
     char text[TEXT_FIELD_BYTES];
     struct tm parts;
 
-    strftime(text, sizeof text, "%Y%m%d-%H%M%S", localtime_r(&now, &parts));
+    strftime(text, sizeof text, "%Y%m%d-%H%M%S", clock_local(now, &parts));
     return memory_print("knarr-rescued-%s-%s", backup, text);
 }
 
