@@ -6,8 +6,10 @@ import os
 import re
 import shutil
 import signal
+import stat
 import subprocess
 import sys
+import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -18,7 +20,7 @@ import zmq
 import knarr
 from knarr.filesystem import KnarrFileSystem
 from services import free_ports
-from support import MIB, TIMEOUT_SECONDS, content_of, flaky, has, project_path, tree, until
+from support import MIB, TIMEOUT_SECONDS, LeftOut, content_of, flaky, has, project_path, registries, tree, until
 
 ROOT = project_path()
 sys.dont_write_bytecode = True
@@ -63,13 +65,47 @@ def failure(kind, function, *arguments, **more):
     raise AssertionError("no %s" % kind.__name__)
 
 
-@pytest.mark.slow
-def test_pip_installs_the_client_and_the_examples_run(site):
-    """From a copy, because pip builds in the source tree.  The examples of the documents run as printed."""
+def copy_sources(site):
+    """pip builds in the source tree.  A file keeps even root out of build/, as root's directory does with a user."""
     shutil.copytree(os.path.join(ROOT, "client/python"), site.path("source/client/python"))
     os.makedirs(site.path("source/docs/reference"))
-    for name in ("pyproject.toml", "docs/reference/python.md"):
+    for name in ("pyproject.toml", "setup.cfg", "LICENSE", "docs/reference/python.md"):
         shutil.copy(os.path.join(ROOT, name), site.path("source", name))
+    open(site.path("source/build"), "w").close()
+
+
+@pytest.mark.slow
+def test_the_newest_setuptools_builds_the_client_and_deprecates_nothing(site):
+    newest = registries.from_pypi("setuptools", site.directory)
+    if not newest:
+        raise LeftOut("needs PyPI")
+    copy_sources(site)
+    done = subprocess.run([sys.executable, "-c", "from setuptools import build_meta; build_meta.build_wheel('..')"],
+                          cwd=site.path("source"), env={"PYTHONPATH": newest}, capture_output=True, text=True)
+    assert done.returncode == 0 and not re.search("SetuptoolsDeprecationWarning|Experimental", done.stderr), done.stderr
+    with zipfile.ZipFile(site.path("knarr-%s-py3-none-any.whl" % knarr.__version__)) as wheel:
+        has(" ".join(wheel.namelist()), "knarr/client.py", "/LICENSE")
+
+
+def test_the_follower_of_the_page_for_applications_explains_a_wrong_socket_in_one_line(site):
+    def complaint(program):
+        done = subprocess.run([sys.executable, "-B", "-c", program], cwd=site.directory, capture_output=True, text=True,
+                              env={"PYTHONPATH": os.path.join(ROOT, "client/python")}, timeout=20)
+        assert done.returncode == 1 and done.stderr.count("\n") == 1, done.stderr
+        return done.stderr
+
+    page = content_of(os.path.join(ROOT, "docs/users/application.md")).decode()
+    follower = re.search(r"file: follow.py -->\n```python\n(.*?)```", page, re.S)[1]
+    has(complaint(follower), site.path("run/knarr.sock"), "is that the server's socket")
+    os.mkdir(site.path("run"))
+    os.mknod(site.path("run/knarr.sock"), stat.S_IFSOCK | 0o600)  # at which nobody listens
+    has(complaint(follower.replace("+ socket)", "+ socket, timeout=0.1)")), "no answer from ipc://run/knarr.sock")
+
+
+@pytest.mark.slow
+def test_pip_installs_the_client_and_the_examples_run(site):
+    """With Debian's setuptools.  The examples of the documents run as printed."""
+    copy_sources(site)
     environment = {**site.environment(), "PYTHONPATH": site.path("site")}
 
     def python(*words):

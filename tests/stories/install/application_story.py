@@ -19,9 +19,9 @@ from support.transcript import Shell, steps_of
 sys.path.append(project_path("docker/harness"))
 import engine  # noqa: E402
 
-PAGE = document("docs/users/application.md")
+PAGE = document("docs/users/application.md").split("\n## With the Debian package")[0]  # package_story.py has the rest
 NAME = "knarr-story-application"  # of the image and of the Compose project
-PYTHON_SOURCES = "pyproject.toml", "client/python", "docs/reference/python.md"
+PYTHON_SOURCES = "pyproject.toml", "setup.cfg", "client/python", "docs/reference/python.md"
 NOBODY = 65534
 
 

@@ -14,7 +14,7 @@ import pytest
 from support import MIB, TIMEOUT_SECONDS, document, has, project_path, replace, until
 from support.documents import beginning, recipes, services_for, title_of
 from support.machine import machine_of
-from support.transcript import Shell
+from support.transcript import Shell, steps_of
 
 USERS = """
 useradd ann; usermod -aG knarr ann; useradd --create-home bob
@@ -72,7 +72,7 @@ MISUSED = {"cluster join LINE": "the line is damaged"}
 
 @pytest.fixture(scope="module")
 def machine(build):
-    with machine_of(build, "sudo curl openssl rclone rsync nginx-light python3-venv python3-zmq python3-msgpack") as machine:
+    with machine_of(build, "sudo curl openssl rclone rsync nginx-light python3-venv python3-boto3 python3-zmq python3-msgpack") as machine:
         until(machine.has_booted, "the boot")
         machine.shell(USERS)
         machine.share_network()
@@ -211,10 +211,15 @@ def test_a_paused_disk_can_be_ejected(shell):
     run_ok(shell, "knarr write a --content a && knarr wait")
 
 
-def test_a_virtual_environment_sees_the_packages_python_client(shell):
-    run_ok(shell, re.search(r"`(/usr/bin/python3 -m venv .*?)`", document("docs/users/application.md"))[1])
-    run_ok(shell, "knarr write a --content a")
-    assert run_ok(shell, ".venv/bin/python -c 'import knarr; print(next(knarr.Client().changes()).name)'") == "a\n"
+def test_the_page_for_applications_works_with_the_package(shell):
+    """The machine cannot reach PyPI, so pip finds Debian's boto3."""
+    for_docker, for_package = document("docs/users/application.md").split("\n## With the Debian package")
+    shell.compare(beginning)
+    for step in steps_of(for_docker):
+        if re.match(r"cat >\w+\.py ", step.command):
+            shell.take(step)
+    shell.compare(for_package)
+    assert run_ok(shell, ".venv/bin/python -c 'import knarr; print(next(knarr.Client().changes(\"s3://photos\")).name)'") == "2026/hello.txt\n"
 
 
 def test_a_web_server_beside_a_worker_serves_whole_files_and_nothing_else(machine, shell):
