@@ -39,6 +39,29 @@ request_header(const struct request *request, const char *name)
     return MHD_lookup_connection_value(request->exchange->connection, MHD_HEADER_KIND, name);
 }
 
+struct name_search {
+    const char *prefix, *found;
+};
+
+static enum MHD_Result
+match_name(void *context, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    struct name_search *self = context;
+
+    (void) kind, (void) value;
+    self->found = strncasecmp(name, self->prefix, strlen(self->prefix)) == 0 ? name : NULL;
+    return self->found ? MHD_NO : MHD_YES;
+}
+
+const char *
+request_header_beginning(const struct request *request, const char *prefix)
+{
+    struct name_search search = { prefix, NULL };
+
+    MHD_get_connection_values(request->exchange->connection, MHD_HEADER_KIND, match_name, &search);
+    return search.found;
+}
+
 struct header_test {
     const char *name, *arg;
     bool (*test)(const char *value, const char *arg);

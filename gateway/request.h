@@ -66,6 +66,8 @@ const char *request_query(const struct request *, const char *name);
 const char *request_query_next(const struct request *, const char *name, size_t *at);
 /* Return a header, or NULL.  Ignore the case of the name. */
 const char *request_header(const struct request *, const char *name);
+/* Return the name of the first header that begins with the prefix, in any case; or NULL. */
+const char *request_header_beginning(const struct request *, const char *prefix);
 /* Return true if the test holds for a line of a header that may have several lines. */
 bool request_any_header(const struct request *, const char *name,
     bool (*test)(const char *value, const char *arg), const char *arg);

@@ -45,14 +45,13 @@ is_ours(const struct conf_http *conf, const char *host)
 const char *
 origin_mark_of_proxy(const struct request *request)
 {
-    static const char *const names[] = { "Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host",
-        "X-Forwarded-Proto", "X-Forwarded-Server", "X-Real-IP", "CF-Connecting-IP",
+    static const char *const names[] = { "Forwarded", "Via", "X-Real-IP", "CF-Connecting-IP",
         "True-Client-IP" };
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (request_header(request, names[i]))
             return names[i];
-    return NULL;
+    return request_header_beginning(request, "X-Forwarded-");
 }
 
 /*
@@ -87,8 +86,8 @@ origin_is_allowed(struct request *request)
 
     if (mark) {
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-            "this request has come through a proxy (%s), but a server without keys is only for its "
-            "own machine. " ADD_KEY,
+            "this request has come through a proxy (%.100s), but a server without keys is only for "
+            "its own machine. " ADD_KEY,
             mark);
         return false;
     }

@@ -110,7 +110,8 @@ def test_a_proxy_reaches_no_file_of_a_server_without_keys(site):
     """It connects as the server's own user. An ov.conf of 1.1 may have followed the advice to name the public address."""
     serve(site, server={"public_base_url": "https://files.example.com"})
     assert write(site, "mine").status == 200
-    marks = [{name: "198.51.100.7"} for name in ("Forwarded", "Via", "X-Forwarded-For", "x-forwarded-host", "X-Forwarded-Proto", "X-Real-IP")]
+    names = "Forwarded Via X-Forwarded-For x-forwarded-host X-Forwarded-Proto X-Real-IP X-Forwarded-Prefix X-Forwarded-Port x-forwarded-user"
+    marks = [{name: "198.51.100.7"} for name in names.split()]
     for headers in *marks, {"X-Forwarded-For": ""}, {"Host": "files.example.com"}:
         for answer in read(site, **headers), write(site, "junk", **headers), ask(site, "GET", "/webdav/resources/a", headers=headers):
             answer.error(403, "PERMISSION_DENIED")
