@@ -22,6 +22,12 @@ size_of(const struct burst *burst)
     return burst->lost + burst->young;
 }
 
+bool
+burst_is_ordinary(const struct burst *burst)
+{
+    return size_of(burst) > 0 && burst->overwritten < BURST_LARGE_FILES;
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 /*

@@ -61,6 +61,9 @@ struct undo {
     bool overwrites;
 };
 
+/* Return true for a small burst. One that was undone has no files left, whatever its size was. */
+bool burst_is_ordinary(const struct burst *);
+
 /* Return true if the change counts as the loss of a young file. */
 bool bursts_note_damage(struct bursts *, struct damage);
 /* `removed_ns`: when the path has lost an earlier file; or 0. */

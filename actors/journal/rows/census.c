@@ -600,13 +600,6 @@ alarm_of(const struct change_walk *walk)
     return number_of(walk->journal, walk->census, FOLDER_LOSSES);
 }
 
-/* Return true for a small burst. One that was undone has no files left, whatever its size was. */
-static bool
-is_ordinary(const struct burst *burst)
-{
-    return burst->lost + burst->young > 0 && burst->overwritten < BURST_LARGE_FILES;
-}
-
 /*
  * Return true if a write seems to be part of an undo, and so is no further damage: it puts a file with
  * an earlier modification time in the place of one that has changed since the loss. `row` is NULL if
@@ -616,6 +609,9 @@ is_ordinary(const struct burst *burst)
  * Otherwise an attack on the files of the day's ordinary edits would count as no damage.
  *
  * A slow attack may have hit a file at any time of the day, whatever time the alarm names just now.
+ * But a file that has not changed all day has nothing to undo. Otherwise we would add the further steps
+ * of an attack that keeps the times to its last burst, and go back only to that burst.
+ * Test: a_slow_attack_that_keeps_the_times_is_no_undo_once_the_alarm_rings, in alarm_story.py.
  */
 static bool
 seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
@@ -624,13 +620,15 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
     const uint64_t alarm = walk->op->kind == PUT ? alarm_of(walk) : 0;
     const uint64_t since_ns =
         alarm > 0 ? census_undo(walk->journal, walk->census, alarm).at_ns : bursts->worst.start_ns;
+    const uint64_t first_hit_ns =
+        bursts->is_dated ? since_ns : MIN(since_ns, walk->census->head.taken_ns);
 
     if (!row)
         return alarm > 0 && walk->op->mtime_ns < since_ns;
-    if (alarm == 0 && walk->op->mtime_ns == row->mtime_ns && is_ordinary(&bursts->worst))
+    if (alarm == 0 && walk->op->mtime_ns == row->mtime_ns && burst_is_ordinary(&bursts->worst))
         return false;
     return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
-        (alarm > 0 ? row->changed_ns >= since_ns || !bursts->is_dated
+        (alarm > 0 ? row->changed_ns >= first_hit_ns
                    : bursts_worst_covers(bursts, row->changed_ns));
 }
 

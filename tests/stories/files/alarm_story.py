@@ -658,6 +658,19 @@ def test_an_attack_that_keeps_the_times_of_todays_files_is_not_taken_for_an_undo
 
 
 @pytest.mark.slow
+def test_a_slow_attack_that_keeps_the_times_is_no_undo_once_the_alarm_rings(site):
+    morning(site)
+    for step in range(5):
+        at(site, 400 - 10 * step)
+        write_with_time(site, {name: b"pay for " + name.encode() for name in list(OLD)[8 * step:8 * step + 8]}, 1e9)
+        if step == 2:
+            printed(site)
+    at(site, 0)
+    await_finding(site, "40 files were removed or replaced")
+    undo(site, {**NOTES, **OLD}, overwrites=True)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_a_second_pass_of_an_attack_that_keeps_the_times_is_no_undo(site, how):
     morning(site)
