@@ -68,6 +68,7 @@ journal_after_batch(void *arg)
     due = assemblies_work(self);
     due = earlier(due, node_work(self));
     due = earlier(due, assessments_answer(self));
+    due = earlier(due, folders_answer(self));
     if (!self->standby)
         due = earlier(due, own_work(self));
     due = earlier(due, offload_work(self));

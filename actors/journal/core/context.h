@@ -90,6 +90,8 @@ void journal_break(struct journal *, const struct report *);
 void journal_touch(struct journal *);
 /* Make a checkpoint due now. No row is completed before its end (rows/inspection.c). */
 void journal_commit_soon(struct journal *);
+/* An answer waits at most this long for that checkpoint, which hangs while the primary does. */
+enum { COMMIT_WAIT_MS = 2000 };
 /* Return true if background work may begin: the journal does not replay, stop or fail. */
 bool journal_is_serving(const struct journal *);
 bool journal_has_less_space(const struct journal *, uint64_t bytes); /* on the log's disk */

@@ -28,8 +28,7 @@ enum {
     VISITS_MAX = 10000, /* rows for one page, wanted or not */
     TURN_VISITS = 1000, /* after so many rows, the other polls wait for the journal's next turn */
     WAIT_MS_MAX = 3600000,
-    HASH_WAIT_MS = 1000,   /* beyond `wait_ms`, or a client would spin until the hash is there */
-    COMMIT_WAIT_MS = 2000, /* a checkpoint hangs while the primary does */
+    HASH_WAIT_MS = 1000, /* beyond `wait_ms`, or a client would spin until the hash is there */
     STABLE_CHECK_MS = 1000,
 };
 

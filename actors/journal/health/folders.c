@@ -75,6 +75,14 @@ struct watched_folder {
     char unit[UNIT_NAME_BYTES];
 };
 
+/* The answer to FOLDER_ACCEPT. */
+struct acceptance_answer {
+    struct acceptance_answer *next;
+    struct message_page_response page;
+    struct bytes packed;
+    uint64_t deadline_ms;
+};
+
 static struct watched_folder *
 find(struct watched_folder *list, struct view path)
 {
@@ -341,6 +349,13 @@ folders_follow_conf(struct journal *self)
 void
 folders_close(struct journal *self)
 {
+    struct acceptance_answer *answer, *next;
+
+    LL_FOREACH_SAFE(self->health->accepted, answer, next)
+    {
+        bytes_free(&answer->packed);
+        free(answer);
+    }
     free_list(self, self->health->folders);
 }
 
@@ -645,6 +660,34 @@ pack_for_operator(struct journal *self, const struct watched_folder *folder, uin
     pack_folder(self, folder, extra, packed);
 }
 
+/*
+ * Confirm an acceptance only once the catalog has it, or a crash would bring the alarm back.
+ * Test: an_accepted_loss_stays_accepted_after_a_crash, in alarm_story.py.
+ */
+uint64_t
+folders_answer(struct journal *self)
+{
+    while (self->health->accepted) {
+        struct acceptance_answer *answer = self->health->accepted;
+
+        if (self->awaits_commit && clock_ms() < answer->deadline_ms)
+            return answer->deadline_ms;
+        send_page(self, answer->page, &answer->packed);
+        self->health->accepted = answer->next;
+        free(answer);
+    }
+    return UINT64_MAX;
+}
+
+static void
+send_after_commit(struct journal *self, struct message_page_response page, struct bytes take)
+{
+    struct acceptance_answer *answer = memory_new(sizeof *answer);
+
+    *answer = (struct acceptance_answer){ NULL, page, take, clock_ms() + COMMIT_WAIT_MS };
+    LL_APPEND(self->health->accepted, answer);
+}
+
 void
 on_folders_request(void *arg, struct envelope *envelope)
 {
@@ -672,7 +715,10 @@ on_folders_request(void *arg, struct envelope *envelope)
                 census_renew(folder->census, false);
         }
     }
-    send_page(self, page, &packed);
+    if (m->order == FOLDER_ACCEPT)
+        send_after_commit(self, page, packed);
+    else
+        send_page(self, page, &packed);
 }
 
 /* ---- the verdict ------------------------------------------------------------------------------- */

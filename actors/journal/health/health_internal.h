@@ -20,6 +20,7 @@ struct journal_health {
     struct assessment *waiting; /* for the end of a test write */
     struct coverage coverage;
     struct watched_folder *folders;
+    struct acceptance_answer *accepted; /* that wait for the catalog's commit */
     struct {
         uint64_t alive_until_ms;
         struct report failure;

@@ -740,3 +740,19 @@ def test_an_undo_that_is_replayed_after_a_crash_is_no_attack(site):
     restart(site, signal.SIGKILL)
     stays_ok(site)
     assert files(site) == before
+
+
+@pytest.mark.slow
+def test_an_accepted_loss_stays_accepted_after_a_crash(site):
+    """The catalog's commit follows a flush of the primary, which takes a while on a hard disk."""
+    watching(site, OLD)
+    remove(site, *OLD)
+    printed(site)
+    site.wrapper = ["strace", "-Df", "-o/dev/null", "-etrace=fsync,syncfs", "-einject=fsync,syncfs:delay_enter=200000"]
+    restart(site)  # saves the alarm
+    printed(site)
+    site.write("other", "not flushed yet")
+    site.knarr("folder", "accept", "source", "--yes")
+    site.wrapper = []
+    restart(site, signal.SIGKILL)
+    stays_ok(site)
