@@ -191,7 +191,7 @@ offload_answered(struct journal *self, uint64_t place, const struct message_resu
         break;
     case PRUNING:
         if (m->outcome == DONE)
-            finding_clear(self, (unsigned) task->place, task->path);
+            finding_clear_pruned(self, (unsigned) task->place, task->path);
         break;
     case ASKED: break;
     }

@@ -11,10 +11,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uthash.h>
+#include <xxhash.h>
 
 enum { PAGE_BYTES = 256 << 10, LOGGED_MAX = 100 /* findings of one kind in one place */ };
 
+struct pruned_file {
+    UT_hash_handle hh;
+    uint64_t digest; /* of the path, and of the ticket of its place's newest scan */
+};
+
 struct findings {
+    struct pruned_file *pruned;
     uint64_t tickets[1 + BACKUPS_MAX]; /* of the newest scan of each place */
     bool has_unsaved;                  /* changes since the last checkpoint */
     char *remedies[REMEDIES_MAX];      /* paths on the primary with a remedy in progress */
@@ -40,6 +48,7 @@ findings_close(struct journal *self)
 {
     for (size_t i = 0; i < self->findings->remedy_count; i++)
         free(self->findings->remedies[i]);
+    findings_forget_pruned(self);
     free(self->findings);
 }
 
@@ -53,6 +62,49 @@ bool
 finding_is_wrong_copy(enum finding_kind kind)
 {
     return kind <= FINDING_NO_KEY;
+}
+
+/* ---- files that a prune has removed --------------------------------------------------------- */
+
+static uint64_t
+digest_in_scan(const struct journal *self, unsigned place, const char *path)
+{
+    return XXH3_64bits_withSeed(path, strlen(path), self->findings->tickets[place]);
+}
+
+bool
+finding_was_pruned(struct journal *self, unsigned place, const char *path)
+{
+    const uint64_t digest = digest_in_scan(self, place, path);
+    struct pruned_file *file;
+
+    HASH_FIND(hh, self->findings->pruned, &digest, sizeof digest, file);
+    return file;
+}
+
+void
+finding_clear_pruned(struct journal *self, unsigned place, const char *path)
+{
+    struct pruned_file *file;
+
+    finding_clear(self, place, path);
+    if (finding_was_pruned(self, place, path))
+        return;
+    file = memory_new(sizeof *file);
+    file->digest = digest_in_scan(self, place, path);
+    HASH_ADD(hh, self->findings->pruned, digest, sizeof file->digest, file);
+}
+
+void
+findings_forget_pruned(struct journal *self)
+{
+    struct pruned_file *file, *next;
+
+    HASH_ITER(hh, self->findings->pruned, file, next)
+    {
+        HASH_DEL(self->findings->pruned, file);
+        free(file);
+    }
 }
 
 /* ---- a finding comes and goes -------------------------------------------------------------- */

@@ -20,6 +20,14 @@ void findings_close(struct journal *);
 void finding_note(struct journal *, unsigned place, const char *path, enum finding_kind,
     uint64_t size);
 void finding_clear(struct journal *, unsigned place, const char *path);
+/*
+ * The same for a file that a prune has removed. A running scan may have seen that file before, and
+ * must not put it on the list again. So we remember it until no scan runs.
+ * Test: a_prune_beside_a_scan_does_not_claim_that_its_files_remain, in catalog_story.py.
+ */
+void finding_clear_pruned(struct journal *, unsigned place, const char *path);
+bool finding_was_pruned(struct journal *, unsigned place, const char *path); /* in this scan */
+void findings_forget_pruned(struct journal *);
 void findings_follow(struct journal *, const struct op *); /* the primary has applied the change */
 /* Name the newest scan of a place. Later findings get this ticket, so that scan keeps them. */
 void findings_set_ticket(struct journal *, unsigned place, uint64_t ticket);

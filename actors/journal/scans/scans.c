@@ -354,6 +354,7 @@ uint64_t
 scans_work(struct journal *self)
 {
     uint64_t first_ms = UINT64_MAX;
+    bool is_running = false;
 
     if (!journal_is_serving(self))
         return UINT64_MAX;
@@ -362,7 +363,10 @@ scans_work(struct journal *self)
         const uint64_t failover_ms = place > 0 ? follow_failover(self, place) : UINT64_MAX;
 
         first_ms = MIN(first_ms, MIN(due_ms, failover_ms));
+        is_running |= scanning_of(self, place)->running != NO_SCAN;
     }
+    if (!is_running)
+        findings_forget_pruned(self);
     remedies_work(self);
     unverified_review(self);
     return first_ms;
@@ -470,7 +474,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
     scan->has_other_keys |= kind == FINDING_UNREAD;
     if (kind == FINDING_KINDS && place == 0 && m->etag != 0)
         learn_etag(self, path, m);
-    if (kind == FINDING_KINDS)
+    if (kind == FINDING_KINDS || finding_was_pruned(self, place, path))
         return;
     catalog_row_get(self->catalog, path, &row);
     if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0 &&

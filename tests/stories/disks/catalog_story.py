@@ -484,3 +484,26 @@ def test_bytes_that_a_repair_replaces_are_set_aside_counted_listed_and_pruned(si
         until(lambda: not set_aside(site, name), "the list is empty")
         assert os.listdir(site.path(root, ".knarr-aside")) == []
     assert read(site, "song") == b"title: none"
+
+
+@pytest.mark.slow
+def test_a_prune_beside_a_scan_does_not_claim_that_its_files_remain(site):
+    """The scan has seen the file before the prune, and reports it afterwards."""
+    site.configure()
+    site.start()
+    site.write("slow", "content", "--wait")
+    assert site.stop() == 0
+    aside = site.path("data/viking/.knarr-aside/0123456789abcdef")
+    os.makedirs(aside)
+    os.mknod(aside + "/file")
+    site.start()
+    site.knarr("verify")
+    assert site.stop() == 0
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", site.path("data/viking/default/resources/slow"),
+                    "-etrace=pread64", "-einject=pread64:delay_enter=1500ms:when=1"]
+    site.start()
+    scan = site.start_client("verify", "--content")
+    until(lambda: b"pread64" in content_of(site.path("calls")), "the scan reads the slow file")
+    has(site.knarr("backup", "prune", "primary", "--yes"), "1 file was removed")
+    scan.wait()
+    has(site.knarr("backup", "prune", "primary"), "nothing to prune")
