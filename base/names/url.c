@@ -28,6 +28,15 @@ login_of(const char *url)
     return (struct view){ begin, (size_t) (sign + 1 - begin) };
 }
 
+struct view
+url_authority(const char *url)
+{
+    const char *scheme_end = url ? strstr(url, "://") : NULL;
+    const char *start = scheme_end ? scheme_end + strlen("://") : "";
+
+    return (struct view){ start, strcspn(start, "/") };
+}
+
 bool
 url_has_login(const char *text)
 {

@@ -10,6 +10,8 @@
  * contain '@' and '/'. The scheme may be missing.
  */
 
+#include "base/view.h"
+
 #include <stdbool.h>
 
 enum { PUBLIC_URL_BYTES = 1024 };
@@ -18,6 +20,8 @@ struct public_url {
     char text[PUBLIC_URL_BYTES];
 };
 
+/* Return "HOST:PORT" of "SCHEME://HOST:PORT/PATH". Empty for NULL, and for a text without a scheme. */
+struct view url_authority(const char *url);
 /* Return true for an http:// or https:// address with a login, and false for any other text. */
 bool url_has_login(const char *text);
 

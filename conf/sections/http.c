@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/host.h"
+#include "base/names/url.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
 
@@ -61,9 +62,7 @@ is_private_host(const char *host)
 struct view
 conf_public_host(const struct conf_http *http)
 {
-    const char *scheme_end = http->public_url ? strstr(http->public_url, "://") : NULL;
-
-    return scheme_end ? host_without_port(scheme_end + strlen("://")) : view_of("");
+    return host_without_port(url_authority(http->public_url).at);
 }
 
 bool

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/names/object.h"
+#include "base/names/url.h"
 #include "gateway/http/exchange.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/s3/dispatch/dispatch.h"
@@ -94,14 +95,6 @@ bucket_in_host(const struct call *self)
             before = from;
     }
     return (struct view){ host, before == SIZE_MAX || before == 0 ? 0 : before - 1 };
-}
-
-static struct view
-public_host(const struct conf_s3 *conf)
-{
-    const char *host = conf->public_url ? strstr(conf->public_url, "://") + 3 : "";
-
-    return (struct view){ host, strcspn(host, "/") };
 }
 
 /* Verify the signature with a key of ov.conf, or else a key of the list. */
@@ -302,7 +295,7 @@ read_head(struct call *self)
     MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, add_header, &self->head);
     head_add_linked(&self->head);
     self->head.host_bucket = bucket_in_host(self);
-    self->head.public_host = public_host(&self->service->gateway->conf->s3);
+    self->head.public_host = url_authority(self->service->gateway->conf->s3.public_url);
 }
 
 /*

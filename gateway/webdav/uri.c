@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/names/percent.h"
 #include "base/names/uri.h"
+#include "base/names/url.h"
 #include "gateway/copy.h"
 #include "gateway/gateway.h"
 #include "gateway/text.h"
@@ -49,11 +50,12 @@ path_of(const char *address)
 static bool
 came_through(const struct request *request, const char *url)
 {
-    const char *host = request_header(request, "Host"), *name = strstr(url, "://");
-    const size_t length = name ? strcspn(name + 3, "/") : 0;
+    const char *host = request_header(request, "Host");
+    const struct view name = url_authority(url);
 
     return origin_mark_of_proxy(request) ||
-        (name && host && strlen(host) == length && strncasecmp(host, name + 3, length) == 0);
+        (name.length > 0 && host && strlen(host) == name.length &&
+            strncasecmp(host, name.at, name.length) == 0);
 }
 
 /*
