@@ -33,6 +33,16 @@ a_full_place_only_delays_the_thinning(void)
     end_backup();
 }
 
+/* Fill the place once a segment has all changes so far. */
+static void
+save_and_fill_place(void)
+{
+    tick();
+    while (reported.saved < position)
+        receive_report();
+    fill_place();
+}
+
 /* The versions up to "f" have ended durably. No segment has the end of "g", or of the thinning. */
 static void
 begin_with_thinning_in_full_place(void)
@@ -40,10 +50,7 @@ begin_with_thinning_in_full_place(void)
     begin();
     for (char content[] = "a"; *content <= 'g'; content[0]++)
         change("/a", content);
-    tick();
-    while (reported.saved < position)
-        receive_report();
-    fill_place();
+    save_and_fill_place();
     offer_file(++position, "/a", "h", plain);
     check(result_of(position) == RETRY);
     pass_while_full();
@@ -140,6 +147,62 @@ an_old_row_stays_while_its_new_name_waits_for_space(void)
     }
 }
 
+/* See prune_finish(). The crash brings the item of "old" back. The prune has spared "a". */
+static void
+a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place(void)
+{
+    begin();
+    change("/a", "a");
+    pass(2 * HOUR_NS);
+    change("/a", "b");
+    save_and_fill_place();
+    prune_before(NOON + HOUR_NS);
+    crash();
+    start_backup();
+    check(keeps("a") && count_bad_versions() == 0);
+    check(in_place("rm .knarr-prior/*") && count_bad_versions() == 1);
+    end_backup();
+}
+
+/* See remove_versions(). A client restores "old", but the new row waits for space. */
+static void
+a_prune_of_a_full_place_frees_content_that_a_waiting_row_wants(void)
+{
+    begin();
+    change("/a", "ransom");
+    save_and_fill_place();
+    offer_file(++position, "/a", "old", plain);
+    check(result_of(position) == RETRY && keeps("old"));
+    prune_before(NOON + HOUR_NS);
+    check(keeps(""));
+    fault_plan(NULL);
+    check(offer_pulls(++position, "/a", "old"));
+    supply_content("old");
+    check(result_of(position) == DONE && in_place("grep -qx old a"));
+    end_backup();
+}
+
+/* See chain_of_copies(). "line" is only the prefix of a prior whose item the crash loses. */
+static void
+the_version_before_an_append_survives_a_removal_in_a_full_place(void)
+{
+    begin();
+    change("/log", "line");
+    append("/log", "line2");
+    save_and_fill_place();
+    pass_while_full();
+    offer_file(++position, "/log", NULL, plain);
+    check(result_of(position) == RETRY && keeps("line2"));
+    crash();
+    start_backup();
+    check(count_bad_versions() == 0); /* the scan finds the prior, so the backup adopts it */
+    pass(SECOND_NS);
+    change("/log", NULL);
+    pass_days(1);
+    check(has_oldest_version("/log", "line") && keeps("line2"));
+    end_backup();
+}
+
 static const struct test tests[] = {
     { "a full place only delays the thinning", a_full_place_only_delays_the_thinning },
     { "a full place counts only versions whose ends are durable",
@@ -152,6 +215,12 @@ static const struct test tests[] = {
         an_old_row_stays_while_its_path_waits_for_space },
     { "an old row stays while its new name waits for space",
         an_old_row_stays_while_its_new_name_waits_for_space },
+    { "a scan does not miss a version that was pruned in a full place",
+        a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place },
+    { "a prune of a full place frees content that a waiting row wants",
+        a_prune_of_a_full_place_frees_content_that_a_waiting_row_wants },
+    { "the version before an append survives a removal in a full place",
+        the_version_before_an_append_survives_a_removal_in_a_full_place },
 };
 
 TEST_MAIN(tests)

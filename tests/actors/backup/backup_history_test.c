@@ -561,20 +561,6 @@ begin_with_unused_content_file(void)
         change("/x", content);
 }
 
-/* Do as `knarr-worker --versions-before` does. Our clock outruns the disk's, so we make sure that the directory's time changes. */
-static void
-prune_before(uint64_t before_ns)
-{
-    char *order =
-        memory_print("touch -d @%lld order && mv order .knarr-prune && touch -r .knarr-prune .",
-            (long long) (before_ns / SECOND_NS));
-
-    check(in_place(order));
-    while (in_place("test -e .knarr-prune"))
-        tick();
-    free(order);
-}
-
 static void
 a_prune_by_age_spares_a_young_content_file_without_a_row(void)
 {

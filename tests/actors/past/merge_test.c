@@ -17,7 +17,8 @@ static const struct history_span none, current = { { 50, 5, 50, 0 }, .reached_ns
                                        quiet = { { 50, 5, 50, 110 }, .reached_ns = 200 },
                                        between = { { 50, 5, 50, 0 }, { 120, 7, 120, 0 }, 200 },
                                        mirror = { .reached_ns = 200 },
-                                       unplugged = { { 55, 5, 55, 0 }, .reached_ns = 55 };
+                                       unplugged = { { 55, 5, 55, 0 }, .reached_ns = 55 },
+                                       invented = { { 99, 9, 99, 0 }, .reached_ns = 200 };
 
 static const struct {
     const char *reason;
@@ -85,6 +86,10 @@ static const struct {
         { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 90, 1, .since_ns = 150) } },
     { "a worker's clock is slow", 1, false, { &current, ROW(9, 150, 1, .since_ns = 90), NULL },
         { &away, ROW(1, 10, 0, UNTIL(150)), ROW(9, 150, 1) } },
+    { "an invented point has an old version", 4, true, { &current, ROW(4, 40, 1, .mac = 1), NULL },
+        { &invented, ROW(1, 10, 0, .mac = 1), NULL } },
+    { "an invented point lacks the file", 4, true, { &current, ROW(4, 40, 1, .mac = 1), NULL },
+        { &invented, NULL, NULL } },
 };
 
 static void

@@ -124,6 +124,20 @@ pass_days(unsigned days)
         pass(DAY_NS);
 }
 
+/* Our clock outruns the disk's, so we make sure that the directory's time changes. */
+void
+prune_before(uint64_t before_ns)
+{
+    char *order =
+        memory_print("touch -d @%lld order && mv order .knarr-prune && touch -r .knarr-prune .",
+            (long long) (before_ns / SECOND_NS));
+
+    check(in_place(order));
+    while (in_place("test -e .knarr-prune"))
+        try_tick();
+    free(order);
+}
+
 bool
 keeps(const char *contents)
 {
