@@ -238,6 +238,14 @@ number_of(const struct parser *r, const char *word)
     return number;
 }
 
+static uint64_t
+read_size(struct parser *r)
+{
+    const char *word = next_word(r);
+
+    return strcmp(word, "0") == 0 ? 0 : number_of(r, word);
+}
+
 static void
 read_path(struct parser *r, char path[PLAN_PATH_BYTES])
 {
@@ -312,7 +320,7 @@ read_change(struct parser *r, const char *word, struct step *step)
         if (step->kind == OP_RENAME)
             read_path(r, step->to);
         else if (step->kind != OP_REMOVE)
-            step->size = number_of(r, next_word(r));
+            step->size = read_size(r);
         return true;
     }
     return false;

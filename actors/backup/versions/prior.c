@@ -21,6 +21,7 @@
 #include "actors/backup/progress/progress.h"
 #include "backends/place/aside.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -156,6 +157,7 @@ read_unlisted(struct job *job, struct keeping *keeping, const struct entry *file
 
     if (copy_is_plain(&keeping->old->copy) || copy_matches_object(&keeping->old->copy, file))
         return DONE;
+    fault_point("unlisted_prior");
     outcome = content_hash_file(job, keeping->name, file->size, &found, report);
     if (outcome == DONE)
         keeping->stored = found.stored;
