@@ -50,6 +50,13 @@ cut_power(unsigned unused)
 }
 
 static void
+cut_out_of_order(unsigned backup)
+{
+    sim_disk_keep_last_name(world->settings.devices[backup]);
+    run_end(END_CUT);
+}
+
+static void
 await_points(unsigned unused)
 {
     (void) unused;
@@ -95,6 +102,12 @@ delay_removals(unsigned backup)
 }
 
 static void
+delay_uploads(unsigned backup)
+{
+    make_faulty(backup)->has_late_uploads = true;
+}
+
+static void
 repair_disk(unsigned backup)
 {
     struct device *device = sim_device(world->settings.devices[backup]);
@@ -130,11 +143,13 @@ static const struct {
 } verbs[] = {
     { "kill", kill_server, false },
     { "cut", cut_power, false },
+    { "cut_out_of_order", cut_out_of_order, true },
     { "await", await_points, false },
     { "rotate", rotate_key, false },
     { "fill", fill_disk, true },
     { "fail", fail_disk, true },
     { "delay_removals", delay_removals, true },
+    { "delay_uploads", delay_uploads, true },
     { "repair", repair_disk, true },
     { "exclude", add_exclude, true },
     { "expect", expect_version, true },
@@ -308,7 +323,8 @@ read_setting(struct parser *r, const char *word)
 static bool
 read_change(struct parser *r, const char *word, struct step *step)
 {
-    static const enum op_kind kinds[] = { OP_PUT, OP_APPEND, OP_WRITE_AT, OP_REMOVE, OP_RENAME };
+    static const enum op_kind kinds[] = { OP_PUT, OP_APPEND, OP_WRITE_AT, OP_TRUNCATE, OP_REMOVE,
+        OP_REMOVE_TREE, OP_RENAME, OP_MKDIR };
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (strcmp(word, op_names[kinds[i]]) != 0)
@@ -319,7 +335,7 @@ read_change(struct parser *r, const char *word, struct step *step)
             step->offset = number_of(r, next_word(r));
         if (step->kind == OP_RENAME)
             read_path(r, step->to);
-        else if (step->kind != OP_REMOVE)
+        else if (step->kind != OP_REMOVE && step->kind != OP_REMOVE_TREE && step->kind != OP_MKDIR)
             step->size = read_size(r);
         return true;
     }

@@ -11,6 +11,7 @@
 #include "tests/sim/bucket/http.h"
 
 #include "backends/s3/request/http.h"
+#include "base/names/path.h"
 #include "tests/sim/bucket/service.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
@@ -235,13 +236,25 @@ inject_fault(struct transfer *transfer, enum request_fault request_fault)
     }
 }
 
+/* Return true if the request uploads a client's file, and none of knarr's own. */
+static bool
+uploads_copy(const struct transfer *transfer)
+{
+    const struct service_request *request = &transfer->request;
+
+    return request->method == HTTP_PUT && request->key && !strstr(request->key, INTERNAL_PREFIX);
+}
+
 /* Turn the faults of a disk into faults of the service. */
 static void
 apply_device_fault(struct transfer *transfer, const struct device *device)
 {
     struct random *random = &world->random;
 
-    if (random_chance(random, device->errors_per_mille)) {
+    if (device->has_late_uploads && uploads_copy(transfer)) {
+        lose_answer(transfer, "connection reset");
+        transfer->done_ns += LATE_MS * (uint64_t) MS_NS;
+    } else if (random_chance(random, device->errors_per_mille)) {
         inject_fault(transfer, (enum request_fault) random_below(random, REQUEST_FAULTS));
     } else if (random_chance(random, device->failed_syncs_per_mille)) {
         inject_fault(transfer, REQUEST_ANSWER_LOST);

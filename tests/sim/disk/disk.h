@@ -41,6 +41,7 @@ struct device {
     unsigned short_per_mille;        /* partial writes */
     uint64_t slow_ns;                /* the extra time of each call */
     uint64_t slow_removal_ns;        /* the extra time of each DELETE in a bucket */
+    bool has_late_uploads;           /* a bucket gets each copy only after the sender gave up */
     uint64_t hangs_until_ns;         /* calls block until this time */
 };
 
@@ -51,6 +52,8 @@ struct device *sim_device(unsigned number);
 
 /* Cut and restore the power of a device. DEVICES_MAX means every device. */
 void sim_disk_cut(unsigned device);
+/* Just before a cut: of all pending changes to names, the device keeps only the last one. */
+void sim_disk_keep_last_name(unsigned device);
 /* Close the descriptors of a machine whose program has ended. */
 void sim_disk_release(unsigned machine);
 void sim_disk_sync_all(void); /* makes every change durable */

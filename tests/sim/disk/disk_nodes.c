@@ -453,6 +453,24 @@ drop_changes(unsigned device)
 }
 
 void
+sim_disk_keep_last_name(unsigned device)
+{
+    const bool was_ordered = disks->devices[device].is_ordered;
+    bool is_last = true;
+
+    for (size_t i = disks->change_count; i-- > 0;) {
+        struct name_change *change = &disks->changes[i];
+
+        change->is_chosen = is_last && change->node->device == device;
+        is_last &= !change->is_chosen;
+    }
+    disks->devices[device].is_ordered = false;
+    persist_chosen();
+    disks->devices[device].is_ordered = was_ordered;
+    drop_changes(device);
+}
+
+void
 sim_disk_cut(unsigned device)
 {
     const uint64_t names_kept = pick_kept(), bytes_kept = pick_kept();
