@@ -219,6 +219,7 @@ a_comparison_explains_only_the_same_file_or_its_next_change(void)
         { "a recovery has lost the file", "old", PUT, 5, { .lost = true }, true, false },
         { "an older version", "new", PUT, 4, { 0 }, true, false },
         { "a version of a fork", "new", PUT, 9, { .previous_seq = 4 }, true, false },
+        { "the removal of another file", "", REMOVE, 9, { .previous_seq = 8 }, true, false },
         { "the next change", "", REMOVE, 9, { .previous_seq = 5 }, true, true },
         { "a rename", "", REMOVE, 9, { .previous_seq = 5, .moved = true }, true, false },
         { "no row", "", NO_ROW, 0, { .previous_seq = 5 }, true, false },

@@ -12,6 +12,7 @@ enum { TIMEOUT_MS = 20000 };
 
 struct reported reported;
 bool has_later_rows, is_batch_open, is_in_server;
+const struct backend_kind *backup_kind;
 char backup_directory[64];
 uint64_t backup_keep_days, offered_series = 7, deadline_ms, unended_changes;
 
@@ -123,7 +124,7 @@ start_backup(void)
     server = inbox_open(is_in_server ? "journal" : "server");
     pulls = inbox_open("reader");
     backup = actor_start(&backup_actor, "backup/0",
-        &(struct backup_args){ .kind = backend_kind_find("local"),
+        &(struct backup_args){ .kind = backup_kind ? backup_kind : backend_kind_find("local"),
             .backend = { .name = "b1", .place = backup_directory, .keep_days = backup_keep_days },
             .indexes = "",
             .relay = is_in_server ? NULL : "server",

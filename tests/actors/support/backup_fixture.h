@@ -28,6 +28,7 @@ extern bool has_later_rows;      /* an OFFERED does not reach the end of the cat
 extern bool is_batch_open;       /* no OFFERED follows a row, so it waits for the next row */
 extern bool is_in_server;        /* from the next start on, the backup is no worker */
 extern uint64_t unended_changes; /* so far is the seq of an OFFERED behind its row */
+extern const struct backend_kind *backup_kind; /* for the next start; NULL: "local" */
 extern char backup_directory[64];
 extern uint64_t backup_keep_days, offered_series; /* for the next start */
 extern uint64_t deadline_ms;                      /* for the answer to the last message */
