@@ -152,6 +152,9 @@ name_aside(const struct verification *wrong, enum disposal disposal)
  *     1. We set the file aside next to its path, but the segment does not fit.
  *     2. We replace the file at the path, and crash.
  *     3. The next session reports only what the manifest lists, so it never names the file.
+ *
+ * Test: a_newer_file_stays_at_its_path_until_the_manifest_lists_its_second_name, in
+ * backup_apply_test.c.
  */
 enum outcome
 content_set_aside(struct job *job, const struct verification *wrong, enum disposal disposal,
@@ -242,6 +245,8 @@ content_change(struct job *job, uint64_t stored_size)
  *     3. A power cut keeps the new /a, but not the prior. The recovery point has lost a file.
  *
  * We do not track whether the job has really made a prior, so any recorded copy on a disk waits.
+ *
+ * Test: a_link_replaces_a_file_only_once_its_prior_is_durable, in backup_test.c.
  */
 enum outcome
 content_await_prior(struct job *job, struct report *report)

@@ -68,6 +68,8 @@
  *     3. The PUT of /a/x removes that file to make its parent, and the version is lost.
  *
  * In a bucket, an object that the index does not know is in nobody's way, and stays.
+ *
+ * Test: a_row_waits_while_a_file_is_in_the_way_of_its_directory, in backup_apply_test.c.
  */
 static enum outcome
 check_parents(struct job *job, struct report *report)
@@ -135,6 +137,8 @@ removal_of(const struct job *job, const struct occupant *occupant)
  *     2. We remove the directory, which is now empty.
  *     3. A power cut keeps that removal, but not the renames. The files are gone with their
  *        directory, although the recovery point needs them.
+ *
+ * Test: the scene directory_after_its_files.
  */
 static enum outcome
 remove_path(struct job *job, enum removal removal, struct report *report)
@@ -553,6 +557,8 @@ make_directory(struct job *job, struct report *report)
  *     1. A full bucket removes the directory /d, but has no space for the segment that says so.
  *     2. We crash, so the index shows /d again. Meanwhile a client creates /d anew.
  *     3. The new row finds /d in the index, and we never create it.
+ *
+ * Test: the scene directory_made_again.
  */
 static bool
 has_directory(const struct job *job, const struct occupant *here)
@@ -713,6 +719,8 @@ change_path(struct job *job, struct report *report)
  *
  * A removal goes ahead, because it may free the very space that the segment needs. But it only
  * counts once the segment is written, or a recovery could bring the removed file back.
+ *
+ * Test: a_row_without_its_segment_replaces_no_copy_and_is_not_acknowledged, in backup_apply_test.c.
  */
 static enum outcome
 apply_unannounced(struct job *job, struct report *report)

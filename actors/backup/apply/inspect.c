@@ -51,6 +51,8 @@ job_may_have_directory(const struct job *job)
  *     1. The upload of version 2 gets no answer, and the next lookup still finds version 1.
  *     2. The upload arrives after all.
  *     3. We keep the object, or copy it to a prior, and record it as version 1.
+ *
+ * Test: the scene late_upload.
  */
 enum outcome
 inspect_look_up(struct job *job, struct inspection *here, struct report *report)
@@ -87,6 +89,8 @@ inspect_look_up(struct job *job, struct inspection *here, struct report *report)
  *     1. We replace the copy, and the disk is unplugged before the manifest knows.
  *     2. A recovery misses that change. When the disk returns, we hold the file, and end the row.
  *     3. A client writes to the path. We take the file for the recorded copy, and keep no version.
+ *
+ * Test: a_held_file_becomes_a_version_when_a_client_replaces_it, in backup_history_test.c.
  */
 static bool
 was_held(const struct job *job)
@@ -225,12 +229,14 @@ stays_as_it_is(const struct job *job, const struct occupant *here)
  *     2. A client writes version 3, so the row of version 2 never comes again.
  *     3. We take the file for version 1, whose prior exists, and overwrite it. Version 2 is lost.
  *
- * Version 2 may even have the size and the time of version 1: see "looks like the recorded copy" in
- * tests/actors/backup/backup_history_test.c.
+ * Version 2 may even have the size and the time of version 1, as in
+ * an_unrecorded_version_may_look_like_the_recorded_copy, in backup_history_test.c.
  *
  * A comparison sets unknown files aside, so there an old row must vouch for the file. A right file
  * with an outdated key counts, too: it is about to be replaced, and the row of its name before a
  * rename finds it only by the old hash.
+ *
+ * Test: the scene unrecorded_version.
  */
 static bool
 is_unrecorded(const struct job *job, const struct occupant *here)
@@ -253,6 +259,8 @@ is_unrecorded(const struct job *job, const struct occupant *here)
  *     1. We write /a, and the flush fails. The kernel drops the write, but still shows the bytes.
  *     2. A client removes /a. The next session hashes the file, and renames it to its prior.
  *     3. After a power cut, that version is damaged.
+ *
+ * Test: an_unflushed_file_is_written_again_before_it_becomes_a_version, in backup_history_test.c.
  */
 static enum outcome
 recognize_file(struct job *job, struct occupant *here, struct report *report)
@@ -284,6 +292,8 @@ forget_record(struct job *job)
  *
  * Size and time prove nothing here, because a new key keeps both. But we check a record that may be
  * right instead of dropping it, because it may be from after the demotion.
+ *
+ * Test: a_file_of_a_former_primary_is_not_taken_for_its_outdated_record, in backup_history_test.c.
  */
 static enum outcome
 correct_record(struct job *job, struct occupant *here, struct report *report)
@@ -332,6 +342,8 @@ may_have_new_key(const struct job *job)
  *     3. A scan finds other bytes, and reports a good version as damaged.
  *
  * Other bytes may also be rot. They keep the recorded hash, so that a scan finds and repairs them.
+ *
+ * Test: the scene unrecorded_new_key.
  */
 static enum outcome
 renew_stored_hash(struct job *job, struct report *report)

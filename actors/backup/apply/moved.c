@@ -23,6 +23,8 @@
  * An archived object cannot be copied to a prior, so any row of its path waits. If a client swaps
  * two such files, their rows would wait for each other. To break that deadlock, a waiting row
  * uploads its own content as the prior that the other row lacks.
+ *
+ * Test: the_old_name_stays_until_a_later_row_has_brought_the_new_name, in backup_test.c.
  */
 #include "actors/backup/apply/apply.h"
 
@@ -62,6 +64,8 @@ is_safe_twin(const struct job *job, const struct item *other)
  *     1. A client renames /a to /b, and appends to /b. We link /b, and begin the append.
  *     2. The tombstone of /a finds the content at /b, and removes /a without a prior.
  *     3. The append ends. /b has another hash now, so the old row of /a finds no content.
+ *
+ * Test: an_append_that_overtakes_a_rename_keeps_the_renamed_version, in backup_history_test.c.
  */
 static bool
 may_be_extending(const struct job *job, const struct item *other)
@@ -161,6 +165,8 @@ keep(struct job *job, const struct moved_facts *facts, struct report *report)
  *
  *     1. We link /a to /b, and remove /a without a prior.
  *     2. A power cut keeps the removal, but not the link. Both names are gone.
+ *
+ * Test: the_old_name_stays_until_the_new_name_is_durable, in backup_test.c.
  */
 static enum outcome
 protect(struct job *job, struct report *report)

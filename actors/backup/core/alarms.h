@@ -10,9 +10,12 @@
  *     3. Those were the last good copies, so the undo fails.
  *
  * The journal raises the alarms, and sends them to each backup in the body of a TUNE. The backup
- * refuses, so the rule depends on no client and no advice. See tests/stories/files/held_story.py.
+ * refuses, so the rule depends on no client and no advice.
  *
  * `alarms` is always a sequence of packed FOLDER_ALARMs.
+ *
+ * Test: a_prune_is_refused_by_the_earliest_alarm_that_it_touches, in alarms_test.c, and
+ * the_refusal_prints_the_latest_time_and_other_versions_can_go, in held_story.py.
  */
 #include "base/outcome.h"
 #include "transport/message.h"

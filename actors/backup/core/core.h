@@ -128,6 +128,8 @@ enum outcome job_report_full_manifest(const struct job *, struct report *);
  *     1. The job for /b verifies the copy /a, which has the content that /b needs.
  *     2. While it waits for the place, the job for /a replaces that copy.
  *     3. /b gets the new bytes of /a, and is recorded with the hash of the old ones.
+ *
+ * Test: a_copy_stays_while_another_job_takes_its_content, in backup_apply_test.c.
  */
 void job_hold_source(struct job *, const char *path);
 void job_drop_source(struct job *);

@@ -101,6 +101,8 @@ row_is_comparison(const struct row_facts *f)
  *     2. The catalog forgets the rename, because no backup needs to hear of it.
  *     3. The backup returns, and takes its only copy of /b for an ordinary old version of /a. A
  *        full place may destroy that before /b has arrived.
+ *
+ * Test: a_full_disk_keeps_content_whose_rename_the_catalog_has_forgotten, in backup_test.c.
  */
 bool
 row_may_follow_rename(const struct row_facts *f)
@@ -230,6 +232,8 @@ hash_may_save_transfer(const struct row_facts *f)
  *     2. The row comes again, but a client has just overwritten the file, so the transfer fails.
  *     3. We record the file under the hash of its stored bytes, which no row has.
  *     4. The next row makes it a prior that no old row finds, and the expiry frees it.
+ *
+ * Test: a_file_is_hashed_if_the_hash_matters, in backup_decide_test.c.
  */
 static bool
 may_be_from_last_attempt(const struct row_facts *f, const struct occupant *here)
@@ -338,6 +342,8 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
  *     1. Only the lost primary has version 2 of /a. The new primary has version 1.
  *     2. A client appends to /a, or renames it. The row looks like an overwrite, or a removal.
  *     3. We set version 2 aside without an alarm, and the next prune deletes it.
+ *
+ * Test: no_change_explains_the_file_of_a_lost_primary, in backup_decide_test.c.
  */
 static bool
 may_be_unreplicated(const struct row_facts *f, const struct occupant *here)
@@ -491,6 +497,8 @@ decide_row_keeps_content(const struct message_item *row, struct view path)
  *     1. The catalog is lost while this target is away. It has the only copy of /a.
  *     2. A client, which sees no /a, writes a new one and removes it again.
  *     3. The target returns, takes that tombstone for the end of its own /a, and frees it.
+ *
+ * Test: a_comparison_explains_only_the_same_file_or_its_next_change, in target_test.c.
  */
 bool
 decide_explains_old_content(const struct row_facts *f, bool is_applied)

@@ -92,6 +92,8 @@ report_results(struct backup *self, struct bytes *take_results)
  *     1. Segment 10 announces a large file, whose transfer takes a while.
  *     2. A sweep copies the index into new segments, and removes segment 10.
  *     3. We replace the copy, and crash. No segment has the hash of the new bytes.
+ *
+ * Test: an_unfinished_row_stays_in_the_manifest_through_a_sweep, in backup_rounds_test.c.
  */
 static void
 announce_again(struct backup *self)
@@ -238,6 +240,8 @@ completes_comparison(struct backup *self)
  *     1. The row of /a fails. We save a cursor behind it, but not yet the failure.
  *     2. We crash. The next session begins at that cursor, and knows of no failed path.
  *     3. Nobody offers /a again until a client changes it.
+ *
+ * Test: a_crash_right_after_a_failure_does_not_skip_the_failed_row, in backup_rounds_test.c.
  */
 static enum outcome
 run_round(struct backup *self, struct fiber *fiber, struct report *report)
@@ -350,6 +354,9 @@ rounds_finish(struct fiber *fiber, void *owner, void *arg, struct report *report
  *     1. A group creates /a and overwrites it, and then one of its rows fails.
  *     2. The state between the two writes becomes the recovery point.
  *     3. The first version of /a has no prior, so that point lacks a file.
+ *
+ * Test: a_group_that_writes_a_path_twice_makes_no_recovery_point_without_its_file, in
+ * backup_rounds_test.c.
  */
 static bool
 is_changed_again(const struct job *job)
@@ -389,6 +396,9 @@ may_log_versions(const struct backup *self)
  *     1. A group overwrites /a, and then its row for /b fails.
  *     2. We cannot reach the new recovery point while /b is missing.
  *     3. The old point needs the old /a, which is gone. So the place has no point at all.
+ *
+ * Test: a_group_that_fails_halfway_keeps_the_files_of_the_old_recovery_point, in
+ * backup_rounds_test.c.
  */
 static enum outcome
 log_versions(struct backup *self, struct report *report)
