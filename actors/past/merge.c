@@ -108,6 +108,10 @@ names_predecessor(const struct past_rows *rows)
  *     2. A disk that has been away since 08:00 believes that. A backup with a newer point does not,
  *        and records 15:00.
  *     3. If we trusted the disk, a restore to 12:00 would deliver the intruder's file.
+ *
+ * Invariant P2 in past.h: the later date counts.
+ * Test: a_version_is_right_or_has_a_gap, in merge_test.c, with the case
+ * "the later of two credible dates counts".
  */
 static bool
 is_dated_later(const struct merge *self, const struct message_item *row)
@@ -185,6 +189,10 @@ first_successor(const struct merge *self)
  *     1. A backup misses a version, and gets the next change, which names that version.
  *     2. A replay gives that change a slightly earlier time, and then the catalog is lost.
  *     3. A new backup gets the change with the earlier time, and without a predecessor.
+ *
+ * Invariant P1 in past.h: an answer is right, or says that it may be wrong.
+ * Test: a_version_is_right_or_has_a_gap, in merge_test.c, with the case
+ * "a new backup has the next change earlier, and without its predecessor".
  */
 static uint64_t
 latest_predecessor(const struct merge *self, const struct message_item *change)
@@ -222,6 +230,10 @@ has_lost_successor(const struct merge *self, const struct past_rows *chosen)
  *     1. A file reaches two disks, and one of them is unplugged.
  *     2. A client removes the file. In the end, the other disk forgets the file and its tombstone.
  *     3. The first disk now has the only row, and still takes it for current.
+ *
+ * Invariant P1 in past.h: an answer is right, or says that it may be wrong.
+ * Test: a_version_is_right_or_has_a_gap, in merge_test.c, with the case
+ * "another backup has forgotten the file and its tombstone".
  */
 static bool
 has_lost_tombstone(const struct merge *self, const struct past_rows *chosen)
@@ -289,6 +301,10 @@ views_agree(const struct message_item *one, const struct message_item *other)
  *        file.
  *     2. Its view is now the most recent one.
  *     3. Without the objection, it would hide the version that an honest backup holds.
+ *
+ * Invariant P3 in past.h: no backup can hide a version.
+ * Test: a_version_is_right_or_has_a_gap, in merge_test.c, with the case
+ * "an invented point has an old version".
  */
 static const struct past_rows *
 find_objection(const struct merge *self, const struct message_item *row, uint64_t at_ns)
@@ -316,6 +332,9 @@ find_objection(const struct merge *self, const struct message_item *row, uint64_
  *     1. At 12:00 the clock is three hours ahead, and a point is dated 15:00.
  *     2. The clock is corrected, and a client overwrites a file at 13:00.
  *     3. A consistent query for 16:00 gets that point, and so the old file, without any warning.
+ *
+ * Invariant P1 in past.h: an answer is right, or says that it may be wrong.
+ * Test: a_point_from_a_clock_that_was_ahead_is_doubted, in merge_test.c.
  */
 static bool
 contradicts_point(const struct past_rows *rows)

@@ -8,14 +8,15 @@
  *     the reader:    past_merge_pages() ──▶ for each path a row or an absence, and perhaps a doubt
  *
  * We start from the newest recovery point that any backup has kept, and add all later rows up to
- * the requested time. So for each path, the backup with the most recent knowledge wins. Two rules
- * limit the harm that a liar can do. If backups disagree about the time of a change, the later time
- * counts, because an intruder gains only from an early one. And no backup can hide a version of
- * which another backup is certain.
+ * the requested time. So for each path, the backup with the most recent knowledge wins. Three
+ * invariants hold, of which the last two limit the harm that a liar can do:
  *
- * An answer is either right, or says that it may be wrong. The caller must report each path with
- * `has_gap`, and each whose content it cannot find. Unless past_is_covered() is true, paths may
- * also be missing altogether.
+ *     P1  An answer is right, or says that it may be wrong. The caller must report each path with
+ *         `has_gap`, and each whose content it cannot find. Unless past_is_covered() is true, paths
+ *         may also be missing altogether.
+ *     P2  If backups disagree about the time of a change, the later date counts, because an
+ *         intruder gains only from an early one.
+ *     P3  No backup can hide a version of which another backup is certain.
  */
 #include "actors/backup/manifest/query.h"
 

@@ -177,21 +177,27 @@ availability_of(struct manifest *manifest, const struct message_item *row)
 }
 
 /*
- * Return true if the version is one of the first or the last of its day, depending on `next`.
+ * Return true if the version is one of the first or the last of its day, depending on `next`. If we
+ * meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces only
+ * other doubtful ones, so we need to know the version's `own` availability.
+ *
  * Another version counts only once its end is durable. Otherwise:
  *
  *     1. Three later versions have ended today, so a full place frees this one.
  *     2. We crash before a segment has recorded their ends.
  *     3. This version is one of the day's last three again, but its content is gone.
  *
- * If we meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces
- * only other doubtful ones, so we need to know the version's `own` availability.
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: a_full_place_counts_only_versions_whose_ends_are_durable, in backup_full_place_test.c.
  *
  * A new key gives a change a second row, which must not be displaced by the first. Otherwise:
  *
  *     1. A redirected file is the day's third version, and gets a new key before we have its bytes.
  *     2. Both rows find the content file by its id, so the second row is the fourth version.
  *     3. That row goes, and the file with it, because only that row has its hash.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: a_version_with_a_new_key_keeps_its_place_in_the_day, in backup_history_test.c.
  */
 static bool
 is_outermost(struct backup *self, const char *path, const struct message_item *row,
@@ -231,6 +237,9 @@ is_in_force(const struct message_segment *head, const struct message_item *row)
  *     2. The path's next row fails for lack of space, so nobody has identified the file yet.
  *     3. We would take the version for a skipped one, and remove its row. Its file would later be
  *        set aside instead of kept.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: an_old_row_stays_while_its_path_waits_for_space, in backup_full_place_test.c.
  */
 static bool
 is_unfinished(struct backup *self, const char *path)
@@ -251,6 +260,9 @@ is_unfinished(struct backup *self, const char *path)
  *     2. The place is full, so a restart loses the item of /b's copy.
  *     3. The next row of /a succeeds while /b still waits. We would find no content for the old
  *        row of /a, and remove it.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: an_old_row_stays_while_its_new_name_waits_for_space, in backup_full_place_test.c.
  */
 static bool
 has_unfinished_name(struct backup *self, const struct message_item *row)
@@ -281,6 +293,9 @@ has_unfinished_name(struct backup *self, const struct message_item *row)
  *     1. A crash comes between a prior and its item.
  *     2. The next session finishes the interrupted rows, but ends before it has adopted the file.
  *     3. No later session sees a sign of the crash, and the row is thinned after an hour.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: a_version_without_an_item_survives_a_later_session, in backup_history_test.c.
  */
 static uint64_t
 version_until_ns(struct backup *self, const struct retention *r, const char *path,
@@ -404,6 +419,9 @@ expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
  *     1. The place is full for days, so no segment records the time of use.
  *     2. The term of a version ends, and we free its content.
  *     3. We crash. Those days now count as one, and a scan reports the version as damaged.
+ *
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: a_scan_does_not_miss_a_version_that_expired_in_a_full_place, in backup_full_place_test.c.
  */
 static uint64_t
 latest_use_ns(const struct message_segment *head, const struct message_item *old)
@@ -419,6 +437,9 @@ latest_use_ns(const struct message_segment *head, const struct message_item *old
  *     1. We thin a busy file at once. The segment about that does not fit yet.
  *     2. We crash, and afterwards the place has space again.
  *     3. The version gets its first hour, and a scan reports it as damaged.
+ *
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: a_scan_misses_only_versions_that_a_full_place_would_have_kept, in backup_full_place_test.c.
  */
 void
 expiry_finish_thinning(struct backup *self, const struct item *prior)
@@ -590,6 +611,9 @@ expiry_review_all(struct job *job)
  *     1. We free a version. That is not worth a segment, so the manifest still lists it.
  *     2. The session ends without another segment, and the next one has a term of 30 days.
  *     3. The version would now count as kept, and a scan would report it as damaged.
+ *
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: a_longer_term_brings_no_freed_version_back, in backup_history_test.c.
  */
 void
 expiry_finish_zero_term(struct backup *self)

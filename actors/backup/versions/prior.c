@@ -51,6 +51,9 @@ prior_row(struct backup *self, const char *path, uint64_t until)
  *     2. The row comes again with a new key, and so with another hash. We find the file outdated,
  *        and record it under the hash of its encrypted bytes.
  *     3. No old row has that hash, so the file would go after an hour, and its version with it.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: a_content_file_that_no_row_has_used_stays_for_the_term, in backup_history_test.c.
  */
 static bool
 has_hash_of_row(const struct copy *copy)
@@ -147,6 +150,9 @@ is_at_path(struct job *job, const struct item *old)
  *     1. Two files have the same content, and so the same hash, but different encrypted bytes.
  *     2. The first becomes the prior of both, and a crash loses its item.
  *     3. The second records that prior with its own bytes, so the version looks damaged.
+ *
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: the scene prior_of_equal_files.
  */
 static enum outcome
 read_unlisted(struct job *job, struct keeping *keeping, const struct entry *file,
@@ -174,6 +180,9 @@ read_unlisted(struct job *job, struct keeping *keeping, const struct entry *file
  * its next version. The exception is a file without an item on a disk: without hard links, the
  * crash may have torn it, so we make it again if the path still has the old copy. A bucket saves
  * the lookup on a first attempt, which cannot have left a prior.
+ *
+ * Invariant V1 in versions.h: keep first, then replace.
+ * Test: an_item_without_its_file_keeps_no_content, in backup_test.c.
  */
 static enum outcome
 find_prior(struct job *job, struct keeping *keeping, struct report *report)
@@ -271,6 +280,9 @@ put_prior(struct job *job, const struct keeping *keeping, char *name)
  *     1. The expiry begins to remove a prior, which takes a while in a bucket.
  *     2. A job needs a prior with the same hash, finds this one, and replaces its copy.
  *     3. The removal completes, and the content is gone.
+ *
+ * Invariant V1 in versions.h: keep first, then replace.
+ * Test: the scene prior_during_its_removal.
  */
 static void
 hold_name(struct job *job, const struct copy *copy, char name[PRIOR_PATH_BYTES + SUFFIX_BYTES])
@@ -368,6 +380,9 @@ refer_to_version(struct job *job, const struct item *old, struct report *report)
  *     1. A client writes twice. We store the first version, and acknowledge it.
  *     2. We replace the object before a segment has the first version's id, and crash.
  *     3. The history has a row whose content nobody can find.
+ *
+ * Invariant V1 in versions.h: keep first, then replace.
+ * Test: the scene bucket_version_id.
  */
 static enum outcome
 keep_content(struct job *job, const struct item *old, struct report *report)
@@ -569,6 +584,11 @@ parse_name(const char *name, uint8_t hash[CONTENT_HASH_BYTES])
  *     2. The client removes the file. A full disk moves it to its prior without a segment.
  *     3. After a power cut, we adopt that prior. Without its chain, the earlier version would never
  *        find it.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: the_version_before_an_append_survives_a_removal_in_a_full_place, in
+ * backup_full_place_test.c.
+ * Test: the scene append_then_removal_on_full_disk.
  */
 static uint64_t
 chain_of_copies(struct manifest *manifest, const struct copy *copy)

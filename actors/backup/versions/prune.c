@@ -232,7 +232,9 @@ change_begun(struct job *job, enum change_kind kind, const struct prune_scope *s
  *     2. We crash, so their items come back.
  *     3. A scan reports the versions as damaged.
  *
- * See "that the manifest had no room for" in tests/stories/versions/versions_story.py.
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place, in
+ * backup_full_place_test.c.
  */
 bool
 prune_finish(struct backup *self, const struct item *missing)
@@ -330,7 +332,9 @@ shorten_history(struct job *job, const struct prune_scope *scope, uint64_t keep_
  *     2. Their rows want the content of the versions, but not even a segment fits any more.
  *     3. The rows wait for a prune, and the prune waits for the rows.
  *
- * See "after an attack that fills the backup" in tests/stories/files/held_story.py.
+ * Invariant V5 in versions.h: a full place is no dead end.
+ * Test: a_prune_of_a_full_place_frees_content_that_a_waiting_row_wants, in
+ * backup_full_place_test.c.
  */
 static enum outcome
 remove_versions(struct job *job, struct prune *prune, struct report *report)

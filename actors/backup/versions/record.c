@@ -75,6 +75,9 @@ can_share_mac(const struct message_item *old, const struct message_item *new)
  * So we keep everything that the old row's MAC covers, unless that row promises a copy which we do
  * not have. Even without a copy, the row helps to find the content on another backup, perhaps under
  * a former name.
+ *
+ * Invariant V4 in versions.h: the past does not change.
+ * Test: the_row_of_a_missing_file_keeps_the_hash_of_its_copy, in backup_history_test.c.
  */
 void
 record_keep_proof(struct job *job, const struct item *old)
@@ -247,6 +250,9 @@ follow_present(struct job *job, struct message_item old)
  *     2. We read the catalog again, and date the tombstone by its arrival.
  *     3. Another backup has the true date. Readers take that one for forged, and doubt /a for all
  *        the time in between.
+ *
+ * Invariant V4 in versions.h: the past does not change.
+ * Test: an_expired_tombstone_is_not_kept_again_behind_an_older_row, in backup_history_test.c.
  */
 static bool
 is_expired_tombstone(const struct backup *self, const struct message_item *row)

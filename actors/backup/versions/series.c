@@ -63,6 +63,9 @@ series_end_old_rows(struct job *job)
  *     1. A second series reaches a point without the file /a, which a client has removed.
  *     2. We crash before we have ended the row of /a, and a third series begins.
  *     3. The row would now end with that series, and so return into the second series' point.
+ *
+ * Invariant V4 in versions.h: the past does not change.
+ * Test: a_row_ends_with_the_first_series_that_lacks_it, in backup_history_test.c.
  */
 static void
 finish_last_series(struct backup *self)

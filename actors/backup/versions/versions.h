@@ -1,10 +1,32 @@
 #ifndef ACTORS_BACKUP_VERSIONS_VERSIONS_H
 #define ACTORS_BACKUP_VERSIONS_VERSIONS_H
 /*
- * versions - writes the history (manifest/history.h), and removes what has had its time.
+ * versions - keeps the old versions of a backup's files, and removes them when their time is up.
  *
- * A version that ends leaves two things: its old row in the manifest, and its content as a prior. Each
- * is durable before the step that needs it, so a crash at any point keeps the version:
+ * A version ends when a change replaces or removes its file. Its row then stays in the manifest as
+ * an *old row*, and its content stays in the place as a *prior*, a file that is named after its
+ * hash. Five invariants hold, and each numbered example in this folder names the one that it
+ * serves:
+ *
+ *     V1  Keep first, then replace. We destroy the copy of a version only when its old row and its
+ *         content are durable, and the row leads to that content.
+ *     V2  No version goes early. It stays until a recovery point includes the change that has ended
+ *         it, and for as long as manifest/thinning.h promises, which is at most the *term*,
+ *         keep_days. Its row stays while its content may exist, and content stays while a row
+ *         needs it.
+ *     V3  Only real damage is reported. Even after a crash, a scan accepts a good prior, and does
+ *         not complain about one that we have freed on purpose.
+ *     V4  The past does not change. A recovery or a new pass through the catalog sends rows again,
+ *         but what we have recorded keeps its dates and its hash.
+ *     V5  A full place is no dead end. Freeing content needs no space, and does not wait for rows
+ *         that wait for space themselves.
+ *
+ * V1 and V2 give way to the operator's prune, to a full place (expiry.c), and to a bucket that
+ * cannot copy an object. If the recovery point needs what is lost then, the backup gives it up.
+ *
+ * Most of the difficulty has one source. Files change at once, but their items, the manifest's
+ * records of them, become durable only with its next segment, which may not even fit. So a crash
+ * can leave a prior without an item, or an item without its file. V1 therefore orders an overwrite:
  *
  *     step                                     after a crash
  *     --------------------------------------   ---------------------------------------------------
@@ -15,28 +37,33 @@
  *        its hash (prior.c).
  *     3. The PUT writes a temporary file,      The path has either version. The prior may have no
  *        waits for a flush, and renames it     item, but the old row's hash leads to its name. The
- *        over the copy (content_change()).     repeated row or the upkeep then records it.
+ *        over the copy (content_change()).     next session records it again, or *adopts* it.
  *     4. After a flush each, the prior and     Nothing remains to do.
  *        the new file get their items.
  *
- * Every row reaches step 2 through moved_protect(), which first asks whether a renamed file needs the
- * copy. A removal joins steps 2 and 3 in one rename. A small change may use the intake log instead of
- * the flushes (manifest/intake.h), and prior.c tells what differs for an append and in a bucket.
+ * Test: the scene overwrite_through_a_power_cut.
  *
- * If a crash comes between 3 and 4, and a client writes again, the file at the path is a version that
- * the manifest does not know. apply/inspect.c identifies it before it is replaced. The scenes in
- * tests/sim/scenes/ act these stories out.
+ * Every row reaches step 2 through apply/moved.c, which first asks whether a renamed file needs the
+ * copy. A removal joins steps 2 and 3 in one rename. A small change may use a write-ahead log
+ * instead of the flushes (manifest/intake.h), and prior.c tells what differs for an append and in a
+ * bucket.
+ *
+ * If a crash comes between 3 and 4, and a client writes again, the file at the path is a version
+ * that the manifest does not know. apply/inspect.c identifies it before it is replaced.
  *
  * Each file calls only those below it:
  *
  *     upkeep.c   the backup's own job: runs the work that no row asks for
- *     series.c   ends the rows that a new series has left behind
+ *     series.c   ends the rows that a new pass through the catalog has not brought again
  *     retire.c   gives up redirected content that no present row needs
  *     prune.c    removes versions early, for the operator: see prune.h
  *     repair.c   replaces damaged priors
- *     record.c   dates new rows, and keeps old rows and points
+ *     record.c   dates new rows, and keeps old rows and recovery points
  *     prior.c    keeps old content
- *     expiry.c   removes the items that are due, by the rules of manifest/thinning.h
+ *     expiry.c   reviews each old row, prior and point when it is due, and removes or postpones it
+ *
+ * A function that takes a job runs in that job's fiber, and may wait. For the job of a row,
+ * job->item has the new row, and job->old has what the manifest knew of the path before.
  */
 #include "actors/backup/core/core.h"
 
@@ -48,25 +75,30 @@ enum outcome upkeep_run(struct job *, struct report *);
 bool upkeep_is_running(const struct backup *);
 
 /* series.c */
-/* Call before the head gets the series of the FEED. */
+/*
+ * A series is one pass through the catalog, and the journal's FEED names it. Call this before you
+ * store that name in the manifest's head. It also applies a higher keep_days.
+ */
 void series_begin(struct backup *, const struct message_feed *);
-bool series_has_old_rows(const struct backup *); /* and the time has come to end them */
+/* True if a new series has reached a recovery point, and rows of an earlier one may remain. */
+bool series_has_old_rows(const struct backup *);
 void series_end_old_rows(struct job *);
 
 /* retire.c */
+/* Make priors of the redirected content that has lost its rows. */
 void retire_content(struct job *);
 
 /* prune.c */
-void prune_ask(struct backup *, const struct message_access *);
-void prune_watch(struct backup *); /* for an order at a worker */
-void prune_run(struct job *);      /* in the job of the upkeep */
-void prune_drop(struct backup *);
+void prune_ask(struct backup *, const struct message_access *); /* accept or refuse a request */
+void prune_watch(struct backup *); /* at a worker: look for the file by which its operator asks */
+void prune_run(struct job *);      /* carry the prune out and answer it, in the job of the upkeep */
+void prune_drop(struct backup *);  /* the session ends, so an unfinished prune fails */
 /* Forget missing content if a prune has removed it. False: no prune explains its absence. */
 bool prune_finish(struct backup *, const struct item *missing);
-bool prune_is_preview(const struct backup *); /* several of these follow each other at once */
+bool prune_is_preview(const struct backup *); /* the present prune only measures what would go */
 
 /* repair.c */
-/* Repair the prior at the task's path. */
+/* Repair the prior at job->item.path. With `may_give_up`, remove it if no good copy exists. */
 enum outcome repair_version(struct job *, bool may_give_up, struct report *);
 /* Try to repair the version that a damaged copy has just become. A scan reports a failure. */
 void repair_old_copy(struct job *);
@@ -75,10 +107,10 @@ void repair_old_copy(struct job *);
 void record_offer(struct job *); /* date a row when the row arrives */
 /*
  * If a recovery has reported the row's file as missing, copy the hash and the MAC from our old row.
- * This moves `item.path`.
+ * Earlier pointers to job->item.path are invalid afterwards.
  */
 void record_keep_proof(struct job *, const struct item *old);
-/* Before the announcement: keep the path's old row, and complete the new row. */
+/* Before the new row is announced: keep the path's old row, and complete the new row. */
 void record_succession(struct job *, const struct item *old);
 /* End a row of an earlier series, and with it the row's claim on redirected content. */
 void record_left_behind(struct backup *, const struct item *);
@@ -87,58 +119,68 @@ void record_left_behind(struct backup *, const struct item *);
  * are the same version, and become one row again.
  */
 void record_new_form(struct job *);
-/* True if the file has the time of an earlier change of the job's path, or of an explained one. */
+/*
+ * True if the file has the modification time of an earlier version of the job's path. If the
+ * catalog has no row for the path, only changes that the server has seen count.
+ */
 bool record_resembles_old_row(const struct job *, const struct entry *);
 /* True if a change after the recorded copy had the file's time, too, but other content. */
 bool record_has_lookalike(const struct job *, const struct entry *);
 /*
- * Find the old row of a file whose item a crash has lost, and copy its hash and its chain to `found`.
- * Otherwise that row could not find the file once it is a prior.
+ * Find the old row of a file whose item a crash has lost, and copy its hash and its chain to
+ * `found`. Otherwise that row could not find the file once it is a prior. A *chain* is a number
+ * that links the versions of a file that has grown by appends, so that the longest copy serves them
+ * all.
  */
 void record_recognize(struct job *, const struct entry *, struct copy *found);
-void record_point(struct backup *); /* put the recovery point in force; needs all rows announced */
+/* Add the newest recovery point to the history. All rows must be announced. */
+void record_point(struct backup *);
 
 /* prior.c */
 /* Call before you destroy the old copy. Keeps it as a prior if the history needs it. */
 enum outcome prior_keep_version(struct job *, struct report *);
 /* Keep the old copy in any case, because it may be the last copy of a renamed file. */
 enum outcome prior_keep_moved(struct job *, struct report *);
-/* Like prior_keep_version(), but instead of a flush, copy the prior into job->prior. */
+/* Like prior_keep_version(), but copy the prior into job->prior, for the write-ahead log. */
 enum outcome prior_keep_for_log(struct job *, struct report *);
 /* Like prior_keep_version(), for a file without a present row. The item may be empty. */
 enum outcome prior_keep_extra_file(struct job *, const struct item *, struct report *);
-void prior_note_right(struct job *); /* the old file has the content in another form */
+/* Note that the old file has the new row's content, only with another key or layout. */
+void prior_note_right(struct job *);
 /* Call before a row is tried again. A crash may have cost a bucket's own version its item. */
 enum outcome prior_find_version(struct job *, struct report *);
-/* Store the row's own content as a prior, from the server, where another row will find it. */
+/* Fetch the row's own content from the server into a prior, for another row that waits for it. */
 enum outcome prior_fetch(struct job *, struct report *);
 /*
- * Make a recorded internal file a prior, in place. The file goes when a recovery point has passed
- * the change `until`, and no old row needs the content. A file of an earlier series is then set
- * aside. Call job_await_index() first.
+ * Make a prior of one of our internal files, without moving it. The file goes when a recovery point
+ * includes the change `until`, and no old row needs the content. A file of an earlier series is
+ * then set aside instead of removed. Call job_await_index() first.
  */
 void prior_retire(struct backup *, const struct item *file, uint64_t until);
 /* Give an item to each prior that has none. */
 enum outcome priors_adopt_unlisted(struct job *, struct report *);
 
 /* expiry.c */
-struct retention expiry_retention(struct backup *);                 /* advances the time of use */
-bool expiry_has_reviews(struct backup *, const struct retention *); /* that are due */
-void expiry_review_all(struct job *);
+/* Advance the clock of manifest/thinning.h, and return its time together with the term. */
+struct retention expiry_retention(struct backup *);
+bool expiry_has_reviews(struct backup *, const struct retention *); /* true if an item is due */
+void expiry_review_all(struct job *);                               /* review all due items */
 /* Read the item into job->old, when no other job uses its file. False: no item, or cancelled. */
 bool expiry_await_item(struct job *, const char *path);
 /* Remove content, unless a present file or the recovery point may need it. See struct prior_facts. */
 bool expiry_free_content(struct job *, const struct item *prior, bool is_last_resort);
-void expiry_give_up_content(struct backup *, const struct item *prior); /* before its item goes */
+/* Call before a prior's item goes. Gives the recovery point up if it may need the content. */
+void expiry_give_up_content(struct backup *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);
-void expiry_finish_zero_term(struct backup *);         /* before the head gets a longer term */
-void expiry_want_adoption(struct backup *);            /* look for priors without an item first */
-void expiry_note_vanished(struct backup *);            /* the same, but only once in a session */
+void expiry_finish_zero_term(struct backup *); /* call before the term rises from zero */
+void expiry_want_adoption(struct backup *); /* look for priors without an item before any review */
+void expiry_note_vanished(struct backup *); /* the same, but only once in a session */
 void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has ended a version */
 /* Call this before an old row or a prior goes. An encrypted backup then erases its plain hash. */
 void expiry_note_removal(struct backup *, const struct item *old);
-void expiry_note_plain(struct backup *); /* the same for a plain copy, or a place that was plain */
+/* Note that an encrypted backup has met a plain copy or place, whose hashes it must erase, too. */
+void expiry_note_plain(struct backup *);
 
 #endif
