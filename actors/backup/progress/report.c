@@ -23,8 +23,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
         : 0;
     struct body body;
 
-    if (state == PLACE_CLOSED && self->claim && self->claim->is_absent &&
-        self->down.cause == CAUSE_CONFIG)
+    if (state == PLACE_CLOSED && self->claim->is_absent && self->down.cause == CAUSE_CONFIG)
         state = PLACE_ABSENT;
     body_copy(&body, results);
     self->rounds.reported_ms = now_ms;
@@ -40,7 +39,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .largest = bytes_view(&largest),
                 .sighting = self->presence.sighting,
                 .kit_key = self->claim->kit.stored_key,
-                .promoted = self->claim && self->claim->is_promoted,
+                .promoted = self->claim->is_promoted,
                 .lost_primary = self->claim->marker.lost_seq > 0 && !self->claim->is_rescued,
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),
                 .archiving = view_of(self->claim->lifecycle.rules.archiving),
@@ -69,6 +68,7 @@ send_progress(struct backup *self, enum place_state state, struct bytes *take_re
     struct view rest = bytes_view(take_results);
     struct message skipped;
 
+    assert(self->claim); /* only an assigned backup reports */
     while (rest.length > RESULTS_BYTES) {
         const char *const begin = rest.at;
 
