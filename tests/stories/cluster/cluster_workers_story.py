@@ -204,8 +204,9 @@ def test_a_revoked_worker_stays_revoked_if_the_leaders_disk_is_set_back(rig):
     for name in NAMES:
         rig.stop(name)
     set_back()
+    before = len(rig.log("a"))
     rig.start_node("a")
-    until(lambda: rig.leader() == "a", "the node leads")
+    until(lambda: "elected" in rig.log("a")[before:], "the node leads again, and not just by the lease of its last run")
     for name in "bc":
         rig.start_node(name)
     rig.await_complete()
