@@ -1,5 +1,7 @@
 #include "tests/sim/scene.h"
 
+#include "backends/place/marker.h"
+#include "tests/sim/bucket/objects.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/past/ledger.h"
@@ -31,6 +33,8 @@ static struct {
     uint64_t await_until_ns;      /* or 0 */
     const struct step *change;    /* the last one that was answered */
     uint64_t seq;                 /* of that change */
+    struct view own_marker;       /* of the bucket that another server has taken over */
+    uint64_t taken_ns;            /* since the epoch */
 } * self;
 
 /* ---- the steps ------------------------------------------------------------------------------- */
@@ -115,6 +119,29 @@ repair_disk(unsigned backup)
     *device = (struct device){ .is_ordered = device->is_ordered, .used_bytes = device->used_bytes };
 }
 
+/* Give the bucket's marker another id, as if it were another server's. */
+static void
+take_over(unsigned backup)
+{
+    struct object *marker = objects_find(backup, OBJECTS_PREFIX PLACE_MARKER);
+    char *text = arena_new(marker->content.length);
+
+    memcpy(text, marker->content.at, marker->content.length);
+    text[0] = text[0] == '0' ? '1' : '0';
+    self->own_marker = marker->content;
+    self->taken_ns = sim_date_ns();
+    marker->content.at = text;
+}
+
+static void
+give_back(unsigned backup)
+{
+    for (const struct object *object = objects_first(backup); object; object = object->next)
+        if (object->made_ns > self->taken_ns)
+            world_fail("scene", "%s was written into another server's bucket", object->key);
+    objects_find(backup, OBJECTS_PREFIX PLACE_MARKER)->content = self->own_marker;
+}
+
 static void
 add_exclude(unsigned backup)
 {
@@ -151,6 +178,8 @@ static const struct {
     { "delay_removals", delay_removals, true },
     { "delay_uploads", delay_uploads, true },
     { "repair", repair_disk, true },
+    { "take_over", take_over, true },
+    { "give_back", give_back, true },
     { "exclude", add_exclude, true },
     { "expect", expect_version, true },
 };
