@@ -14,6 +14,8 @@
  *     1. This server is idle, and has just read the marker.
  *     2. A new server takes the bucket over, and stores a file.
  *     3. Half a minute later, a client of this server overwrites that file.
+ *
+ * Test: the scene bucket_taken_over.
  */
 #include "actors/backup/claim/claim.h"
 
@@ -236,6 +238,8 @@ mark_place(struct backup *self, struct backend_args args, const struct marker *w
  *     1. We write the first marker of a nearly full disk, and the flush fails.
  *     2. We go on, and the server records the marker's id.
  *     3. A power cut takes the marker. From now on, the server believes that the disk is missing.
+ *
+ * Test: a_new_place_opens_only_with_a_durable_marker, in backup_test.c.
  */
 static enum outcome
 take_place(struct backup *self, struct place *place, struct report *report)
@@ -294,6 +298,8 @@ summarize_manifest(struct backup *self, struct manifest_summary *summary, struct
  *     1. Only a bucket acknowledges a write, and the primary dies before the next marker is due.
  *     2. The link is down, so a disk takes over without the bucket.
  *     3. The bucket returns. By its marker it has nothing new, so we put the older file back.
+ *
+ * Test: a_returning_backup_is_judged_by_its_manifest, in failback_story.py.
  */
 static enum outcome
 inspect_place(struct backup *self, struct place *place, struct report *report)
@@ -434,6 +440,8 @@ claim_check_reader(struct backup *self, struct fiber *fiber, struct report *repo
  *     1. Somebody unmounts the disk with `umount -l`, or replaces the directory.
  *     2. Our handle still leads to the old directory, so all writes succeed.
  *     3. We acknowledge changes that the place at the configured path does not have.
+ *
+ * Test: a_change_is_not_acknowledged_by_a_disk_that_was_replaced, in places_story.py.
  */
 static bool
 leads_here(int directory, const char *path)
@@ -489,9 +497,12 @@ has_news(const struct claim *self)
 /*
  * Only one renewal runs at a time. Otherwise:
  *
- *     1. A renewal is about to write a higher seq into the marker.
- *     2. A scan starts a second one, which still reads the lower seq.
- *     3. It takes the place for a restored snapshot, and closes it.
+ *     1. A renewal writes seq 5 into the marker, and its request is slow.
+ *     2. A scan starts a second renewal, which writes seq 6. Then the slow request puts 5 back.
+ *     3. The next read finds a lower seq than we have written. We take the place for a restored
+ *        snapshot, and close it.
+ *
+ * Test: a_slow_write_of_the_marker_is_not_taken_for_a_restored_snapshot, in claim_test.c.
  */
 uint64_t
 claim_due_ms(const struct backup *self)
@@ -535,6 +546,8 @@ is_our_marker(const struct marker *written, const struct marker *found)
  *     1. The operator accepts a former primary. It reaches a recovery point, and reports that.
  *     2. The primary dies before the line has gone, which a single failed path can delay for good.
  *     3. The recovery takes the point for one from before the place was the primary.
+ *
+ * Test: the_first_point_of_a_former_primary_counts_while_a_path_fails, in claim_test.c.
  */
 static uint64_t
 demoted_seq(const struct backup *self)

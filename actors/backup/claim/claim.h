@@ -29,6 +29,8 @@ enum outcome claim_check(struct backup *, struct fiber *, struct report *);
  *     1. claim_check() finds our marker on the disk.
  *     2. The disk is unmounted. We open its mount point, which happens not to be empty.
  *     3. We write the backup's files there, onto the wrong disk.
+ *
+ * Test: a_disk_that_goes_after_its_check_is_not_replaced_by_its_mount_point, in claim_test.c.
  */
 enum outcome claim_check_writer(struct backup *, struct report *);
 /* Check the marker of a closed place before a read. */
@@ -47,6 +49,8 @@ const char *claim_refusal(const struct backup *);
  *     2. Some space is freed, and we write segments with the changes of that run.
  *     3. The primary dies. A recovery finds changes from a run that the marker does not list, takes
  *        them for those of another server, and refuses.
+ *
+ * Test: no_segment_has_changes_of_a_run_that_the_marker_lacks, in claim_test.c.
  */
 enum outcome claim_prepare_segment(struct backup *, struct blocking, struct report *);
 /* Return true if the marker is written before each segment. The renewals then only read it. */

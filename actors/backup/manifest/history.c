@@ -147,6 +147,8 @@ find_nearest(struct manifest *manifest, struct item_search search, const struct 
  *     1. A crash loses the item of /a's content file, so we record it again with unknown bytes.
  *     2. A client renames /a to /b. We announce a new name for the content, but then use that file.
  *     3. A second crash loses that result, and the row of /b ends with the announced name.
+ *
+ * Test: a_version_finds_its_content_file_by_the_id, in query_test.c.
  */
 static void
 find_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,
@@ -173,6 +175,8 @@ find_content_files(struct manifest *manifest, const struct message_item *row, si
  *     2. A crash loses the file's item, so we record the file again with unknown bytes.
  *     3. The row of /b ends before we have read the file. Now only that old row can tell where the
  *        content of /a is.
+ *
+ * Test: a_version_finds_the_content_file_of_a_later_name, in query_test.c.
  */
 static void
 find_later_content_files(struct manifest *manifest, const struct message_item *row, size_t limit,

@@ -123,6 +123,9 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
  *     3. The replay ends with version 1, and has forgotten the hash of the file at /a.
  *
  * Positions are comparable only within a series, because a recovery or a snapshot may lower them.
+ *
+ * Test: an_announcement_keeps_the_copy_and_a_late_result_keeps_the_announcement, in
+ * manifest_test.c.
  */
 static bool
 is_announced_later(const struct manifest *self, const struct message_item *old,

@@ -36,6 +36,8 @@
  *   - Only rows that one PUT, MKDIR or REMOVE applies are logged, together with the priors
  *     that they make.
  *
+ * Test: the_redo_of_the_log_brings_no_older_version_back, in claim_test.c.
+ *
  * The manifest gets the logged rows only in the round that empties the log. The file "reserve"
  * holds the space for that segment, and a file system that cannot reserve space gets no log.
  * Otherwise:
@@ -43,6 +45,9 @@
  *     1. We log a file, and acknowledge it. Then the disk fills up.
  *     2. The segment does not fit, but the flush succeeds, and empties the log.
  *     3. The server stops. Now neither the log nor the manifest has the row.
+ *
+ * Test: a_full_place_keeps_the_rows_of_its_intake_log, in backup_history_test.c.
+ * Test: a_file_system_that_reserves_no_space_gets_no_log, in intake_test.c.
  *
  * If the log fails, we remove it after the next flush, and all changes take their rounds for a
  * while. If it is unreadable when the place is opened, the place stays closed, because we have

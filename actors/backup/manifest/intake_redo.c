@@ -367,6 +367,8 @@ intake_redo(const struct backend_kind *kind, struct backend *backend,
  *     1. We redo version 1 of /a after a crash. The disk is full, so the next segment has to wait.
  *     2. Version 2 arrives and fails. When the segment fits at last, it has both rows.
  *     3. We crash before we have removed the file. Version 1 would be the present row again.
+ *
+ * Test: redone_rows_do_not_replace_those_of_a_later_segment, in manifest_test.c.
  */
 bool
 intake_read_head(struct message_segment *head, struct view *items, struct message_segment *logged)

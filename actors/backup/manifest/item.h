@@ -21,6 +21,8 @@ enum item_state { ITEM_ANNOUNCED, ITEM_APPLIED, ITEM_FAILED };
  *     2. A client renames /a to /b. The next session finds the right hash at /a, links that file to
  *        /b, and acknowledges the row.
  *     3. After a power cut, /b has other bytes.
+ *
+ * Test: a_rename_writes_an_unflushed_file_again, in backup_test.c.
  */
 #define LABEL_UNKNOWN UINT64_MAX
 

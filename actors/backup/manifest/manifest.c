@@ -499,6 +499,8 @@ list_segments(struct blocking place, enum listed which, struct bytes *numbers,
  *     3. Segments 2 and 3 are gone, so we would take segment 1 for the head.
  *
  * A bucket removes the segments in order.
+ *
+ * Test: an_old_index_takes_no_leftover_segment_for_the_head, in manifest_test.c.
  */
 static enum outcome
 check_end(struct manifest *self, struct blocking place, bool *fits, struct report *report)

@@ -90,6 +90,8 @@ enum outcome manifest_open(struct manifest *, struct blocking, const char *direc
  *     1. The sync of segment 24 fails. The kernel drops the write, but still shows the bytes.
  *     2. The next session reads segment 24, and adds segment 25.
  *     3. After a power cut, the manifest has a gap, and no recovery point.
+ *
+ * Test: a_segment_that_may_not_be_durable_leaves_no_gap, in claim_test.c.
  */
 enum outcome manifest_renew_head(struct manifest *, struct blocking, uint64_t seq, struct report *);
 /* Visit the valid segments, newest first, while `each` returns true. Skips unreadable ones. */

@@ -74,6 +74,9 @@ add_point(struct history_span *span, struct history_point point, uint64_t at_ns)
  *     1. A disk is away while a client creates a file, and removes it again.
  *     2. The catalog is lost. We promote the other backup, so its history is no longer read.
  *     3. The disk returns and reaches its next point, but gets no tombstone. No row shows the file.
+ *
+ * Test: a_backup_that_has_lagged_is_unsure_of_the_files_that_only_the_lost_catalog_knew, in
+ * promote_loss_story.py.
  */
 static bool
 has_missed_tombstones(const struct history *self, const struct history_span *span,
@@ -220,6 +223,8 @@ move_item(struct item *to, struct item *from)
  *     3. At 12:02 the file was gone, although the row before the tombstone has not begun.
  *
  * The row of that next change may have been thinned out, but the end of the form still dates it.
+ *
+ * Test: a_late_row_with_a_new_key_hides_no_earlier_removal, in query_test.c.
  */
 static bool
 is_overtaken_form(const struct history *self, const struct history_query *query, const char *path,

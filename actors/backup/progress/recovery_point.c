@@ -23,6 +23,8 @@
  * A place may have to give its recovery point up: if it is full, if a bucket refuses a COPY, if it
  * has been the primary, or if the rows contradict the point, as after a recovery. The next point does
  * not depend on the earlier ones.
+ *
+ * Test: a_file_that_overtakes_another_one_makes_no_recovery_point, in backup_test.c.
  */
 #include "actors/backup/progress/progress.h"
 
@@ -50,6 +52,8 @@ moments_of(const struct recovery_point *self, size_t *count)
  *     1. Change 8 is slow, and change 9 overwrites /a. We get its row, and a moment at change 7.
  *     2. That moment would become a point at once, and we might then skip the version of change 9.
  *     3. Thinning keeps that row for the point, and frees the earlier version. The point lacks /a.
+ *
+ * Test: a_state_with_a_skipped_change_out_of_order_is_no_recovery_point, in backup_test.c.
  */
 static bool
 needs_version(const struct moment *moment, uint64_t from_seq, uint64_t before_seq)
@@ -115,6 +119,8 @@ hides_change(struct backup *self, const struct job *job)
  *     1. Change 7 writes /a. Change 8 is slow, and change 9 overwrites /a before we have seen it.
  *     2. We get the row of change 9, and an OFFERED that is complete only up to change 7.
  *     3. The state after change 7 would become a recovery point, but we never got its /a.
+ *
+ * Test: a_state_with_a_change_that_was_never_offered_is_no_recovery_point, in backup_test.c.
  */
 void
 point_note_offered(struct backup *backup, const struct message_offered *m)

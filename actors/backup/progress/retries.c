@@ -154,6 +154,9 @@ retries_repeats_refusal(const struct job *job)
  *     1. The disk is full. A row fails, and its announcement waits in memory.
  *     2. The shortage lasts, so we drop the waiting items (UNWRITTEN_BYTES_MAX).
  *     3. Space returns, and the next attempt writes a file whose hash no segment has.
+ *
+ * Test: a_failed_row_is_announced_again_while_the_manifest_has_a_gap, in backup_retries_test.c.
+ * Test: a_row_that_failed_in_a_full_place_is_announced_when_space_returns, in the same file.
  */
 bool
 retries_is_announced(const struct job *job)

@@ -450,11 +450,13 @@ awaits_round(struct backup *self, const struct access *access)
 
 /*
  * Return true if the next opening must wait, because it would cancel a request for the second time.
- * Otherwise (a_drill_of_a_failing_bucket_ends in drill_story.py):
+ * Otherwise:
  *
  *     1. A bucket is down. A drill's request needs some seconds for its attempts.
  *     2. The next probe is due earlier. It closes the handle, fails, and the request begins again.
  *     3. The bucket's error messages count as signs of life, so the drill waits for ever.
+ *
+ * Test: a_read_that_is_slower_than_the_probes_gets_its_answer, in backup_requests_test.c.
  */
 bool
 accesses_delay_opening(const struct backup *self)

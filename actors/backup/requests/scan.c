@@ -253,6 +253,8 @@ expect_row(const struct backup *self, const struct item *item, struct expected *
  *     1. We give a wrong file its second name, and crash before we record that name.
  *     2. The primary is recovered from other backups.
  *     3. The scan finds a file that nothing explains, and raises the alarm for lost files.
+ *
+ * Test: a_scan_explains_a_second_name_whose_item_a_crash_has_lost, in backup_requests_test.c.
  */
 static bool
 is_own_aside(const char *path, const struct item *item)

@@ -7,6 +7,8 @@
 #include "tests/check.h"
 
 #define WORKSPACE "7d1c1e5a-0000-4000-8000-000000000001"
+#define PRIMARY_MARKER \
+    WORKSPACE "\nworkspace " WORKSPACE "\nrole primary\nlife 8a1f0c2299d3b5e7 0\n"
 
 enum { TIMEOUT_MS = 20000 };
 
@@ -15,6 +17,8 @@ bool has_later_rows, is_batch_open, is_in_server;
 const struct backend_kind *backup_kind;
 char backup_directory[64];
 uint64_t backup_keep_days, offered_series = 7, deadline_ms, unended_changes;
+const struct backend_kind *backup_kind;
+bool has_second_run;
 
 static struct actor *backup;
 static struct inbox *server, *pulls; /* in the server: the journal and the reader */
@@ -61,8 +65,10 @@ on_scanned(const struct message_scanned *scanned, struct view seen)
     check(scanned->reason.length == 0);
     reported.scan_reports++;
     reported.is_scan_over = scanned->is_over;
-    while (message_next(&seen, &m))
+    while (message_next(&seen, &m)) {
         reported.bad_versions += m.seen.kind == FINDING_BAD_VERSION;
+        reported.unexplained_files += m.seen.kind == FINDING_UNKNOWN && !m.seen.is_explained;
+    }
 }
 
 static struct envelope *
@@ -86,7 +92,9 @@ receive_report(void)
     check(envelope && clock_ms() < deadline_ms);
     m = envelope_message(envelope);
     if (m->tag == FOLLOW) {
-        reported = (struct reported){ .session = m->follow.session, .followed = m->follow.cursor };
+        reported = (struct reported){ .session = m->follow.session,
+            .followed = m->follow.cursor,
+            .series = m->follow.series };
         send_to_backup((struct message){ .tag = FEED,
                            .feed = { .session = reported.session,
                                .series = offered_series,
@@ -138,8 +146,8 @@ start_backup(void)
                        .assign = { .session = 1,
                            .name = view_of("b1"),
                            .receives = true,
-                           .marker = view_of(WORKSPACE "\nworkspace " WORKSPACE "\nrole primary\n"
-                                                       "life 8a1f0c2299d3b5e7 0\n") } },
+                           .marker = view_of(has_second_run ? PRIMARY_MARKER SECOND_RUN "\n"
+                                                            : PRIMARY_MARKER) } },
         bytes_view(&known));
     bytes_free(&known);
     send_to_backup(
@@ -310,5 +318,7 @@ end_backup(void)
 {
     stop_backup();
     fault_plan(NULL);
+    backup_kind = NULL;
+    has_second_run = false;
     check(in_place("rm -r \"$PWD\""));
 }

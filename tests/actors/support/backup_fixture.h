@@ -10,7 +10,8 @@ enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
 struct reported {
     uint64_t session, followed, cursor, saved, recovery_seq;
     uint64_t resends, reports;
-    uint64_t scan_reports, bad_versions;
+    uint64_t scan_reports, bad_versions, unexplained_files;
+    uint64_t series; /* of the manifest that the session has found; 0 after a gap */
     uint64_t pull;   /* the ticket of an unanswered PULL */
     uint64_t offset; /* of that PULL */
     uint64_t failed; /* the position of a failed path of an earlier session */
@@ -32,6 +33,10 @@ extern const struct backend_kind *backup_kind; /* for the next start; NULL: "loc
 extern char backup_directory[64];
 extern uint64_t backup_keep_days, offered_series; /* for the next start */
 extern uint64_t deadline_ms;                      /* for the answer to the last message */
+/* For the next start. end_backup() resets both. */
+extern const struct backend_kind *backup_kind; /* NULL: "local" */
+extern bool has_second_run;                    /* the primary's marker also lists SECOND_RUN */
+#define SECOND_RUN "life 51c07be2d4a9f301 1"
 
 static const struct message_offer plain, inlined = { .inlined = true },
                                          moved = { .inlined = true, .moved = true };
