@@ -16,6 +16,9 @@
  *     1. Every node saves the keys, and commits the seq as its newest. So any next leader has it.
  *     2. The leader acknowledges the seq, and the standbys record that.
  *     3. The request gets its answer.
+ *
+ * Test: a_revoked_worker_stays_revoked_if_the_leaders_disk_is_set_back, in
+ * cluster_workers_story.py.
  */
 #include "actors/journal/cluster/node_internal.h"
 

@@ -104,6 +104,8 @@ uint64_t journal_choose_segment_bytes(struct journal *, const struct conf *);
  *
  *     1. The removal of a large tree takes a minute, while the backups' reports wait in the mailbox.
  *     2. We then judge the health, find no recent report, and announce that all backups are down.
+ *
+ * Test: a_long_turn_makes_no_backup_look_dead, in journal_test.c.
  */
 uint64_t journal_listening_ms(const struct journal *);
 void journal_begin_turn(struct journal *); /* the work that follows a batch of messages */

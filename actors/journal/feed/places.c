@@ -156,6 +156,7 @@ feeds_lowest_cursor(struct journal *self)
  *     1. A client replaces a redirected file, and its target lags behind.
  *     2. OpenViking runs, so the next start begins a comparison. The server stops before its end.
  *     3. OpenViking runs again. We take the target's outdated file for a write of OpenViking.
+ * Test: during_a_comparison_only_an_older_copy_is_outdated, in catalog_redirected_test.c.
  */
 bool
 journal_is_pending(struct catalog *catalog, const char *name, const char *path,
@@ -765,6 +766,7 @@ send_feed(struct journal *self, unsigned b)
  *     1. A new disk gets its files, and acknowledges writes.
  *     2. The server crashes before the checkpoint, and the disk is not mounted at the next start.
  *     3. The backup still counts as new, so its files go into the empty mount point.
+ * Test: a_crash_soon_after_the_first_open_does_not_make_a_backup_new_again, in places_story.py.
  */
 void
 feed_begin_session(struct journal *self, unsigned b, const struct message_follow *m)

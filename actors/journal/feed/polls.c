@@ -83,6 +83,8 @@ cursor_parse(struct cursor *c, struct view given)
  *     1. Somebody takes a snapshot of the disk, and a client then replaces the file A.
  *     2. A follower passes the old position of A, and stops before the new one.
  *     3. The disk is set back. A is at its old position again, so the follower never gets it.
+ *
+ * Test: a_cursor_expires_if_the_disk_is_set_back_behind_it, in changes_story.py.
  */
 static void
 cursor_date(struct journal *self, struct cursor *c)
@@ -421,6 +423,8 @@ polls_end_wait(struct journal *self, uint64_t request)
  *     1. A client replaces the file A, and no standby has that change yet.
  *     2. A follower passes the old position of A.
  *     3. The leader dies. The next one has A at its old position, so the follower never gets it.
+ *
+ * Test: a_follower_never_relies_on_a_change_that_only_the_leader_has, in cluster_changes_story.py.
  */
 static uint64_t
 deliver(struct journal *self, struct poll *poll)

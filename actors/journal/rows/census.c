@@ -665,6 +665,8 @@ note_damage(const struct change_walk *walk, const struct catalog_row *row, bool 
  *     1. Ransomware overwrites the photos, and the album that has copies of them.
  *     2. The undo brings the album back, so no content is lost any more.
  *     3. It goes on with the photos. That looks like an attack on the ransomware's young files.
+ *
+ * Test: a_late_undo_of_duplicate_files_is_no_second_attack, in alarm_story.py.
  */
 static bool
 puts_back(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)

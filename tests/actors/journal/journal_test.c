@@ -2,11 +2,15 @@
  * journal_test - the journal's messages to the primary, a backup and the router, and their order.
  */
 
+#include "base/clock.h"
+#include "base/disk.h"
 #include "tests/actors/support/journal_fixture.h"
 #include "tests/check.h"
 #include "transport/commit.h"
 
-enum { SOON_MS = 100, PUTS = 200 };
+#include <stdatomic.h>
+
+enum { SOON_MS = 100, MINUTE_MS = 60000, PUTS = 200 };
 
 static void
 commit_mkdirs(unsigned count)
@@ -236,6 +240,47 @@ only_the_current_actor_can_report_a_backup_as_down(void)
     report_place(0, session, "");
     check(!is_down());
     journal_end();
+}
+
+static const struct clock_source *real_clock;
+static _Atomic uint64_t skipped_ms, next_sync_ms;
+
+static uint64_t
+skipping_ns(void)
+{
+    return real_clock->monotonic_ns() + skipped_ms * 1000000;
+}
+
+static int
+slow_datasync(int fd)
+{
+    skipped_ms += atomic_exchange(&next_sync_ms, 0);
+    return disk_real.datasync(fd);
+}
+
+/* The backup is silent for two minutes. The journal spends the first one in a sync of its log. */
+static void
+a_long_turn_makes_no_backup_look_dead(void)
+{
+    const struct clock_source skipping = { skipping_ns, clock_source->wall_ns };
+    struct disk slow = disk_real;
+
+    real_clock = clock_source;
+    clock_source = &skipping;
+    slow.datasync = slow_datasync;
+    disk = &slow;
+    journal_begin();
+    report_place(0, journal_receive(to_backup)->assign.session, "");
+    next_sync_ms = MINUTE_MS;
+    journal_commit((struct message_commit){ .request = 1, .kind = MKDIR, .path = view_of("/d") });
+    gate_pass(gate_change());
+    check(journal_receive(to_router)->tag == COMMITTED && skipped_ms == MINUTE_MS);
+    check(!is_down());
+    skipped_ms += MINUTE_MS;
+    check(is_down());
+    journal_end();
+    disk = &disk_real;
+    clock_source = real_clock;
 }
 
 /* ---- a redirected file -------------------------------------------------------------------- */
@@ -512,6 +557,7 @@ static const struct test tests[] = {
         a_release_is_refused_after_a_reload_has_removed_the_holder },
     { "only the current actor can report a backup as down",
         only_the_current_actor_can_report_a_backup_as_down },
+    { "a long turn makes no backup look dead", a_long_turn_makes_no_backup_look_dead },
     { "the last checkpoint covers every change", the_last_checkpoint_covers_every_change },
     { "one checkpoint ends before the next begins", one_checkpoint_ends_before_the_next_begins },
     { "a failed flush of a checkpoint ends the server",

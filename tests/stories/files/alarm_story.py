@@ -216,8 +216,8 @@ def test_the_undo_of_an_attack_that_begins_with_todays_files_keeps_the_days_work
     undo(site, before, overwrites)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("are_old, by_hand", [(True, False), (False, False), (True, True)])
+@pytest.mark.parametrize("are_old, by_hand", [(True, False), pytest.param(False, False, marks=pytest.mark.slow),
+                                              pytest.param(True, True, marks=pytest.mark.slow)])
 def test_a_late_undo_of_duplicate_files_is_no_second_attack(site, are_old, by_hand):
     copies = {"album/" + name: content for name, content in OLD.items()}
     if are_old:
