@@ -9,6 +9,7 @@
 #include "client/context.h"
 #include "client/result.h"
 #include "transport/peer.h"
+#include "transport/revision.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -188,7 +189,7 @@ greet(struct knarr *self, struct report *report)
             .is_watcher = self->is_watcher,
             .is_monitor = self->is_monitor,
             .knows_marks = result_keeps_marks || self->is_monitor,
-            .revision = 2,
+            .revision = REVISION_NEWEST,
             .machine = self->machine,
         },
     };

@@ -80,7 +80,7 @@ answer_stat(struct request *r)
     if (r->is_detailed) {
         entry_add_details(&message, r->path, &entry, &attributes);
         message.entry.hash = content_hash_view(r->file.recorded.hash);
-        message.entry.since_ns = r->session && r->session->revision >= 1 ? r->file.since_ns : 0;
+        message.entry.since_ns = r->file.since_ns;
     }
     send_entry(r, &message);
 }

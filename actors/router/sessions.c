@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "transport/revision.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -115,6 +116,14 @@ session_subscribe(struct router *self, struct session *session, enum news_topic 
     session->awaits_news[topic] = self->is_news_awaited[topic] = true;
 }
 
+/* Send a message that may get lost if the client is not reading, and that has no marks. */
+static void
+send_unqueued(struct router *self, struct view peer, uint64_t revision, struct message message)
+{
+    revision_adapt(&message, NULL, revision);
+    host_reply(self->host, peer, &message, NULL);
+}
+
 /* A NEWS is lost only if the client has unread messages. These messages wake the client, too. */
 void
 sessions_send_news(struct router *self, enum news_topic topic)
@@ -126,8 +135,8 @@ sessions_send_news(struct router *self, enum news_topic topic)
     self->is_news_awaited[topic] = false;
     for (struct session *session = self->by_age; session; session = session->next) {
         if (session->awaits_news[topic])
-            host_reply(self->host, (struct view){ session->peer, session->peer_length }, &message,
-                NULL);
+            send_unqueued(self, (struct view){ session->peer, session->peer_length },
+                session->revision, message);
         session->awaits_news[topic] = false;
     }
 }
@@ -171,7 +180,7 @@ refuse_peer(struct router *self, struct view peer, uint64_t id, const struct rep
     if (can_queue)
         session_send(self, session, &answer, NULL);
     else
-        host_reply(self->host, peer, &answer, NULL);
+        send_unqueued(self, peer, session ? session->revision : 0, answer);
 }
 
 static bool

@@ -647,16 +647,16 @@ on_folder_report(void *arg, struct envelope *envelope)
 /* ---- operators --------------------------------------------------------------------------------- */
 
 static void
-pack_for_operator(struct journal *self, const struct watched_folder *folder, uint64_t revision,
-    struct bytes *packed)
+pack_for_operator(struct journal *self, const struct watched_folder *folder, struct bytes *packed)
 {
-    struct message_folder extra = { .baseline = view_of(""), .missing = view_of("") };
     const uint64_t alarm = alarm_of(self, folder);
+    const struct message_folder extra = {
+        .baseline = view_of(""),
+        .missing = view_of(""),
+        .machine = catalog_number(self->catalog, folder->machine_key),
+        .before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0,
+    };
 
-    if (revision >= 1) {
-        extra.machine = catalog_number(self->catalog, folder->machine_key);
-        extra.before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0;
-    }
     pack_folder(self, folder, extra, packed);
 }
 
@@ -706,7 +706,7 @@ on_folders_request(void *arg, struct envelope *envelope)
         if (m->order == FOLDER_CONFIRM_EXCLUDES)
             confirm_excludes(self, folder);
         /* The answer names the accepted losses. */
-        pack_for_operator(self, folder, m->revision, &packed);
+        pack_for_operator(self, folder, &packed);
         page.count++;
         if (m->order == FOLDER_ACCEPT) {
             folder->accepted_hash = folder->held_hash;

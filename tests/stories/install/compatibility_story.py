@@ -6,6 +6,7 @@ protect nothing. Never change a record. To add the record of this version:
     pytest tests/stories/install/compatibility_story.py --record
 """
 
+import io
 import json
 import os
 import pathlib
@@ -37,8 +38,8 @@ def messages():
     for tag, parties, body in re.findall(r'(?ms)^MESSAGE\((\w+), \w+,(.*?)"(.*?)^END', tables):
         is_between_nodes = "STANDBY" in parties and "BACKUP" not in parties and "LOG" not in parties
         if not is_between_nodes:
-            found[tag] = ["%s:%s%s" % (name, kind, "?" if word == "OPTIONAL" else "")
-                          for word, kind, name in re.findall(r"(FIELD|OPTIONAL)\((\w+), *(\w+)", body)]
+            found[tag] = ["%s:%s%s" % (name, kind, "" if word == "FIELD" else "?")
+                          for word, kind, name in re.findall(r"(FIELD|OPTIONAL|SINCE)\((?:\d+, )?(\w+), *(\w+)", body)]
     return found
 
 
@@ -95,13 +96,13 @@ def test_messages_only_gain_optional_fields(release):
 
 
 def test_a_client_of_1_0_gets_no_later_field(site):
-    """It would take the message for malformed."""
+    """It would take the message for malformed. tests/transport/revision_test.c tries every answer."""
     watching(site, {"a": b"a"})
     with open(RELEASES / "1.0/messages") as record:
         known = {line.split()[0]: len(line.split()) for line in record}
-    for request in ("STAT", URI + "/a", 1), ("FOLDERS", "", 0):
-        answer = msgpack.unpackb(damage.ask(site, *request)[1][0])
-        assert len(answer) <= known[answer[0]], answer
+    for request in ("STAT", URI + "/a", 1), ("FOLDERS", "", 0), ("STATUS", URI, "", 10):
+        answers = list(msgpack.Unpacker(io.BytesIO(damage.ask(site, *request)[1][0])))
+        assert answers and all(len(answer) <= known[answer[0]] for answer in answers), answers
 
 
 def test_the_advice_for_an_earlier_command_has_no_later_option(site):
