@@ -15,6 +15,7 @@
 #include "cli/output/folders.h"
 #include "cli/output/health.h"
 #include "client/backups/lag.h"
+#include "client/backups/numbers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -73,30 +74,14 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_text(json, "state", status->state);
     json_flag(json, "is_healthy", health_is_ok_for(&self->health, status->backup));
     json_flag(json, "is_paused", status->is_paused);
-    json_number(json, "pending", status->pending);
-    json_number(json, "pending_bytes", status->pending_bytes);
+    for (const struct status_number *number = status_numbers; number->key; number++)
+        json_number(json, number->key, status_number_at(status, number->offset));
     json_number(json, "lag_ms", status->lag_ms);
     if (status->recovery_point_ms != UINT64_MAX)
         json_number(json, "recovery_point_ms", status->recovery_point_ms);
     json_text(json, "oldest_uri", status->oldest_uri);
     json_sentence(json, "reason", status->reason);
-    json_number(json, "quarantined", status->quarantined);
-    json_number(json, "refused", status->refused);
-    json_number(json, "applied", status->applied);
-    json_number(json, "superseded", status->superseded);
-    json_number(json, "failures", status->failures);
     json_number(json, "probe_ms", status->probe_ms);
-    json_number(json, "excluded", status->excluded);
-    json_number(json, "promised", status->promised);
-    json_number(json, "older", status->older);
-    json_number(json, "unknown", status->unknown);
-    json_number(json, "set_aside", status->set_aside);
-    json_number(json, "missing", status->missing);
-    json_number(json, "faults", status->faults);
-    json_number(json, "scanned_s", status->scanned_s);
-    json_number(json, "left_out", status->left_out);
-    json_number(json, "keep_days", status->keep_days);
-    json_number(json, "versions_bytes", status->versions_bytes);
     json_number(json, "set_keep_days", status->set_keep_days);
     json_open(json, "largest_versions", '[');
     for (size_t i = 0; i < status->largest_count; i++) {

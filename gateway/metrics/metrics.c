@@ -6,6 +6,7 @@
  */
 
 #include "base/health/assess.h"
+#include "client/backups/numbers.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"
@@ -20,40 +21,21 @@
 
 #define OF(member) offsetof(struct knarr_backup_status, member)
 
-/* Metrics of a backup, from the numbers in struct knarr_backup_status. */
-static const struct {
+/* A metric of each backup, from a number in struct knarr_backup_status. */
+struct backup_metric {
     const char *name, *type;
     size_t at;
     double unit;
     const char *label; /* "backup", or OpenViking's "queue" */
     const char *help;
-} numbers[] = {
+};
+
+/* Those that client/backups/numbers.h does not list: the durations, and OpenViking's names. */
+static const struct backup_metric further_metrics[] = {
     { "knarr_backup_lag_seconds", "gauge", OF(lag_ms), 1e-3, "backup",
         "Age of the oldest change that the backup lacks; 0: none." },
     { "knarr_backup_recovery_point_age_seconds", "gauge", OF(recovery_point_ms), 1e-3, "backup",
         "Age of the last state for which the backup has every file; +Inf: no such state." },
-    { "knarr_backup_pending_changes", "gauge", OF(pending), 1, "backup",
-        "Changes that the backup lacks." },
-    { "knarr_backup_pending_bytes", "gauge", OF(pending_bytes), 1, "backup",
-        "Bytes of the changes that the backup lacks." },
-    { "knarr_backup_versions_bytes", "gauge", OF(versions_bytes), 1, "backup",
-        "Size of the versions that keep_days keeps." },
-    { "knarr_backup_quarantined_paths", "gauge", OF(quarantined), 1, "backup",
-        "Paths in quarantine after too many failures." },
-    { "knarr_backup_refused_paths", "gauge", OF(refused), 1, "backup",
-        "Paths that the backup refuses." },
-    { "knarr_backup_unknown_files", "gauge", OF(unknown), 1, "backup",
-        "Files that the primary never had: knarr backup prune lists them." },
-    { "knarr_backup_missing_files", "gauge", OF(missing), 1, "backup",
-        "Files that are gone from the primary, though no client removed them." },
-    { "knarr_backup_applied_total", "counter", OF(applied), 1, "backup",
-        "Changes that the backup has." },
-    { "knarr_backup_superseded_total", "counter", OF(superseded), 1, "backup",
-        "Changes that a newer one of the same path has replaced." },
-    { "knarr_backup_excluded_total", "counter", OF(excluded), 1, "backup",
-        "Changes that a rule excludes from the backup." },
-    { "knarr_backup_failures_total", "counter", OF(failures), 1, "backup",
-        "Attempts that have failed." },
     { "openviking_queue_pending", "gauge", OF(pending), 1, "queue",
         "Changes that a backup lacks." },
     { "openviking_queue_processed_total", "counter", OF(applied), 1, "queue",
@@ -115,21 +97,35 @@ static const struct {
 static double
 number_at(const struct knarr_backup_status *status, size_t at)
 {
-    const uint64_t number = *(const uint64_t *) ((const char *) status + at);
+    const uint64_t number = status_number_at(status, at);
 
     return number == UINT64_MAX ? INFINITY : (double) number;
 }
 
 static void
+print_for_each_backup(struct bytes *out, const struct monitor_view *view,
+    struct backup_metric metric)
+{
+    exposition_metric(out, metric.name, metric.type, metric.help);
+    for (size_t b = 0; b < view->count; b++)
+        exposition_sample(out, metric.name,
+            number_at(&view->backups[b]->status, metric.at) * metric.unit, metric.label,
+            view->backups[b]->status.backup, NULL);
+}
+
+static void
 print_numbers(struct bytes *out, const struct monitor_view *view)
 {
-    for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
-        exposition_metric(out, numbers[n].name, numbers[n].type, numbers[n].help);
-        for (size_t b = 0; b < view->count; b++)
-            exposition_sample(out, numbers[n].name,
-                number_at(&view->backups[b]->status, numbers[n].at) * numbers[n].unit,
-                numbers[n].label, view->backups[b]->status.backup, NULL);
+    for (const struct status_number *number = status_numbers; number->key; number++) {
+        const char *type = number->type == NUMBER_COUNTER ? "counter" : "gauge";
+
+        if (number->metric)
+            print_for_each_backup(out, view,
+                (struct backup_metric){ number->metric, type, number->offset, 1, "backup",
+                    number->help });
     }
+    for (size_t m = 0; m < sizeof further_metrics / sizeof *further_metrics; m++)
+        print_for_each_backup(out, view, further_metrics[m]);
 }
 
 static void

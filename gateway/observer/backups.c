@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/health/remedy.h"
+#include "client/backups/numbers.h"
 #include "client/folder.h"
 #include "gateway/answer.h"
 #include "gateway/gateway.h"
@@ -45,14 +46,15 @@ seconds_json(double value)
 }
 
 static json_t *
-counts_json(const struct knarr_backup_status *status)
+gauges_json(const struct knarr_backup_status *status)
 {
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "pending",
-        (json_int_t) status->pending, "pending_bytes", (json_int_t) status->pending_bytes, "older",
-        (json_int_t) status->older, "quarantined", (json_int_t) status->quarantined, "refused",
-        (json_int_t) status->refused, "unknown", (json_int_t) status->unknown, "missing",
-        (json_int_t) status->missing, "set_aside", (json_int_t) status->set_aside, "left_out",
-        (json_int_t) status->left_out);
+    json_t *json = json_object();
+
+    for (const struct status_number *number = status_numbers; number->key; number++)
+        if (number->type == NUMBER_GAUGE)
+            json_object_set_new(json, number->key,
+                json_integer((json_int_t) status_number_at(status, number->offset)));
+    return json;
 }
 
 /* Return the directory or the URL of a place, or "" if it has neither. */
@@ -73,7 +75,7 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
 {
     const struct knarr_backup_status *status = &backup->status;
     const struct rate rate = samples_rate(&backup->samples);
-    json_t *json = counts_json(status);
+    json_t *json = gauges_json(status);
 
     json_object_update_new(json,
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
@@ -85,16 +87,12 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
             rate.bytes_per_s, "ends_in_s", seconds_json(rate.ends_in_s), "room",
             space_json(backup->space)));
     json_object_set_new(json, "is_paused", json_boolean(status->is_paused));
-    json_object_set_new(json, "faults", json_integer((json_int_t) status->faults));
     json_object_set_new(json, "read_hits", json_integer((json_int_t) status->read_hits));
     json_object_set_new(json, "read_misses", json_integer((json_int_t) status->read_misses));
-    json_object_update_new(json,
-        json_pack("{s:o, s:I, s:I, s:I}", "recovery_point_s",
-            seconds_json(status->recovery_point_ms == UINT64_MAX
-                    ? -1
-                    : (double) status->recovery_point_ms / 1000),
-            "scanned_s", (json_int_t) status->scanned_s, "keep_days",
-            (json_int_t) status->keep_days, "versions_bytes", (json_int_t) status->versions_bytes));
+    json_object_set_new(json, "recovery_point_s",
+        seconds_json(status->recovery_point_ms == UINT64_MAX
+                ? -1
+                : (double) status->recovery_point_ms / 1000));
     return json;
 }
 
