@@ -1,5 +1,6 @@
 #include "actors/journal/checkpoint.h"
 
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/core/numbers.h"
@@ -8,7 +9,6 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
-#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
 #include "base/clock.h"

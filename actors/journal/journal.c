@@ -7,6 +7,7 @@
 
 #include "actors/journal/journal.h"
 
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/checkpoint.h"
 #include "actors/journal/cluster/node.h"
@@ -19,7 +20,6 @@
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
 #include "actors/journal/replay/replay.h"
-#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/scans/scans.h"

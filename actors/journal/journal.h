@@ -57,6 +57,7 @@
  *     feed/          offers rows to backups; their cursors; waiting clients
  *     primary/       runs steps on the primary's files
  *     rows/          the row of each path, and the findings
+ *     alarm/         notices that a watched folder has lost many files
  *     core/          the shared context; a change and its record; the decisions about data
  */
 

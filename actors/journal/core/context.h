@@ -84,6 +84,12 @@ struct journal {
     struct replay *replay; /* NULL after the start */
 };
 
+static inline bool
+row_is_file(const struct catalog_row *row)
+{
+    return row->kind != MKDIR && row->kind != REMOVE;
+}
+
 /* Refuse all further changes, and ask the supervisor to end the server. */
 void journal_break(struct journal *, const struct report *);
 /* Note that the catalog has changed. A checkpoint follows within checkpoint_interval_ms. */

@@ -18,8 +18,8 @@
 
 #include "actors/backup/core/alarms.h"
 #include "actors/backup/core/presence.h"
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/core/numbers.h"
-#include "actors/journal/rows/census.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/log.h"

@@ -10,17 +10,17 @@
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the machine     on which the watcher last ran, so that `restore` writes on no other
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
- *     the census      the files of the day, and the bursts that lost some; see rows/census.h
+ *     the census      the files of the day, and the bursts that lost some; see alarm/census.h
  *     the alarm       a large loss, until the files are back or an operator accepts the loss.
  *                     Meanwhile no version expires, and it holds some (backup/core/alarms.h)
  */
 
 #include "actors/journal/health/health_internal.h"
 
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/redirect/redirect.h"
-#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/disk.h"

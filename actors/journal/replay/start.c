@@ -5,13 +5,13 @@
 
 #include "actors/journal/replay/replay_internal.h"
 
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
-#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/rows/unverified.h"
 #include "backends/place/place.h"

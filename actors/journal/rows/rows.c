@@ -18,8 +18,8 @@
 #include "actors/journal/rows/rows.h"
 
 #include "actors/catalog/files.h"
+#include "actors/journal/alarm/census.h"
 #include "actors/journal/core/numbers.h"
-#include "actors/journal/rows/census.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/unverified.h"
 #include "base/clock.h"

@@ -8,19 +8,13 @@
  *     stamps.c       the same on a standby
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
- *     census.c       the files that each watched folder has lost; see census.h
- *     bursts.c       its series of removals and overwrites; overwritten.c has their contents
+ *     unverified.c   the files whose right bytes only a backup may have; see unverified.h
+ *     uploads.c      the parts of unfinished uploads; see uploads.h
  */
 
 #include "actors/journal/core/context.h"
 
 enum { PARENT_MODE = 0755 }; /* of a directory that a backend creates on demand */
-
-static inline bool
-row_is_file(const struct catalog_row *row)
-{
-    return row->kind != MKDIR && row->kind != REMOVE;
-}
 
 /* rows.c */
 void on_list_rows(void *, struct envelope *);

@@ -1,6 +1,6 @@
 /* How far back the undos of an alarm may go. tests/stories/files/alarm_story.py has the bursts themselves. */
 
-#include "actors/journal/rows/bursts.h"
+#include "actors/journal/alarm/bursts.h"
 
 #include "tests/check.h"
 

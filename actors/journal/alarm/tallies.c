@@ -1,4 +1,4 @@
-#include "actors/journal/rows/tallies.h"
+#include "actors/journal/alarm/tallies.h"
 
 #include <stdlib.h>
 #include <string.h>

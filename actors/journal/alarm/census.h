@@ -1,5 +1,5 @@
-#ifndef ACTORS_JOURNAL_ROWS_CENSUS_H
-#define ACTORS_JOURNAL_ROWS_CENSUS_H
+#ifndef ACTORS_JOURNAL_ALARM_CENSUS_H
+#define ACTORS_JOURNAL_ALARM_CENSUS_H
 
 /*
  * census - counts the files that a watched folder has lost.
@@ -14,8 +14,8 @@
  * in memory: a scan of the rows finds it, and every change then updates it.
  */
 
+#include "actors/journal/alarm/bursts.h"
 #include "actors/journal/core/context.h"
-#include "actors/journal/rows/bursts.h"
 
 struct census;
 

@@ -1,4 +1,4 @@
-#include "actors/journal/rows/bursts.h"
+#include "actors/journal/alarm/bursts.h"
 
 #include <sys/param.h>
 

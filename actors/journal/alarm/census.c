@@ -6,12 +6,11 @@
  * The saved form is a `struct head`, the tallies, and the names of the directories.
  */
 
-#include "actors/journal/rows/census.h"
+#include "actors/journal/alarm/census.h"
 
+#include "actors/journal/alarm/overwritten.h"
+#include "actors/journal/alarm/tallies.h"
 #include "actors/journal/core/numbers.h"
-#include "actors/journal/rows/overwritten.h"
-#include "actors/journal/rows/rows.h"
-#include "actors/journal/rows/tallies.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"

@@ -1,4 +1,4 @@
-#include "actors/journal/rows/overwritten.h"
+#include "actors/journal/alarm/overwritten.h"
 
 #include "base/memory.h"
 

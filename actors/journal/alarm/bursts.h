@@ -1,5 +1,5 @@
-#ifndef ACTORS_JOURNAL_ROWS_BURSTS_H
-#define ACTORS_JOURNAL_ROWS_BURSTS_H
+#ifndef ACTORS_JOURNAL_ALARM_BURSTS_H
+#define ACTORS_JOURNAL_ALARM_BURSTS_H
 
 /*
  * bursts - tells an accident in a watched folder from the day's ordinary work.

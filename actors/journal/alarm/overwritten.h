@@ -1,5 +1,5 @@
-#ifndef ACTORS_JOURNAL_ROWS_OVERWRITTEN_H
-#define ACTORS_JOURNAL_ROWS_OVERWRITTEN_H
+#ifndef ACTORS_JOURNAL_ALARM_OVERWRITTEN_H
+#define ACTORS_JOURNAL_ALARM_OVERWRITTEN_H
 
 /*
  * overwritten - the contents of the young files that bursts have overwritten (bursts.h).
@@ -9,7 +9,7 @@
  * clock is ahead would never seem to return.
  */
 
-#include "actors/journal/rows/bursts.h"
+#include "actors/journal/alarm/bursts.h"
 #include "base/bytes.h"
 
 #include <stddef.h>

@@ -1,5 +1,5 @@
-#ifndef ACTORS_JOURNAL_ROWS_TALLIES_H
-#define ACTORS_JOURNAL_ROWS_TALLIES_H
+#ifndef ACTORS_JOURNAL_ALARM_TALLIES_H
+#define ACTORS_JOURNAL_ALARM_TALLIES_H
 
 /* tallies - how many files of a folder have each content. The catalog stores this form of a census. */
 
