@@ -1,6 +1,6 @@
 #include "actors/journal/checkpoint.h"
 
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/core/numbers.h"
@@ -73,7 +73,7 @@ note_clean_stop(struct journal *self)
 
     assert(!self->ops); /* the catalog commits without a flush */
     feeds_save(self);
-    censuses_save(self, true);
+    folder_alarms_save(self, true);
     folders_note_stop(self);
     if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
         catalog_checkpoint(self->catalog, self->checkpoint_seq, &report) != DONE)
@@ -121,7 +121,7 @@ complete(struct journal *self, struct report *report)
     assert(self->replay || self->pending_seq <= journal_done_seq(self)); /* all applied */
     extras_give_up_missing(self);
     feeds_save(self);
-    censuses_save(self, false);
+    folder_alarms_save(self, false);
     node_save(self);
     holders_save(self);
     config_apply_save(self);

@@ -7,7 +7,7 @@
 
 #include "actors/journal/journal.h"
 
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/checkpoint.h"
 #include "actors/journal/cluster/node.h"
@@ -45,7 +45,7 @@ own_work(struct journal *self)
     due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
     due = earlier(due, polls_answer(self));
-    due = earlier(due, censuses_work(self));
+    due = earlier(due, folder_alarms_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
     return earlier(due, scans_work(self));
 }

@@ -1,7 +1,7 @@
 #include "actors/journal/reload.h"
 
 #include "actors/encryption/root_keys.h"
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
@@ -207,7 +207,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     memcpy(self->backups, backups, sizeof self->backups);
     scans_renumber(self, old_index);
     folders_follow_conf(self);
-    censuses_load(self);
+    folder_alarms_load(self);
     changes_replan(self, old_index);
     waits_renumber(self, old_index);
     if (open_backups(self, actors, &report) != DONE)

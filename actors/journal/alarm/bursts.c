@@ -196,7 +196,7 @@ bursts_worst_covers(const struct bursts *self, uint64_t at_ns)
     return at_ns >= self->worst.start_ns && at_ns <= self->worst.end_ns + slack_ns;
 }
 
-/* A burst that is under way goes on, so that its undo also covers what it did before the census. */
+/* A burst that is under way goes on, so that its undo also covers what it did before the snapshot. */
 void
 bursts_begin_day(struct bursts *self, uint64_t now_ns)
 {
@@ -221,7 +221,7 @@ is_few(uint64_t files, uint64_t alarm)
     return files <= alarm / FEW_PART && files < BURST_LARGE_FILES;
 }
 
-/* Return the files of the census that the alarm waits for. */
+/* Return the files of the snapshot that the alarm waits for. */
 static uint64_t
 awaited(const struct bursts *self)
 {
@@ -236,7 +236,7 @@ bursts_are_undone(const struct bursts *self, uint64_t alarm)
 
 /*
  * One time may not bring everything back: young files may be younger than the first of several
- * bursts, and the census may show a large loss even without the burst. These get their turn once the
+ * bursts, and the snapshot may show a large loss even without the burst. These get their turn once the
  * burst's old files are back. Not so after a slow attack: its worst burst may lie in the middle, and
  * that time would bring back the earlier damage. There, `restore` asks the user for a time.
  */

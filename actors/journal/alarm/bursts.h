@@ -4,10 +4,10 @@
 /*
  * bursts - tells an accident in a watched folder from the day's ordinary work.
  *
- * The census (census.h) knows how many files are lost, but every edit loses a file, too. An accident
+ * The snapshot (alarm.h) knows how many files are lost, but every edit loses a file, too. An accident
  * is a *burst*: a run of removals and overwrites without a long pause.
  *
- *     census      edit     import    edit              ransomware     edit
+ *     snapshot    edit     import    edit              ransomware     edit
  *     ──┬──────────┬────────┬┬┬┬──────┬─────────────────┬┬┬┬┬┬┬┬┬──────┬───▶
  *                 ▲                                    ▲
  *                 before the day's first loss          before the burst
@@ -16,7 +16,7 @@
  * edits, and can bring back the imported files. If there is no such burst, the attack was slow, and
  * the undo goes back to before the day's first loss.
  *
- * A file is *young* if the census lacks its content. Removing it is no loss, because files come and
+ * A file is *young* if the snapshot lacks its content. Removing it is no loss, because files come and
  * go all day. But the young files that a burst has overwritten count, until their content is back
  * (overwritten.h).
  *
@@ -30,7 +30,7 @@ enum { BURST_LARGE_FILES = 20 }; /* so many are no ordinary work */
 
 struct burst {
     uint64_t start_ns, end_ns;     /* its first and last change */
-    uint64_t lost;                 /* files of the census that are not back yet */
+    uint64_t lost;                 /* files of the snapshot that are not back yet */
     uint64_t removed, overwritten; /* files, old or young */
     uint64_t young;                /* overwritten young files that are not back yet */
     uint64_t young_ns;             /* just before the first of its bursts that overwrites files */
@@ -41,9 +41,9 @@ struct bursts {
     struct burst worst; /* may include `latest`, and others that came soon after itself */
     uint64_t is_dated;  /* an alarm has taken its time from `worst`, which therefore stays */
     uint64_t lost,
-        removed; /* files of the census: all that are lost, and those not by overwriting */
+        removed; /* files of the snapshot: all that are lost, and those not by overwriting */
     uint64_t before_loss_ns; /* 0 while none is lost */
-    uint64_t has_grown;      /* a file of the census, since the last change of `latest` */
+    uint64_t has_grown;      /* a file of the snapshot, since the last change of `latest` */
     uint64_t created;        /* new files since the last change of `latest` */
 };
 
@@ -57,7 +57,7 @@ struct damage {
 
 /* How to undo a loss. */
 struct undo {
-    uint64_t at_ns; /* 0: the time of the census */
+    uint64_t at_ns; /* 0: the time of the snapshot */
     bool overwrites;
 };
 
@@ -68,11 +68,11 @@ bool burst_is_ordinary(const struct burst *);
 bool bursts_note_damage(struct bursts *, struct damage);
 /* `removed_ns`: when the path has lost an earlier file; or 0. */
 void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
-/* Take the census's count of lost files, after the damage that has changed it. */
+/* Take the snapshot's count of lost files, after the damage that has changed it. */
 void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
 /* A write brings back a young file that the worst burst has overwritten. */
 void bursts_note_young_back(struct bursts *);
-/* The same for any file of the loss, if there is no census that could tell which. */
+/* The same for any file of the loss, if there is no snapshot that could tell which. */
 void bursts_note_any_back(struct bursts *);
 bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
 
@@ -84,6 +84,6 @@ struct undo bursts_undo(const struct bursts *, uint64_t alarm);
 /* Return the time of the present undo, or the earlier one of an undo that may have to follow it. */
 uint64_t bursts_earliest_undo_ns(const struct bursts *, uint64_t undo_ns);
 void bursts_end_alarm(struct bursts *);
-void bursts_begin_day(struct bursts *, uint64_t now_ns); /* with a new census */
+void bursts_begin_day(struct bursts *, uint64_t now_ns); /* with a new snapshot */
 
 #endif

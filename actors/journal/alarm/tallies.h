@@ -1,7 +1,7 @@
 #ifndef ACTORS_JOURNAL_ALARM_TALLIES_H
 #define ACTORS_JOURNAL_ALARM_TALLIES_H
 
-/* tallies - how many files of a folder have each content. The catalog stores this form of a census. */
+/* tallies - how many files of a folder have each content. The catalog stores this form of a snapshot. */
 
 #include "base/bytes.h"
 

@@ -66,9 +66,9 @@ struct journal {
     enum config_apply_phase config_apply_phase;
 
     /* The private state of the parts, from the bottom up. */
+    struct alarm *alarms;
     struct findings *findings;
     struct inspection *inspection;
-    struct census *censuses;
     struct primary *primary;
     struct feeds *feeds;
     struct leader *leader; /* NULL unless this server leads a cluster */

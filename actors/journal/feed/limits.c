@@ -18,7 +18,7 @@
 
 #include "actors/backup/core/alarms.h"
 #include "actors/backup/core/presence.h"
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
@@ -280,7 +280,7 @@ limits_send(struct journal *self, unsigned b)
     const struct conf *conf = self->conf;
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
-    struct bytes alarms = censuses_pack_alarms(self);
+    struct bytes alarms = folder_alarms_pack(self);
     const bool has_alarm = alarms.length > 0;
     struct body body;
 
@@ -311,7 +311,7 @@ limits_send(struct journal *self, unsigned b)
 void
 limits_follow_alarms(struct journal *self)
 {
-    struct bytes alarms = censuses_pack_alarms(self);
+    struct bytes alarms = folder_alarms_pack(self);
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if (self->feeds->at[b].assignment > 0 && note_alarms(self, b, bytes_view(&alarms)))
@@ -323,7 +323,7 @@ enum outcome
 limits_check_prune(struct journal *self, const char *path, uint64_t before_ns,
     struct report *report)
 {
-    struct bytes alarms = censuses_pack_alarms(self);
+    struct bytes alarms = folder_alarms_pack(self);
     struct message_alarm alarm;
     const enum outcome outcome = alarms_hold(bytes_view(&alarms), path, before_ns, &alarm)
         ? alarm_refuse(&alarm, before_ns != UINT64_MAX, report)

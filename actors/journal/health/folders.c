@@ -4,20 +4,18 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is healthy only while its watcher says so. Five things outlive a restart, in the
+ * A folder is healthy only while its watcher says so. Four things outlive a restart, in the
  * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the machine     on which the watcher last ran, so that `restore` writes on no other
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
- *     the census      the files of the day, and the bursts that lost some; see alarm/census.h
- *     the alarm       a large loss, until the files are back or an operator accepts the loss.
- *                     Meanwhile no version expires, and it holds some (backup/core/alarms.h)
+ *     the alarm       a large loss, and what we need to notice one; see alarm/alarm.h
  */
 
 #include "actors/journal/health/health_internal.h"
 
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/redirect/redirect.h"
@@ -50,16 +48,14 @@
 
 enum { RESTART_MS = 8000 };   /* a watcher ends and starts again after a change of its settings */
 enum { LAG_MS = 60000 };      /* a shorter lag is ordinary work, and changes no manifest */
-enum { SETTLE_MS = 60000 };   /* so long, a busy watcher may still send the files that seem lost */
 enum { MISSING_ROWS = 1024 }; /* examined for one report */
 
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key, *confirmed_key, *lost_key, *machine_key;
+    char *path, *baseline_key, *confirmed_key, *machine_key;
     uint64_t excludes_digest;
-    struct census *census;
-    uint64_t large_ms; /* since when the census shows a large loss; or 0 */
+    struct alarm *alarm;
     struct version_gap version_gap;
     uint64_t missing_after; /* the content id at which the search for lost content goes on */
     uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
@@ -175,61 +171,28 @@ static void
 follow_excludes(struct journal *self, struct watched_folder *folder)
 {
     folder->excludes_digest = patterns_digest(folder->conf->excludes);
-    census_set_excludes(folder->census, folder->conf->excludes);
+    alarm_set_excludes(folder->alarm, folder->conf->excludes);
     if (self->conf->cluster.role != AS_STANDBY && !are_excludes_confirmed(self, folder))
         catalog_note_number(self->catalog, folder->confirmed_key, 0);
 }
 
 /* ---- the alarm --------------------------------------------------------------------------------- */
 
-/* Return the most files that were lost since the alarm has begun. 0: there is no alarm. */
-static uint64_t
-alarm_of(struct journal *self, const struct watched_folder *folder)
-{
-    return catalog_number(self->catalog, folder->lost_key);
-}
-
-static void
-set_alarm(struct journal *self, const struct watched_folder *folder, uint64_t lost)
-{
-    const bool turns = (alarm_of(self, folder) > 0) != (lost > 0);
-
-    catalog_note_number(self->catalog, folder->lost_key, lost);
-    findings_mark_unsaved(self);
-    if (turns)
-        journal_commit_soon(self);
-}
-
-/* A watcher may send a move as a removal and an upload, so a loss counts once its work has settled. */
 static void
 review_alarm(struct journal *self, struct watched_folder *folder, bool has_settled)
 {
-    const struct census_count count = census_count(folder->census);
-    const uint64_t alarm = alarm_of(self, folder);
-    struct bursts *bursts = census_bursts(folder->census);
-
     if (self->conf->cluster.role == AS_STANDBY)
         return;
-    if (!count.is_large)
-        folder->large_ms = 0;
-    else if (folder->large_ms == 0)
-        folder->large_ms = clock_ms();
-    has_settled |= count.is_large && clock_ms() >= folder->large_ms + SETTLE_MS;
-    if (has_settled && count.is_large && count.lost > alarm) {
-        bursts_date(bursts);
-        set_alarm(self, folder, count.lost);
-    } else if (alarm > 0 && count.is_known && !count.is_large && bursts_are_undone(bursts, alarm)) {
-        bursts_end_alarm(bursts);
-        set_alarm(self, folder, 0);
-    }
+    if (alarm_review(self, folder->alarm, has_settled))
+        findings_mark_unsaved(self);
     limits_follow_alarms(self);
 }
 
 static void
-forget_loss(struct journal *self, const struct watched_folder *folder)
+accept_loss(struct journal *self, const struct watched_folder *folder)
 {
-    set_alarm(self, folder, 0);
-    census_forget(self, folder->census);
+    alarm_forget(self, folder->alarm);
+    findings_mark_unsaved(self);
     limits_follow_alarms(self);
 }
 
@@ -243,9 +206,8 @@ folder_new(struct journal *self, const char *path)
     folder->path = memory_print("%s", path);
     folder->baseline_key = memory_print(BASELINE "%s", path);
     folder->confirmed_key = memory_print(CONFIRMED "%s", path);
-    folder->lost_key = memory_print(FOLDER_LOSSES "%s", path);
     folder->machine_key = memory_print(MACHINE "%s", path);
-    folder->census = census_new(self, folder->path);
+    folder->alarm = alarm_new(self, folder->path);
     folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
 }
@@ -255,11 +217,10 @@ free_list(struct journal *self, struct watched_folder *folder)
 {
     for (struct watched_folder *next; folder; folder = next) {
         next = folder->next;
-        census_free(self, &folder->census);
+        alarm_free(self, &folder->alarm);
         free(folder->path);
         free(folder->baseline_key);
         free(folder->confirmed_key);
-        free(folder->lost_key);
         free(folder->machine_key);
         free(folder);
     }
@@ -297,9 +258,8 @@ forget_if_removed(struct journal *self, const char *known_path)
     folder = folder_new(self, known_path);
     visit_baseline(self, folder, NULL);
     catalog_note_number(self->catalog, folder->confirmed_key, 0);
-    catalog_note_number(self->catalog, folder->lost_key, 0);
     catalog_note_number(self->catalog, folder->machine_key, 0);
-    census_forget(self, folder->census);
+    alarm_forget(self, folder->alarm);
     note_at_stop(self, folder, false);
     set_known(self, folder, false);
     free_list(self, folder);
@@ -422,8 +382,8 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
     char lost_in[FOLDER_LIST_BYTES] = "";
     struct bytes excludes = { NULL, 0, 0 };
 
-    if (alarm_of(self, folder) > 0)
-        census_list_losses(folder->census, lost_in, sizeof lost_in);
+    if (alarm_lost_files(self, folder->alarm) > 0)
+        alarm_list_losses(folder->alarm, lost_in, sizeof lost_in);
     for (char **pattern = folder->conf->excludes; pattern && *pattern; pattern++)
         bytes_add(&excludes, (struct view){ *pattern, strlen(*pattern) + 1 });
     message_append(
@@ -437,7 +397,7 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .trouble = view_of(has_trouble ? folder->trouble : ""),
                 .held = is_alive ? folder->held : 0,
                 .held_paths = view_of(is_alive ? folder->held_paths : ""),
-                .lost = alarm_of(self, folder),
+                .lost = alarm_lost_files(self, folder->alarm),
                 .lost_in = view_of(lost_in),
                 .current_ns = folder->current_ns,
                 .flushes = folder->flushes,
@@ -547,24 +507,19 @@ code_of(struct view name)
                                                                            : HEALTH_FOLDER_FAILING;
 }
 
-/*
- * Keep a census going. Without a saved one, the copy as it is stands in until the first comparison
- * has ended, so that the losses of that comparison count, too.
- */
+/* Keep the alarm going. A snapshot is renewed only from a copy that the watcher has compared. */
 static void
-follow_census(struct journal *self, struct watched_folder *folder,
+follow_alarm(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
-    const bool has_alarm = alarm_of(self, folder) > 0;
-
     if (is_new) {
         set_known(self, folder, true);
-        if (!census_begin(folder->census) && !has_alarm)
-            census_renew(folder->census, true);
+        alarm_begin(self, folder->alarm);
         return;
     }
-    if (m->has_compared && m->accepted == folder->accepts && !has_alarm)
-        census_renew(folder->census, false);
+    if (m->has_compared && m->accepted == folder->accepts &&
+        alarm_lost_files(self, folder->alarm) == 0)
+        alarm_renew_snapshot(folder->alarm, false);
     review_alarm(self, folder, m->is_idle || m->ends);
 }
 
@@ -583,7 +538,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
         VIEW(is_new ? view_of("") : m->held_paths));
-    follow_census(self, folder, m, is_new || !folder->has_reported);
+    follow_alarm(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
     if (is_new) {
         catalog_note_number(self->catalog, folder->machine_key, m->machine);
@@ -649,12 +604,12 @@ on_folder_report(void *arg, struct envelope *envelope)
 static void
 pack_for_operator(struct journal *self, const struct watched_folder *folder, struct bytes *packed)
 {
-    const uint64_t alarm = alarm_of(self, folder);
+    const bool has_alarm = alarm_lost_files(self, folder->alarm) > 0;
     const struct message_folder extra = {
         .baseline = view_of(""),
         .missing = view_of(""),
         .machine = catalog_number(self->catalog, folder->machine_key),
-        .before_loss_ns = alarm > 0 ? census_undo(self, folder->census, alarm).at_ns : 0,
+        .before_loss_ns = has_alarm ? alarm_undo(self, folder->alarm).at_ns : 0,
     };
 
     pack_folder(self, folder, extra, packed);
@@ -710,9 +665,9 @@ on_folders_request(void *arg, struct envelope *envelope)
         page.count++;
         if (m->order == FOLDER_ACCEPT) {
             folder->accepted_hash = folder->held_hash;
-            forget_loss(self, folder);
+            accept_loss(self, folder);
             if (folder->held == 0) /* else the watcher first gives up the held files */
-                census_renew(folder->census, false);
+                alarm_renew_snapshot(folder->alarm, false);
         }
     }
     if (m->order == FOLDER_ACCEPT)
@@ -729,10 +684,10 @@ describe_loss(struct watched_folder *folder)
 {
     enum { NAMED_MAX = 3 };
     char lines[FOLDER_LIST_BYTES], *rest = lines, *text = folder->lost_text;
-    bool has_more = census_count(folder->census).young > 0; /* we do not know where those are */
+    bool has_more = alarm_has_young_losses(folder->alarm); /* we do not know where those are */
     size_t count = 0;
 
-    census_list_losses(folder->census, lines, sizeof lines);
+    alarm_list_losses(folder->alarm, lines, sizeof lines);
     for (const char *name; (name = strsep(&rest, "\n")) && *name; count++) {
         const char *separator = count == 0 ? "" : (rest && *rest) || has_more ? ", " : " and ";
 
@@ -762,9 +717,9 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 
     review_alarm(self, folder, facts.is_silent);
-    facts.lost = alarm_of(self, folder);
+    facts.lost = alarm_lost_files(self, folder->alarm);
     if (facts.lost > 0) {
-        const struct undo undo = census_undo(self, folder->census, facts.lost);
+        const struct undo undo = alarm_undo(self, folder->alarm);
 
         facts.lost_in = describe_loss(folder);
         facts.before_loss_ns = undo.at_ns;

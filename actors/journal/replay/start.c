@@ -5,7 +5,7 @@
 
 #include "actors/journal/replay/replay_internal.h"
 
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
@@ -194,7 +194,7 @@ open_rows(struct journal *self, struct report *report)
 
     if (outcome != DONE)
         return outcome;
-    censuses_load(self);
+    folder_alarms_load(self);
     return journal_expect_scan(self->catalog, scan, report);
 }
 

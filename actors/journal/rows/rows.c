@@ -18,7 +18,7 @@
 #include "actors/journal/rows/rows.h"
 
 #include "actors/catalog/files.h"
-#include "actors/journal/alarm/census.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/unverified.h"
@@ -215,7 +215,7 @@ rows_note(struct journal *self, const struct op *op)
 
     findings_follow(self, op);
     unverified_follow(self, op);
-    censuses_follow(self, op);
+    folder_alarms_follow(self, op);
     if (op->kind != RELEASE || op->stamp.is_from_leader)
         self->newest_seq =
             MAX(self->newest_seq, op->stamp.is_from_leader ? op->stamp.seq : op->seq);

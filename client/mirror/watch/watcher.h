@@ -13,7 +13,7 @@
  * tree is the path "", and has its own queues, so events do not wait behind the comparison.
  *
  * A removal that the watcher sees follows at once, because the backups' versions protect the files,
- * and the server raises an alarm if many are lost (actors/journal/alarm/census.h). Four parts deal
+ * and the server raises an alarm if many are lost (actors/journal/alarm/alarm.h). Four parts deal
  * with the differences that nobody has seen happen:
  *
  *     sources.c    notices that the top or a mount is not the directory that the copy belongs to

@@ -714,7 +714,7 @@ def test_the_alarm_ends_although_the_cameras_clock_is_ahead(site):
 
 
 @pytest.mark.slow
-def test_an_encrypted_census_survives_a_restart(site):
+def test_an_encrypted_snapshot_survives_a_restart(site):
     make(site, {**NOTES, **OLD})
     encrypt(site, keeping(site), knarr=folder(site))
     site.start()

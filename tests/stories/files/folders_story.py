@@ -494,7 +494,7 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
     encrypt(site, keeping(site), knarr={"folders": [{"path": top, "uri": URI}]})
     site.start()
     site.in_sync()
-    make(site, {"d0/later": b"is younger than the census"}, top)
+    make(site, {"d0/later": b"is younger than the snapshot"}, top)
     site.in_sync()
     before = tree(top)
     os.remove(top + "/d0/later")  # rm -r may begin with this file
@@ -514,7 +514,7 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
 
 @pytest.mark.slow
 def test_the_count_of_lost_files_is_exact_across_restarts_and_two_edits_need_no_undoing(site):
-    """The census needs several slices of a scan and several parts in the catalog, and a rename overtakes the scan."""
+    """The snapshot needs several slices of a scan and several parts in the catalog, and a rename overtakes the scan."""
     files = {"%s/%d" % (name, number): b"%s %d" % (name.encode(), number) for name in "abcd" for number in range(400)}
     watching(site, {**files, "twin": files["a/0"]})
     with stopped(site):

@@ -1,0 +1,206 @@
+/*
+ * saved - keeps a folder's alarm, snapshot and bursts in the catalog.
+ *
+ * The saved snapshot is a `struct snapshot_head`, the tallies, and the names of the directories.
+ */
+
+#include "actors/journal/alarm/alarm_internal.h"
+
+#include "actors/journal/core/numbers.h"
+#include "base/memory.h"
+
+#include <stddef.h>
+#include <stdlib.h>
+
+/*
+ * Each prefix is followed by the path of the copy. The nodes of a cluster share the numbers, but not
+ * the snapshot. So a node that leads again sees that its own snapshot is outdated.
+ */
+#define SAVED "census:"
+#define OVERWRITTEN "census-overwritten:"
+#define TAKEN "folder:census:"
+
+static const struct {
+    const char *prefix;
+    size_t offset; /* in struct bursts */
+} saved_numbers[] = {
+    { "folder:before-loss:", offsetof(struct bursts, before_loss_ns) },
+    { "folder:day-lost:", offsetof(struct bursts, lost) },
+    { "folder:day-removed:", offsetof(struct bursts, removed) },
+    { "folder:dated:", offsetof(struct bursts, is_dated) },
+    { "folder:latest-has-grown:", offsetof(struct bursts, has_grown) },
+    { "folder:latest-start:", offsetof(struct bursts, latest.start_ns) },
+    { "folder:latest-end:", offsetof(struct bursts, latest.end_ns) },
+    { "folder:latest-lost:", offsetof(struct bursts, latest.lost) },
+    { "folder:latest-removed:", offsetof(struct bursts, latest.removed) },
+    { "folder:latest-overwritten:", offsetof(struct bursts, latest.overwritten) },
+    { "folder:latest-young:", offsetof(struct bursts, latest.young) },
+    { "folder:latest-young-at:", offsetof(struct bursts, latest.young_ns) },
+    { "folder:worst-start:", offsetof(struct bursts, worst.start_ns) },
+    { "folder:worst-end:", offsetof(struct bursts, worst.end_ns) },
+    { "folder:worst-lost:", offsetof(struct bursts, worst.lost) },
+    { "folder:worst-overwritten:", offsetof(struct bursts, worst.overwritten) },
+    { "folder:worst-young:", offsetof(struct bursts, worst.young) },
+    { "folder:worst-young-at:", offsetof(struct bursts, worst.young_ns) },
+};
+
+enum { UNSAVED_PART = 100 }; /* of the files may have grown before we write the snapshot again */
+
+static uint64_t
+number_of(struct journal *journal, const struct alarm *self, const char *prefix)
+{
+    char *name = memory_print("%s%s", prefix, self->path);
+    const uint64_t number = catalog_number(journal->catalog, name);
+
+    free(name);
+    return number;
+}
+
+static void
+note_number(struct journal *journal, const struct alarm *self, const char *prefix, uint64_t number)
+{
+    char *name = memory_print("%s%s", prefix, self->path);
+
+    catalog_note_number(journal->catalog, name, number);
+    free(name);
+}
+
+uint64_t
+alarm_lost_files(struct journal *journal, const struct alarm *self)
+{
+    return number_of(journal, self, FOLDER_LOSSES);
+}
+
+void
+alarm_save_lost_files(struct journal *journal, const struct alarm *self, uint64_t lost)
+{
+    note_number(journal, self, FOLDER_LOSSES, lost);
+}
+
+uint64_t
+alarm_saved_snapshot_ns(struct journal *journal, const struct alarm *self)
+{
+    return number_of(journal, self, TAKEN);
+}
+
+static uint64_t *
+number_in(struct bursts *bursts, size_t index)
+{
+    return (void *) ((char *) bursts + saved_numbers[index].offset);
+}
+
+static void
+save_overwritten(struct journal *journal, struct alarm *self)
+{
+    char *name = memory_print(OVERWRITTEN "%s", self->path);
+    struct bytes saved = overwritten_save(&self->overwritten, &self->bursts);
+
+    catalog_note_secret(journal->catalog, name, bytes_view(&saved));
+    bytes_free(&saved);
+    free(name);
+}
+
+static void
+load_overwritten(struct journal *journal, struct alarm *self)
+{
+    char *name = memory_print(OVERWRITTEN "%s", self->path);
+    struct bytes saved = catalog_secret(journal->catalog, name);
+
+    overwritten_load(&self->overwritten, bytes_view(&saved));
+    bytes_free(&saved);
+    free(name);
+}
+
+static void
+save_bursts(struct journal *journal, struct alarm *self)
+{
+    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
+        if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
+            note_number(journal, self, saved_numbers[i].prefix, *number_in(&self->bursts, i));
+    self->saved_bursts = self->bursts;
+    if (self->overwritten.is_unsaved)
+        save_overwritten(journal, self);
+}
+
+void
+alarm_load_bursts(struct journal *journal, struct alarm *self)
+{
+    struct bursts *bursts = &self->bursts;
+
+    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
+        *number_in(bursts, i) = number_of(journal, self, saved_numbers[i].prefix);
+    self->saved_bursts = *bursts;
+    /* Version 1.0 kept no count. With one that is too high, no burst gets the blame for its loss. */
+    if (bursts->lost == 0 && bursts->worst.start_ns == 0 &&
+        (bursts->before_loss_ns > 0 || alarm_lost_files(journal, self) > 0))
+        bursts->lost = UINT32_MAX;
+}
+
+void
+alarm_save(struct journal *journal, struct alarm *self)
+{
+    char *name = memory_print(SAVED "%s", self->path);
+    struct bytes saved = { NULL, 0, 0 };
+
+    self->unsaved_growths = 0;
+    self->head.count = tallies_count(&self->taken);
+    if (self->head.taken_ns > 0)
+        bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
+    bytes_add(&saved, bytes_view(&self->taken.all));
+    bytes_add(&saved, bytes_view(&self->taken.directories));
+    catalog_note_secret(journal->catalog, name, bytes_view(&saved));
+    note_number(journal, self, TAKEN, self->head.taken_ns);
+    save_overwritten(journal, self);
+    save_bursts(journal, self);
+    bytes_free(&saved);
+    free(name);
+}
+
+/* After a crash, the few files whose growth was not saved count as lost. That is far from an alarm. */
+void
+folder_alarms_save(struct journal *journal, bool is_last)
+{
+    for (struct alarm *self = journal->alarms; self; self = self->next)
+        if (self->unsaved_growths > (is_last ? 0 : tallies_count(&self->taken) / UNSAVED_PART))
+            alarm_save(journal, self);
+        else
+            save_bursts(journal, self);
+}
+
+static void
+parse(struct alarm *self, struct view saved, uint64_t taken_ns)
+{
+    struct snapshot_head head;
+
+    if (saved.length < sizeof head)
+        return;
+    memcpy(&head, saved.at, sizeof head);
+    saved = view_after(saved, sizeof head);
+    if (head.taken_ns != taken_ns || head.count > saved.length / sizeof(struct tally))
+        return;
+    self->head = head;
+    bytes_add(&self->taken.all, (struct view){ saved.at, head.count * sizeof(struct tally) });
+    bytes_add(&self->taken.directories, view_after(saved, self->taken.all.length));
+}
+
+static void
+load(struct journal *journal, struct alarm *self)
+{
+    char *name = memory_print(SAVED "%s", self->path);
+    struct bytes saved = catalog_secret(journal->catalog, name);
+
+    parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
+    alarm_load_bursts(journal, self);
+    load_overwritten(journal, self);
+    self->is_loaded = true;
+    bytes_free(&saved);
+    free(name);
+}
+
+void
+folder_alarms_load(struct journal *journal)
+{
+    for (struct alarm *self = journal->alarms; self; self = self->next)
+        if (!self->is_loaded && journal->conf->cluster.role != AS_STANDBY)
+            load(journal, self);
+}

@@ -1,0 +1,276 @@
+/*
+ * snapshot - takes the daily snapshot of a folder's hashes, and counts how many of its files are lost.
+ *
+ * A scan reads the folder's rows in path order, in slices, so that a large folder delays no write.
+ * If a change meanwhile touches a path that the scan has passed, the scan gets a correction of +1 or
+ * -1 files. Its sum is therefore exact at the moment when it ends.
+ */
+
+#include "actors/journal/alarm/alarm_internal.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/patterns.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum { LARGE_FROM_PART = 4, ALL_FROM_FILES = 5 };
+enum { SLICE_ROWS = 512 };
+static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
+
+void
+alarm_clear(struct alarm *self)
+{
+    tallies_fini(&self->taken);
+    tallies_fini(&self->scan.found);
+    overwritten_fini(&self->overwritten);
+    free(self->present);
+    *self = (struct alarm){ self->next, self->path, .excludes = self->excludes,
+        .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
+        .large_ms = self->large_ms, .saved_bursts = self->saved_bursts };
+}
+
+bool
+alarm_has_snapshot(const struct alarm *self)
+{
+    return self->head.taken_ns > 0 && self->head.excludes == self->excludes_digest;
+}
+
+const char *
+alarm_counted_part(const struct alarm *self, const char *path)
+{
+    const char *below =
+        path_is_under(view_of(path), view_of(self->path)) ? path + strlen(self->path) + 1 : NULL;
+
+    return below && !patterns_exclude(self->excludes, below, false) ? below : NULL;
+}
+
+/* ---- the loss -------------------------------------------------------------------------------- */
+
+uint64_t
+alarm_lost_from_snapshot(const struct alarm *self)
+{
+    return self->lost - MIN(self->lost, self->unhashed);
+}
+
+static bool
+is_large_part(uint64_t lost, uint64_t files)
+{
+    return lost >= BURST_LARGE_FILES && lost * LARGE_FROM_PART >= files;
+}
+
+struct loss
+alarm_count_loss(const struct alarm *self)
+{
+    const uint64_t lost = alarm_lost_from_snapshot(self),
+                   young = self->present ? self->bursts.worst.young : 0;
+
+    return (struct loss){ self->present || self->head.taken_ns == 0, lost + young, young,
+        .is_large = is_large_part(lost, self->files) ||
+            is_large_part(lost + young, MAX(self->files, self->present_files)) ||
+            (lost >= ALL_FROM_FILES && lost == self->files) };
+}
+
+void
+alarm_list_losses(const struct alarm *self, char *list, size_t capacity)
+{
+    const struct bytes *names = &self->taken.directories;
+    const struct tally *at = tallies_at(&self->taken);
+    int32_t *lost = memory_new((names->length + 1) * sizeof *lost); /* by the name's offset */
+
+    for (size_t i = 0; self->present && i < tallies_count(&self->taken); i++)
+        if (self->present[i] <= 0 && at[i].directory < names->length)
+            lost[at[i].directory] += at[i].files;
+    list[0] = '\0';
+    for (size_t used = 0, worst = 0;; lost[worst] = 0) {
+        for (size_t i = 0; i < names->length; i += strlen(names->at + i) + 1)
+            worst = lost[i] > lost[worst] ? i : worst;
+        if (lost[worst] == 0 || used + strlen(names->at + worst) + 1 >= capacity)
+            break;
+        used += (size_t) sprintf(list + used, "%s\n", names->at + worst);
+    }
+    free(lost);
+}
+
+/* ---- scans ----------------------------------------------------------------------------------- */
+
+void
+alarm_renew_snapshot(struct alarm *self, bool is_provisional)
+{
+    const bool is_fresh = alarm_has_snapshot(self) && !self->head.is_provisional &&
+        clock_wall_ns() - self->head.taken_ns < day_ns;
+
+    if (self->head.taken_ns > 0 && !alarm_has_snapshot(self))
+        alarm_clear(self);
+    if (is_fresh || alarm_count_loss(self).is_large)
+        return;
+    self->scan.runs = self->scan.renews = true;
+    self->scan.is_provisional = is_provisional;
+}
+
+static void
+scan_row(void *context, const struct catalog_row *row)
+{
+    struct alarm *self = context;
+    const char *below = row_is_file(row) ? alarm_counted_part(self, row->path) : NULL;
+
+    strcpy(self->scan.after, row->path);
+    if (below && digest_of(row->hash) == 0)
+        self->scan.unhashed++;
+    else if (below)
+        tallies_add(&self->scan.found, (struct tally){ digest_of(row->hash), .files = 1 }, below);
+}
+
+static void
+recount(struct alarm *self, const struct tallies *found)
+{
+    const size_t count = tallies_count(&self->taken);
+
+    self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
+    self->files = self->lost = self->present_files = 0;
+    for (size_t i = 0; i < tallies_count(found); i++)
+        self->present_files += (uint64_t) tallies_at(found)[i].files;
+    for (size_t i = 0; i < count; i++) {
+        const struct tally *taken = &tallies_at(&self->taken)[i];
+        const struct tally *present = tallies_find(found, taken->digest);
+
+        self->present[i] = present ? present->files : 0;
+        self->files += (uint64_t) taken->files;
+        self->lost += present ? 0 : (uint64_t) taken->files;
+    }
+}
+
+static void
+end_scan(struct journal *journal, struct alarm *self)
+{
+    struct snapshot_scan *scan = &self->scan;
+
+    tallies_merge(&scan->found);
+    recount(self, &scan->found);
+    self->unhashed = scan->unhashed;
+    self->may_miss_copies = false;
+    if (scan->renews && !alarm_count_loss(self).is_large) {
+        tallies_fini(&self->taken);
+        self->taken = scan->found;
+        self->head = (struct snapshot_head){ clock_wall_ns(), scan->is_provisional,
+            tallies_count(&self->taken), self->excludes_digest };
+        self->unhashed = 0;
+        recount(self, &self->taken);
+        if (overwritten_count(&self->overwritten) == 0) /* an earlier leader has counted them */
+            self->bursts.latest.young = 0;
+        bursts_begin_day(&self->bursts, self->head.taken_ns);
+        alarm_save(journal, self);
+        journal_commit_soon(journal);
+    } else {
+        tallies_fini(&scan->found);
+        bursts_count(&self->bursts, alarm_lost_from_snapshot(self), false);
+    }
+    *scan = (struct snapshot_scan){ .runs = false };
+}
+
+uint64_t
+folder_alarms_work(struct journal *journal)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    for (struct alarm *self = journal->alarms; self; self = self->next) {
+        char after[PATH_BYTES_MAX + 1];
+
+        if (!self->scan.runs)
+            continue;
+        strcpy(after, self->scan.after);
+        if (catalog_rows(journal->catalog, self->path, after, SLICE_ROWS, scan_row, self) <
+            SLICE_ROWS)
+            end_scan(journal, self);
+        else
+            due_ms = 0;
+    }
+    return due_ms;
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+int32_t
+alarm_present_files(const struct alarm *self, const struct tally *taken)
+{
+    return self->present ? self->present[taken - tallies_at(&self->taken)] : taken->files;
+}
+
+/* Change the numbers of a content's files: in the snapshot, and at present. */
+static void
+adjust(struct alarm *self, struct tally *taken, int32_t files, int32_t present)
+{
+    self->lost -= alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
+    taken->files += files;
+    if (self->present)
+        self->present[taken - tallies_at(&self->taken)] =
+            MAX(alarm_present_files(self, taken) + present, 0);
+    self->lost += alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
+}
+
+void
+alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int32_t change)
+{
+    const char *below = digest_of(hash) != 0 ? alarm_counted_part(self, path) : NULL;
+    struct tally *taken = below ? tallies_find(&self->taken, digest_of(hash)) : NULL;
+
+    if (below && strcmp(path, self->scan.after) <= 0)
+        tallies_add(&self->scan.found, (struct tally){ digest_of(hash), .files = change }, below);
+    if (below && (change > 0 || self->present_files > 0))
+        self->present_files += (uint64_t) change;
+    if (taken)
+        adjust(self, taken, 0, change);
+}
+
+/* Add a tally without files, in its place. */
+static struct tally *
+insert_tally(struct alarm *self, uint64_t digest, uint32_t directory)
+{
+    const struct tally tally = { digest, 0, directory };
+    const size_t count = tallies_count(&self->taken), at = tallies_place_of(&self->taken, digest);
+    struct tally *all;
+
+    bytes_add(&self->taken.all, (struct view){ (const char *) &tally, sizeof tally });
+    all = tallies_at(&self->taken);
+    memmove(all + at + 1, all + at, (count - at) * sizeof *all);
+    all[at] = tally;
+    if (self->present) {
+        self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
+        memmove(self->present + at + 1, self->present + at, (count - at) * sizeof *self->present);
+        self->present[at] = 0;
+    }
+    return &all[at];
+}
+
+static void
+remove_tally(struct alarm *self, struct tally *tally)
+{
+    const size_t at = (size_t) (tally - tallies_at(&self->taken));
+    const size_t later = tallies_count(&self->taken) - at - 1;
+
+    memmove(tally, tally + 1, later * sizeof *tally);
+    self->taken.all.length -= sizeof *tally;
+    if (self->present)
+        memmove(self->present + at, self->present + at + 1, later * sizeof *self->present);
+}
+
+void
+alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
+{
+    struct tally *old = tallies_find(&self->taken, old_digest), *grown;
+    uint32_t directory;
+
+    if (!old || alarm_present_files(self, old) > old->files)
+        return;
+    directory = old->directory;
+    adjust(self, old, -1, 0);
+    if (old->files == 0)
+        remove_tally(self, old);
+    grown = tallies_find(&self->taken, new_digest);
+    adjust(self, grown ? grown : insert_tally(self, new_digest, directory), +1, 0);
+    self->unsaved_growths++;
+    self->may_miss_copies = true;
+    self->bursts.has_grown = true;
+}
