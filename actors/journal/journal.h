@@ -59,6 +59,8 @@
  *     rows/          the row of each path, and the findings
  *     alarm/         notices that a watched folder has lost many files
  *     core/          the shared context; a change and its record; the decisions about data
+ *
+ * notes.h has the functions by which others leave work for the next start.
  */
 
 #include "actors/runtime/actor.h"
@@ -66,7 +68,6 @@
 #include "conf/conf.h"
 
 struct catalog;
-struct catalog_backup;
 struct catalog_row;
 struct marker;
 struct journal_backup;
@@ -117,114 +118,6 @@ typedef void journal_content(void *context, const struct catalog_row *, const ch
     struct view content);
 enum outcome journal_salvage(const struct conf *, const char *directory, struct catalog *,
     journal_content *each, void *context, struct report *);
-/*
- * After a recovery, the next start scans the primary, and compares all backups. Until then, the
- * catalog keeps `passed_seq` of actors/recovery/recovery.h, and then 0. The caller commits.
- */
-enum outcome journal_expect_recovered(struct catalog *, uint64_t passed_seq, struct report *);
-uint64_t journal_passed_seq(struct catalog *);
-/* The same after a promotion. Its rows are complete, so the next start scans nothing. */
-void journal_expect_promoted(struct catalog *, uint64_t passed_seq);
-/*
- * Record that a backup which the recovery could not read may have versions of the path that the history
- * lacks, from this seq on; 0: it has none. We remember that until all backups are compared.
- */
-void journal_note_lacking(struct catalog *, const char *path, uint64_t seq);
-uint64_t journal_lacking_seq(struct catalog *, const char *path);
-/* Record whether files are missing because the primary cannot store them. The caller commits. */
-void journal_note_refusals(struct catalog *, bool has_refusals);
-/* Hide the rows that exist now, until they are put again: their files are missing. */
-void journal_hide_rows(struct catalog *);
-uint64_t journal_hidden_position(struct catalog *); /* the last one; or 0 */
-struct hidden_row {
-    uint64_t position, until; /* set `until` to the last hidden position */
-    char path[PATH_BYTES_MAX + 1];
-};
-/* Advance to the next file or directory that is still hidden. Returns false at the end. */
-bool journal_next_hidden_row(struct catalog *, struct hidden_row *);
-/* The backup at this place becomes the primary. The caller commits. */
-enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
-/* Before that, in a planned promotion: note that the old primary has all files, unless it has faults. */
-void journal_note_intact(struct catalog *, const char *place_id);
-/* After a planned promotion, the former primary becomes a backup of `conf`. The caller commits. */
-enum outcome journal_note_demoted(struct catalog *, const struct conf *,
-    const struct conf_backend *, const char *place_id, struct report *);
-/*
- * After a recovery of the whole primary, a backup may have files of clients that the catalog does
- * not know. Unless the recovery explains them, they count as lost, and no prune removes them, until the
- * operator accepts the backup. The caller commits.
- */
-void journal_note_recovery(struct catalog *);
-/* Learn from a backup's marker since when rows need a MAC, if the marker proves that. */
-void journal_take_plain_time(struct catalog *, const struct conf *, const struct marker *);
-/* Let the next start pause the backup. */
-void journal_note_paused(struct catalog *, const char *backup);
-/* End the pause of a promoted place, or it would be paused again when it next becomes a backup. */
-void journal_end_pause(struct catalog *, const char *place_id);
-/* The recovery has read all rows of this place, and has left out its other files on purpose. */
-void journal_note_seen(struct catalog *, const char *place_id);
-enum outcome journal_note_accepted(struct catalog *, const char *place_id, struct report *);
-/* Whether the place was on the primary's disk when this server last opened or accepted it. */
-void journal_note_shared_disk(struct catalog *, const char *place_id, bool has_shared);
-bool journal_has_shared_disk(struct catalog *, const char *place_id);
-/*
- * Record whether the recovery has reported missing files, and could not look for them on this backup.
- * The server leaves such a backup untouched until the next recovery, or until the operator accepts it.
- */
-void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
-bool journal_may_have_missing(struct catalog *, const char *backup);
-/* The first seq after the adoption of a surviving primary; else 0. */
-uint64_t journal_adopted_seq(struct catalog *);
-void journal_note_adopted(struct catalog *, uint64_t seq);
-/* From then until a recovery reads an older backup, a backup of any name may have missing files. */
-bool journal_awaits_rejoin(struct catalog *);
-void journal_note_rejoined(struct catalog *);
-/* The catalog has every change up to this one. A standby's may lack later ones. */
-uint64_t journal_complete_seq(struct catalog *);
-
-/*
- * As of the last checkpoint: a client has changed the path, and the backup lacks that row. `copy`
- * is the backup's file at the path, or NULL.
- */
-bool journal_is_pending(struct catalog *, const char *backup, const char *path,
-    const struct entry *copy);
-uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unknown backup */
-/* Append a DISK_KEY for each known disk of the configured backups. */
-void journal_pack_disk_keys(struct catalog *, const struct conf *, struct bytes *);
-uint64_t journal_count_pending(struct catalog *, uint32_t backup);
-/* The backup keeps its disk, but compares it as if it had never seen it. */
-enum outcome journal_accept_disk(struct catalog *, struct catalog_backup *, struct report *);
-/* The backup gets another disk. This disk may come back. The caller commits. */
-enum outcome journal_retire_disk(struct catalog *, struct catalog_backup *, struct report *);
-/* Give a backup's new disk the rate limits of its old disk. The caller commits. */
-void journal_copy_rates(struct catalog *, uint32_t from_id, uint32_t to_id);
-/* Have the next start scan the primary (actors/journal/replay/rebuild.c). The caller commits. */
-enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
-enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
-
-/* Return true after a clean stop that left no work on the primary's files for the next start. */
-bool journal_has_stopped_cleanly(struct catalog *);
-
-/*
- * After a backup is renamed, the next start rewrites all maps. The catalog's next commit saves this
- * request.
- */
-void journal_outdate_maps(struct catalog *);
-
-/* Return true if only the backups may have the right bytes of some files (rows/unverified.h). */
-bool journal_is_unverified(struct catalog *);
-
-/* False if the catalog may lack a redirected file (import.c). */
-bool journal_import_is_complete(struct catalog *);
-/* Record that OpenViking may change the files. The next start imports the files again. */
-enum outcome journal_expect_import(struct catalog *, struct report *);
-
-/* Return true if the workspace has last served as a node of a cluster. */
-bool journal_has_served_cluster(struct catalog *);
-bool journal_was_node(struct catalog *); /* at any time */
-
-/* In the catalog of a standby: the marker of its leader. The next start takes its runs. */
-#define LEADER_MARKER "node/marker"
 
 extern const struct actor_kind journal_actor;
 

@@ -17,7 +17,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "backends/place/aside.h"
 #include "base/mtime.h"
 

@@ -14,7 +14,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 
@@ -184,7 +184,7 @@ choice_fini(struct choice *self)
 
 /*
  * Return true for a write that the history lacked when a client made this change: one from a merged
- * fork, or one whose content an earlier recovery has missed. `lacking_seq` is as in journal.h.
+ * fork, or one whose content an earlier recovery has missed. `lacking_seq` is as in actors/journal/notes.h.
  */
 static bool
 is_unknown_to_client(const struct candidate *version, const struct candidate *change,

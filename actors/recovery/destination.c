@@ -16,7 +16,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "backends/place/walk.h"

@@ -17,7 +17,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/mac.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/recovery/decide.h"
 #include "base/health/remedy.h"
 #include "base/names/moment.h"

@@ -13,7 +13,7 @@
 
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "backends/place/aside.h"
 #include "backends/request.h"
 #include "base/health/remedy.h"

@@ -10,7 +10,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/policy/rules.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"

@@ -1,7 +1,7 @@
 #include "actors/recovery/stages.h"
 
 #include "actors/encryption/file_header.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"

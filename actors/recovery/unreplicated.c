@@ -22,7 +22,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/recovery/stages.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/aside.h"

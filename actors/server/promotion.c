@@ -2,6 +2,7 @@
 
 #include "actors/backup/manifest/intake.h"
 #include "actors/catalog/catalog.h"
+#include "actors/journal/notes.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

@@ -12,7 +12,7 @@
 #include "actors/recovery/recovery.h"
 #include "actors/catalog/catalog.h"
 #include "actors/encryption/key_store.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

@@ -43,7 +43,7 @@ grep -r '^#include "actors/' actors |
     sed -E 's,^actors/([a-z]+)/.*#include "actors/([a-z]+)/.*,\1 \2,' | tsort >/dev/null || status=1
 
 # A part of the journal uses only the parts below it in the drawing of journal.h, and no private
-# header of another part. Calls are checked, too, because journal.h declares functions of many parts.
+# header of another part. Calls are checked, too, because notes.h declares functions of many parts.
 cd actors/journal
 awk '
     function part_of(path) { sub(/[\/.].*/, "", path); return path }
@@ -58,9 +58,9 @@ awk '
         delete home[words[count]]
     }
     { previous = $0 }
-    pass != "uses" { next }
+    pass != "uses" || part == "notes" { next }
     FNR == 1 && !(part in depth) { refuse("the drawing in journal.h lacks this part") }
-    sub(/^#include "actors\/journal\//, "") && sub(/"/, "") && $0 != "journal.h" {
+    sub(/^#include "actors\/journal\//, "") && sub(/"/, "") && $0 !~ /^(journal|notes)\.h$/ {
         if (part_of($0) != part && (/_internal/ || depth[part_of($0)] < depth[part]))
             refuse($0 " is private, or belongs to a higher part")
     }
@@ -74,6 +74,6 @@ awk '
 ' pass=drawing journal.h pass=definitions *.c */*.c pass=exceptions core/upward.h \
     pass=uses *.[ch] */*.[ch] || status=1
 cd ../..
-! grep -rn '#include "actors/journal/' actors cli | grep -v -e '^actors/journal/' -e '/journal.h"' ||
-    status=1
+! grep -rn '#include "actors/journal/' actors cli | grep -v -e '^actors/journal/' -e '/journal.h"' \
+    -e '/notes.h"' || status=1
 exit $status

@@ -4,11 +4,12 @@
 /*
  * numbers - named numbers in the catalog that several parts use.
  *
- * Through these numbers, a recovery or a stop leaves work for the next start. journal.h declares the
+ * Through these numbers, a recovery or a stop leaves work for the next start. notes.h declares the
  * functions for other actors.
  */
 
 #include "actors/journal/core/context.h"
+#include "actors/journal/notes.h"
 
 #define EPOCH "epoch"             /* as in struct journal */
 #define LINEAGE "lineage"         /* part of every series */
@@ -38,6 +39,10 @@
 #define NODE_VERSION "node/version"
 #define NODE_WAS_MEMBER "node/was_member"
 #define PROMOTION "promotion" /* as in FOLLOW */
+
+/* Have the next start scan the primary (replay/rebuild.c). The caller commits. */
+enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
+enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
 uint64_t journal_count_recoveries(struct catalog *);
 uint64_t journal_last_recovery_ns(struct catalog *); /* 0: none is known */

@@ -58,6 +58,12 @@ void feed_note_rules(struct journal *, unsigned backup); /* its rows now follow 
 
 /* places.c */
 #define PROMOTED_NAME "primary" /* of the retired row of a backup that has become the primary */
+/*
+ * As of the last checkpoint: a client has changed the path, and the backup lacks that row. `copy`
+ * is the backup's file at the path, or NULL.
+ */
+bool journal_is_pending(struct catalog *, const char *backup, const char *path,
+    const struct entry *copy);
 /* Keep the tombstones for a promoted place, as for a disk that has left. */
 void feeds_note_promoted(struct catalog *, uint32_t id);
 void feeds_note_demoted(struct catalog *, uint32_t id); /* notes whether we still have them all */

@@ -15,6 +15,7 @@
 
 #include "actors/journal/redirect/redirect_internal.h"
 
+#include "actors/journal/notes.h"
 #include "backends/openviking/redirectmap.h"
 #include "base/memory.h"
 

@@ -30,6 +30,7 @@
 
 #include "actors/journal/core/decide.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"

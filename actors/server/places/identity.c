@@ -1,6 +1,6 @@
 #include "actors/server/places/identity.h"
 
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/policy/rules.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

@@ -1,7 +1,7 @@
 #include "actors/server/places/primary.h"
 
 #include "actors/catalog/files.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"

@@ -1,7 +1,7 @@
 #include "cli/commands/openviking/export.h"
 
 #include "actors/catalog/catalog.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

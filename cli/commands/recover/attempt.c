@@ -14,7 +14,7 @@
 #include "cli/commands/recover/recover_internal.h"
 
 #include "actors/catalog/catalog.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/server/places/workspace.h"
 #include "base/disk.h"
 #include "base/hex.h"

@@ -12,7 +12,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/catalog/catalog.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

@@ -6,7 +6,6 @@
 
 #include "actors/journal/core/context.h"
 #include "actors/journal/feed/feed.h"
-#include "actors/journal/journal.h"
 #include "tests/check.h"
 
 #include <inttypes.h>

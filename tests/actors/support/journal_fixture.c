@@ -1,6 +1,7 @@
 #include "tests/actors/support/journal_fixture.h"
 
 #include "actors/catalog/catalog.h"
+#include "actors/journal/notes.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -1,7 +1,7 @@
 #include "tests/sim/checks/rows.h"
 
 #include "actors/catalog/catalog.h"
-#include "actors/journal/journal.h"
+#include "actors/journal/notes.h"
 #include "base/disk.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/disk.h"
