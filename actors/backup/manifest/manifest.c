@@ -64,15 +64,23 @@ manifest_want_segment(struct manifest *self)
     self->fresh.is_news = self->has_segments;
 }
 
+/* Add the item to a stage, and to the index. */
+static void
+put_in_stage(struct manifest *self, struct manifest_stage *stage, const struct item *item,
+    uint64_t due_ms)
+{
+    const size_t begin = stage->items.length;
+
+    assert_storable(item, due_ms);
+    item_pack(item, &stage->items);
+    index_put(self, item, view_after(bytes_view(&stage->items), begin), due_ms);
+    self->fresh_count++;
+}
+
 void
 manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
-    const size_t begin = self->fresh.items.length;
-
-    assert_storable(item, due_ms);
-    item_pack(item, &self->fresh.items);
-    index_put(self, item, view_after(bytes_view(&self->fresh.items), begin), due_ms);
-    self->fresh_count++;
+    put_in_stage(self, &self->fresh, item, due_ms);
     if (!self->has_segments)
         self->fresh.items.length = 0;
     manifest_want_segment(self);
@@ -102,13 +110,8 @@ manifest_put_again(struct manifest *self, const struct item *item, uint64_t due_
 void
 manifest_put_now(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
-    const size_t begin = self->ready.items.length;
-
-    assert_storable(item, due_ms);
-    item_pack(item, &self->ready.items);
-    index_put(self, item, view_after(bytes_view(&self->ready.items), begin), due_ms);
+    put_in_stage(self, &self->ready, item, due_ms);
     self->ready.is_news = true;
-    self->fresh_count++;
 }
 
 void
