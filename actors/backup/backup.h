@@ -68,17 +68,10 @@ struct backup_args {
 
 enum { NEAR_PULLS = 32 }; /* small_pulls, if the content comes from the same process */
 
-#define INDEX_DIRECTORY "/" INTERNAL_PREFIX "-index" /* for an index inside the place */
-
 extern const struct actor_kind backup_actor;
 
 /* The mailbox for the messages to a backup: "backup/2", or the hub for a worker. */
 const char *backup_mailbox(const struct conf_backend *, char name[MAILBOX_NAME_BYTES]);
-
-/* The path of content that was replaced or removed; see versions/prior.c. */
-#define PRIOR_DIRECTORY "/" INTERNAL_PREFIX "-prior"
-enum { PRIOR_PATH_BYTES = sizeof PRIOR_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
-const char *prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES]);
 
 /* The second name on the primary of a row's content; see actors/journal/feed/pins.c. */
 enum { PIN_PATH_BYTES = sizeof STAGE_DIRECTORY + 40 + 2 * CONTENT_HASH_BYTES };
@@ -93,9 +86,6 @@ enum outcome report_wrong_content(struct report *, const char *place, const char
 enum { REPORT_MS = 5000 };  /* the longest time between two PROGRESSes */
 enum { LARGEST_PATHS = 3 }; /* a PROGRESS names the paths with the largest versions */
 enum { SESSION_BITS = 32 }; /* the higher bits of a session come from the ASSIGN */
-/* The low bits of a series grow with each series of a place, and wrap around. */
-enum { PASS_BITS = 20 };
-enum { NO_ROW = 3 }; /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
 
 enum known_kind { KNOWN_BACKUP, KNOWN_OLDER_BACKUP, KNOWN_ACCOUNT };
 

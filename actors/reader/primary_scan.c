@@ -5,7 +5,6 @@
  */
 #include "actors/scan/scan.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"
 #include "actors/catalog/files.h"
 #include "actors/reader/source.h"

@@ -29,7 +29,6 @@
 #ifndef ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 #define ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/query.h"
 #include "actors/catalog/catalog.h"
 #include "actors/recovery/recovery.h"

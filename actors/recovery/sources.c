@@ -4,6 +4,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
+#include "actors/backup/backup.h"
 #include "actors/backup/manifest/intake.h"
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"

@@ -8,6 +8,7 @@
  */
 
 #include "actors/backup/backup.h"
+#include "actors/backup/manifest/manifest.h"
 #include "actors/journal/journal.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/server/server.h"

@@ -9,7 +9,7 @@
  * recovery points then stay for the term, keep_days, which may be zero.
  *
  * The functions here find these items, and need only a manifest. query.h answers readers with them,
- * and versions/versions.h writes and removes the items.
+ * and actors/backup/versions/versions.h writes and removes the items.
  *
  * A recovery, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders
  * its history by a counter of its own, the *arrival*, which gives each new row and each point a
@@ -22,7 +22,6 @@
  * Two rules hold. An old row stays for as long as a kept point includes it. Content stays for as
  * long as an old row needs it, even if only as the prefix of a longer file.
  */
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"
 
 #define OLD_ROWS PRIOR_DIRECTORY "/rows"      /* no file has these paths */

@@ -1,7 +1,6 @@
 /* index - stores the items of a manifest in its index, and finds them there. */
 #include "actors/backup/manifest/manifest.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/thinning.h"
 #include "base/names/object.h"
 

@@ -26,7 +26,7 @@
  *     2. Version 2 is too large for the log. We write it to its path, and acknowledge it.
  *     3. We crash while the log still has version 1, and the redo puts that back.
  *
- * So rounds.c follows these rules:
+ * So the backup follows these rules (actors/backup/rounds/rounds.c):
  *
  *   - A change is logged before it is applied, so no visible file is newer than the log. Only the
  *     last record of each path is redone.

@@ -8,7 +8,6 @@
 
 #include "actors/backup/manifest/intake_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"
 #include "backends/shorthand.h"
 #include "base/disk.h"

@@ -1,12 +1,12 @@
 #include "actors/backup/manifest/item.h"
 
-#include "actors/backup/backup.h"
 #include "backends/place/place.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/outcome.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { COPY_NONE, COPY_OF_ROW, COPY_OTHER }; /* the field `copy` */
 

@@ -8,9 +8,19 @@
  */
 #include "backends/backend.h"
 #include "base/content_hash.h"
+#include "base/names/path.h"
 #include "transport/message.h"
 
+enum { NO_ROW = 3 }; /* the kind of an ITEM, besides PUT, MKDIR and REMOVE */
 enum item_state { ITEM_ANNOUNCED, ITEM_APPLIED, ITEM_FAILED };
+
+/* The low bits of a series grow with each series of a place, and wrap around. */
+enum { PASS_BITS = 20 };
+
+/* The path of content that was replaced or removed; see actors/backup/versions/prior.c. */
+#define PRIOR_DIRECTORY "/" INTERNAL_PREFIX "-prior"
+enum { PRIOR_PATH_BYTES = sizeof PRIOR_DIRECTORY + 2 * CONTENT_HASH_BYTES + 1 };
+const char *prior_path(const uint8_t hash[CONTENT_HASH_BYTES], char path[PRIOR_PATH_BYTES]);
 
 /*
  * A label is a short hash of a file's attributes. This one marks a file that we have found without

@@ -9,7 +9,6 @@
  */
 #include "actors/backup/manifest/manifest.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/intake.h"
 #include "base/clock.h"
 #include "base/log.h"

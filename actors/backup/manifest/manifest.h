@@ -23,6 +23,7 @@
 #define MANIFEST_DIRECTORY "/" INTERNAL_PREFIX "-manifest"
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */
 #define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
+#define INDEX_DIRECTORY "/" INTERNAL_PREFIX "-index" /* for an index inside the place */
 
 enum { MANIFEST_FORMAT = 1 }; /* of SEGMENTs and ITEMs, also in the intake log */
 

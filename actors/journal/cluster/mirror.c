@@ -20,6 +20,7 @@
 #include "actors/journal/cluster/node_internal.h"
 
 #include "actors/backup/backup.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/encryption/form.h"
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/core/decide.h"

@@ -10,6 +10,7 @@
  */
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/backup/manifest/item.h"
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/journal/core/decide.h"

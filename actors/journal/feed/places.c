@@ -17,6 +17,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/backup/backup.h"
+#include "actors/backup/manifest/item.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/polls.h"
 #include "actors/journal/rows/rows.h"

@@ -7,7 +7,6 @@
  */
 #include "actors/journal/scans/scans_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/intake.h"
 #include "actors/backup/manifest/manifest.h"
 #include "actors/backup/versions/prune.h"

@@ -1,5 +1,6 @@
 #include "actors/verifier/past/histories.h"
 
+#include "actors/backup/backup.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/memory.h"

@@ -2,7 +2,6 @@
 
 #include "cli/commands/promote/promote.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"
 #include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"

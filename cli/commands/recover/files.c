@@ -7,7 +7,6 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/encryption/root_keys.h"
 #include "base/disk.h"
 #include "base/names/path.h"

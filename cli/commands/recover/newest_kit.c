@@ -7,7 +7,6 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/recovery/kit_search.h"
 #include "actors/server/places/workspace.h"
 #include "actors/server/serve.h"

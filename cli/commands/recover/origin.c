@@ -9,7 +9,6 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/manifest.h"
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"

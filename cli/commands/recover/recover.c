@@ -1,6 +1,5 @@
 #include "cli/commands/recover/recover.h"
 
-#include "actors/backup/backup.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workspace.h"
 #include "base/clock.h"

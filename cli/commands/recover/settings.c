@@ -13,7 +13,6 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/health/remedy.h"

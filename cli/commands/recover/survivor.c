@@ -10,7 +10,6 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/backup.h"
 #include "actors/catalog/catalog.h"
 #include "actors/journal/notes.h"
 #include "actors/server/places/identity.h"

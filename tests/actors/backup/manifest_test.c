@@ -2,7 +2,6 @@
 
 #include "actors/backup/manifest/manifest.h"
 
-#include "actors/backup/backup.h"
 #include "actors/backup/manifest/history.h"
 #include "base/memory.h"
 #include "tests/check.h"
