@@ -1,5 +1,6 @@
 #include "cli/knarr-worker/prune.h"
 
+#include "actors/backup/manifest/prune_scope.h"
 #include "actors/backup/versions/prune.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"

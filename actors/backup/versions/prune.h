@@ -18,32 +18,18 @@
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
  * recorded what it has removed.
  */
-#include "actors/backup/manifest/history.h"
+#include "actors/backup/manifest/prune_scope.h"
 
 #define PRUNE_ORDER INTERNAL_PREFIX "-prune"
 #define PRUNE_OVERRULING_ORDER PRUNE_ORDER "-held"
 #define PRUNE_REFUSAL PRUNE_ORDER "-refused"
 #define PRUNE_BEGUN PRUNE_ORDER "-begun"
 
-struct prune_scope {
-    const char *path; /* with all paths below; "": all paths */
-    uint64_t before_ns;
-};
-
-/* True if the old row or the content has ended in the scope. Pure. */
-bool prune_covers(const struct prune_scope *, const struct message_item *);
 /*
  * Return the term after the prune. A lower setting takes effect only if the prune removes all
  * versions that are older than that setting allows. Pure.
  */
 uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uint64_t set_days,
     uint64_t now_ns);
-
-/* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
-uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
-    struct fiber *);
-/* Say how many deleted files would lose their last version. */
-void prune_describe_losses(struct manifest *, const struct prune_scope *, struct fiber *,
-    char text[REPORT_TEXT_BYTES]);
 
 #endif

@@ -1,0 +1,31 @@
+#ifndef ACTORS_BACKUP_MANIFEST_PRUNE_SCOPE_H
+#define ACTORS_BACKUP_MANIFEST_PRUNE_SCOPE_H
+/*
+ * prune_scope - finds the versions in a manifest that a prune would free.
+ *
+ * A prune removes versions before the end of their term. Its scope is a path and a time, and covers
+ * the old rows that have ended by then. Content goes if the scope covers every old row that needs
+ * it. These functions only read, so a preview needs no running backup.
+ */
+#include "actors/backup/manifest/history.h"
+
+struct prune_scope {
+    const char *path; /* with all paths below; "": all paths */
+    uint64_t before_ns;
+};
+
+/* True if the scope has this path and this time. Pure. */
+bool prune_reaches(const struct prune_scope *, struct view path, uint64_t time_ns);
+/* True if the old row or the content has ended in the scope. Pure. */
+bool prune_covers(const struct prune_scope *, const struct message_item *);
+/* True if the scope covers all old rows of the content, or, without any, its own end. */
+bool prune_covers_content(struct manifest *, const struct prune_scope *, const struct item *prior);
+
+/* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
+uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
+    struct fiber *);
+/* Say how many deleted files would lose their last version. */
+void prune_describe_losses(struct manifest *, const struct prune_scope *, struct fiber *,
+    char text[REPORT_TEXT_BYTES]);
+
+#endif
