@@ -53,7 +53,7 @@ verify_with_key(struct job *job, const char *path, struct copy *found, struct re
     const enum outcome outcome = ask_verifier(job, path, &job->item, &is_outdated, report);
 
     if (outcome == DONE && !is_outdated)
-        content_hash_from(found->hash, job->item.row.hash);
+        copy_identify(found, job->item.row.hash);
     return outcome;
 }
 
@@ -68,13 +68,10 @@ content_check_decrypts(struct job *job, struct report *report)
 static struct copy
 as_plain_copy(const struct verification *verification, uint64_t mtime_ns)
 {
-    struct copy found = { .exists = true,
-        .mtime_ns = mtime_ns,
-        .stored.size = verification->hashed };
+    struct fingerprint stored = { .size = verification->hashed };
 
-    content_hash_result(verification->hash, found.stored.hash);
-    memcpy(found.hash, found.stored.hash, sizeof found.hash);
-    return found;
+    content_hash_result(verification->hash, stored.hash);
+    return copy_found(stored, mtime_ns);
 }
 
 enum outcome
@@ -108,11 +105,9 @@ content_verify(struct job *job, struct verification *verification, const struct 
     if (recorded->exists && content_hash_is(verification->hash, recorded->stored.hash))
         *found = *recorded;
     if (bucket && !bucket->loses_metadata) /* else the version may be only a time */
-        found->etag = verification->entry.version;
-    if (!bucket) { /* a downloaded bucket has records of its objects */
-        found->etag = 0;
-        found->version_id.text[0] = '\0';
-    }
+        copy_bind_object(found, verification->entry.version, &found->version_id);
+    if (!bucket) /* a downloaded bucket has records of its objects */
+        copy_bind_object(found, 0, NULL);
     if (copy_has(found, row->hash))
         return DONE;
     if (job->backup->args.backend.encrypted.holder && row->hash.length > 0 &&
@@ -260,8 +255,7 @@ void
 content_record(struct job *job, struct fingerprint stored)
 {
     job->item.copy = item_copy(&job->item, stored);
-    job->item.copy.etag = job->written.etag;
-    job->item.copy.version_id = job->written.version_id;
+    copy_bind_object(&job->item.copy, job->written.etag, &job->written.version_id);
 }
 
 /*

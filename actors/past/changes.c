@@ -17,40 +17,29 @@ struct changes {
     size_t count;
 };
 
-/* Merge two predecessors of one change. A backup that got it after a recovery may know of none. */
-static uint64_t
-later_predecessor(uint64_t one, uint64_t other)
-{
-    const uint64_t lower = MIN(one, other), higher = MAX(one, other);
-
-    return higher == UNKNOWN_SEQ && lower > 0 ? lower : higher;
-}
-
 /*
  * Add one backup's row, or merge it into the same change from another backup. The later date wins.
  */
 static void
 add(struct changes *self, struct item *take, uint64_t backup_bit)
 {
+    const struct message_item row = take->row;
     struct past_change *change;
     size_t i = 0;
 
     while (i < self->count &&
         ((self->at[i].backups & backup_bit) ||
-            !history_is_same_change(&self->at[i].item.row, &take->row)))
+            !history_is_same_change(&self->at[i].item.row, &row)))
         i++;
     if (i == self->count) {
         self->at = memory_resize(self->at, ++self->count * sizeof *self->at);
-        self->at[i] = (struct past_change){ .item = *take };
-        take->path = NULL;
+        self->at[i] = (struct past_change){ .backups = 0 };
+        item_move(&self->at[i].item, take);
     }
     change = &self->at[i];
-    change->item.row.since_ns =
-        MAX(history_since_ns(&change->item.row), history_since_ns(&take->row));
-    change->item.row.previous_seq =
-        later_predecessor(change->item.row.previous_seq, take->row.previous_seq);
+    row_merge_answer(&change->item.row, &row);
     change->backups |= backup_bit;
-    change->holders |= take->row.state == ITEM_APPLIED ? backup_bit : 0;
+    change->holders |= row.state == ITEM_APPLIED ? backup_bit : 0;
     item_fini(take);
 }
 
@@ -68,12 +57,10 @@ add_list(struct changes *self, struct list *list, const char *path, uint64_t bac
         if (newer.path && !history_is_same_change(&newer.row, &older->row))
             add(self, &newer, backup_bit);
         else if (newer.path && newer.row.state == ITEM_APPLIED)
-            older->row.state = ITEM_APPLIED;
-        item_fini(&newer);
-        newer = *older;
-        older->path = NULL;
+            row_report_content(&older->row, /* is_available: */ true);
+        item_move(&newer, older);
         item_next(&list->rest, older);
-        last_ns = history_since_ns(&newer.row);
+        last_ns = row_since_ns(&newer.row);
     }
     if (newer.path)
         add(self, &newer, backup_bit);

@@ -30,7 +30,7 @@ past_has_ended(const struct message_item *row, const struct history_span *span)
 static bool
 has_servers_date(const struct message_item *row)
 {
-    return history_since_ns(row) == row->changed_ns;
+    return row_since_ns(row) == row->changed_ns;
 }
 
 /* Return the file or directory in the backup's view, or NULL if the path did not exist. */
@@ -53,7 +53,7 @@ known_ns(const struct past_rows *rows)
 
     if (!rows->last || (point->arrival > 0 && rows->last->arrival <= point->arrival))
         return point->since_ns;
-    return MAX(point->since_ns, history_since_ns(rows->last)) + 1;
+    return MAX(point->since_ns, row_since_ns(rows->last)) + 1;
 }
 
 /* Return true if this backup alone proves that its view was still right at the time. */
@@ -118,7 +118,7 @@ is_dated_later(const struct merge *self, const struct message_item *row)
 {
     for (const struct past_rows *other = self->begin; row && other < self->end; other++)
         if (other->span->point.arrival > 0 && has_later_change(other) &&
-            history_since_ns(other->next) > self->query->at_ns && other->next->seq <= row->seq &&
+            row_since_ns(other->next) > self->query->at_ns && other->next->seq <= row->seq &&
             other->next->changed_ns <= row->changed_ns)
             return true;
     return false;
@@ -154,7 +154,7 @@ newest_point(const struct merge *self)
 static uint64_t
 next_ns(const struct past_rows *rows, uint64_t at_ns)
 {
-    return history_since_ns(rows->next) > at_ns ? history_since_ns(rows->next) : UINT64_MAX;
+    return row_since_ns(rows->next) > at_ns ? row_since_ns(rows->next) : UINT64_MAX;
 }
 
 /* Rank two backups' rows of one change. The later predecessor wins, and an unknown one loses. */
@@ -339,7 +339,7 @@ find_objection(const struct merge *self, const struct message_item *row, uint64_
 static bool
 contradicts_point(const struct past_rows *rows)
 {
-    return rows->next && history_since_ns(rows->next) + SECOND_NS < rows->span->point.since_ns;
+    return rows->next && row_since_ns(rows->next) + SECOND_NS < rows->span->point.since_ns;
 }
 
 /* Choose a view. All backups that agree with it may add their certainty, or a more complete row. */

@@ -46,11 +46,11 @@ past_is_authentic(const struct history_page *page, const struct history_query *q
     bool is_authentic = true;
 
     for (size_t i = 0; is_authentic && item_next(&rest, &item); i++) {
-        const uint64_t at_ns = has_one_time ? query->at_ns : history_since_ns(&item.row);
+        const uint64_t at_ns = has_one_time ? query->at_ns : row_since_ns(&item.row);
         const bool is_absence = has_one_time && past_has_ended(&item.row, &page->span);
         const bool is_second_of_pair = !is_list && i % 2 == 1;
 
-        item.row.origin = view_of(""); /* the merge uses the path */
+        row_from_answer(&item.row); /* the merge uses the path */
         if (item.row.kind == PUT && !is_second_of_pair && !is_absence && at_ns >= plain_ns)
             is_authentic = mac_fits_row(keys, &item.row);
     }

@@ -30,10 +30,8 @@ static void
 complete_hash(const struct choice *self, struct message_item *row)
 {
     for (const struct candidate *other = self->all; other < self->end; other++)
-        if (recovery_takes_hash(row, other, self->attempt.run->fork_seq)) {
-            row->hash = other->row.hash;
-            row->size = other->row.size;
-        }
+        if (recovery_takes_hash(row, other, self->attempt.run->fork_seq))
+            row_take_content(row, &other->row);
 }
 
 /*
@@ -57,7 +55,7 @@ complete_attributes(const struct choice *self, struct message_item *row)
         return;
     for (const struct candidate *other = self->all; other < self->end; other++)
         if (!other->row.excluded && has_same_content(&other->row, row)) {
-            row->attributes = other->row.attributes;
+            row_take_attributes(row, other->row.attributes);
             return;
         }
 }

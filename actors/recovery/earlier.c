@@ -109,7 +109,7 @@ is_withheld(const struct earlier *self, const char *path, const struct message_i
         struct item newest = { .path = NULL };
 
         has_changed |= self->backups[i].has_rows && history_previous(&history, path, &newest) &&
-            history_since_ns(&newest.row) > history_since_ns(row) &&
+            row_since_ns(&newest.row) > row_since_ns(row) &&
             !history_is_same_change(&newest.row, row);
         item_fini(&newest);
     }

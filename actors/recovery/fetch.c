@@ -421,16 +421,16 @@ fetch_kept(struct attempt *attempt, unsigned index)
 
     if (!source->manifest.index || !may_take_prior(attempt, index))
         return false;
-    version.path = view_of(attempt->path);
+    row_relocate(&version, view_of(attempt->path));
     history_sources(&(struct history){ .manifest = &source->manifest }, &version, &found);
     attempt->version = &version;
     attempt_fill_row(attempt);
     /* If we cannot decrypt the row's attributes, take the copy's, as for an excluded row. */
     if (version.label != 0 && attempt->row.attributes.length == 0)
-        version.excluded = true;
+        row_exclude(&version);
     for (struct view rest = bytes_view(&found); !is_done && item_next(&rest, &item);) {
         if (takes_other_forms)
-            version.hash = item.row.hash;
+            row_rehash(&version, item.row.hash);
         is_done = fetch_from(attempt, &(struct copy_address){ .source = index, .path = item.path });
     }
     attempt->version = wanted;

@@ -221,7 +221,7 @@ inventory_add_row(struct inventory *self, unsigned source, struct message_item r
         sqlite3_bind_int64(statement, (int) i + 3, (sqlite3_int64) numbers[i]);
     at = at && !view_is(row.path, at) ? at : NULL;
     sqlite3_bind_blob(statement, 11, at, at ? (int) strlen(at) : 0, SQLITE_STATIC);
-    row.path = row.origin = row.stored_hash = row.copy_hash = row.cause = row.reason = view_of("");
+    row_to_inventory(&row);
     message_append(&(struct message){ .tag = ITEM, .item = row }, &packed);
     sqlite3_bind_blob(statement, 12, packed.at, (int) packed.length, free);
     execute(self, statement);

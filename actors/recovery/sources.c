@@ -299,8 +299,8 @@ source_add_row(struct recovery_run *self, struct recovery_source *source, struct
     if (!may_be_encrypted(self, source))
         form_hash(&form, path, &version);
     form_attributes(&form, path, row.attributes, &attributes);
-    row.hash = content_hash_view(version.hash);
-    row.attributes = attributes_view(&attributes);
+    row_rehash(&row, content_hash_view(version.hash));
+    row_take_attributes(&row, attributes_view(&attributes));
     if (row.kind == NO_ROW || path_is_internal(row.path))
         role = ROLE_NONE;
     if (role != ROLE_NONE && role != ROLE_EARLIER && row.seq > source->highest)
@@ -401,8 +401,8 @@ add_content_file(struct recovery_run *self, struct recovery_source *source, cons
     char *path = view_dup(row.content_path);
     struct fingerprint keyed;
 
-    row.hash = key_if_plain(self, item, row.hash, &keyed);
-    row.path = item_origin(item);
+    row_rehash(&row, key_if_plain(self, item, row.hash, &keyed));
+    row_relocate(&row, item_origin(item));
     source_add_row(self, source, row, ROLE_NONE, is_recorded ? COPY_RECORDED : COPY_POSSIBLE, path);
     free(path);
 }
@@ -446,8 +446,8 @@ add_item(struct recovery_run *self, struct recovery_source *source, const struct
     if (item_is_valid_row(item, head) && row.seq > source->claimed_seq && row.seq <= SEQ_MAX)
         source->claimed_seq = row.seq;
     content_hash_from(hash, row.hash);
-    row.hash = key_if_plain(self, item, row.hash, &keyed);
-    row.path = item_origin(item);
+    row_rehash(&row, key_if_plain(self, item, row.hash, &keyed));
+    row_relocate(&row, item_origin(item));
     if (role == ROLE_IN_POINT && row.kind == PUT && row.excluded)
         note_excluded(self, source, &row);
     source_add_row(self, source, row, role, presence_of(item),

@@ -102,7 +102,7 @@ has_anywhere(const struct question *self, struct recovery_source *source)
     bool has = false;
 
     form_hash(&form, self->owner, &stored);
-    wanted.hash = content_hash_view(stored.hash);
+    row_rehash(&wanted, content_hash_view(stored.hash));
     history_later_rows(&source->history, &wanted, LATER_ROWS, &found);
     history_find_content(&source->history, &wanted, LATER_ROWS, &found);
     for (struct view rest = bytes_view(&found); !has && item_next(&rest, &item);)

@@ -154,7 +154,7 @@ remove_path(struct job *job, enum removal removal, struct report *report)
         (struct change){ .kind = REMOVE, .path = job->item.path, .is_path_clear = is_file },
         report);
     if (outcome == DONE || cause_is_absent(report->cause) || report->cause == CAUSE_INVALID_PATH) {
-        job->item.copy.exists = false;
+        copy_forget(&job->item.copy);
         return DONE;
     }
     if (report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
@@ -271,7 +271,7 @@ give_up_file(struct job *job, struct inspection *here, struct report *report)
     enum outcome outcome = DONE;
 
     if (has_replaced_recorded_copy(job, &here->occupant)) /* so this file is not its prior */
-        job->item.copy.exists = false;
+        copy_forget(&job->item.copy);
     if (disposal != DISPOSAL_DESTROY)
         outcome = content_set_aside(job, &here->verification, disposal, report);
     return outcome == DONE ? moved_protect(job, report) : outcome;
@@ -330,7 +330,7 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
     }
     content_record(job, here->occupant.copy.stored);
     if (here->occupant.copy.etag == 0) /* a copy of unverified bytes */
-        job->item.copy.etag = 0;
+        copy_bind_object(&job->item.copy, 0, &job->written.version_id);
     return DONE;
 }
 
@@ -545,7 +545,7 @@ make_directory(struct job *job, struct report *report)
         report);
 
     if (outcome == DONE)
-        job->item.copy.exists = false;
+        copy_forget(&job->item.copy);
     return outcome;
 }
 

@@ -78,7 +78,7 @@ inspect_look_up(struct job *job, struct inspection *here, struct report *report)
     if (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_INVALID_PATH)
         return outcome;
     if (here->occupant.kind != A_FILE)
-        job->item.copy.exists = false;
+        copy_forget(&job->item.copy);
     return DONE;
 }
 
@@ -144,15 +144,12 @@ inspect_hash_file(struct job *job, const struct entry *entry, struct report *rep
         content_hash_file(job, job->item.path, entry->size, &found, report);
 
     if (outcome == DONE && !copy_has_same_bytes(&found, &job->old.copy)) {
-        job->old.copy = found;
-        job->old.copy.mtime_ns = entry->mtime_ns;
-        job->old.copy.label = LABEL_UNKNOWN;
+        job->old.copy = copy_found(found.stored, entry->mtime_ns);
+        copy_relabel(&job->old.copy, LABEL_UNKNOWN);
         record_recognize(job, entry, &job->old.copy);
         job->item.copy = job->old.copy;
-        if (!job->old.path) { /* the manifest has no item at all */
-            job->old.path = view_dup(job->item.row.path);
-            job->old.row.path = view_of(job->old.path);
-        }
+        if (!job->old.path) /* the manifest has no item at all */
+            item_relocate(&job->old, view_dup(job->item.row.path));
     }
     return outcome == RETRY ? RETRY : DONE;
 }
@@ -354,8 +351,10 @@ renew_stored_hash(struct job *job, struct report *report)
 
     if (outcome == DONE && !copy_has_same_bytes(&found, copy))
         outcome = content_check_decrypts(job, report);
-    if (outcome == DONE)
-        job->item.copy.stored = copy->stored = found.stored;
+    if (outcome == DONE) {
+        copy_rewrite(copy, found.stored);
+        copy_rewrite(&job->item.copy, found.stored);
+    }
     return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
 }
 

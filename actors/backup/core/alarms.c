@@ -33,7 +33,7 @@ alarms_need_row(struct view alarms, const struct message_item *old)
 
     while (message_next(&alarms, &next))
         if (next.tag == FOLDER_ALARM && path_is_under(old->origin, next.alarm.path) &&
-            old->end_ns >= next.alarm.since_ns && history_since_ns(old) <= next.alarm.undo_ns)
+            old->end_ns >= next.alarm.since_ns && row_since_ns(old) <= next.alarm.undo_ns)
             return true;
     return false;
 }

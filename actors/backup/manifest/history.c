@@ -20,12 +20,6 @@ history_point_has(uint64_t arrival, const struct message_item *row)
         (row->origin.length == 0 || arrival < row->end_arrival);
 }
 
-uint64_t
-history_since_ns(const struct message_item *row)
-{
-    return row->since_ns > 0 ? row->since_ns : row->changed_ns;
-}
-
 bool
 history_is_left_behind(const struct message_item *row, const struct message_segment *head)
 {
@@ -98,10 +92,7 @@ add_object_versions(struct bytes *found, size_t begin)
         char *path = item_replaced_version(&item);
 
         if (path)
-            item_pack(&(struct item){ .row = { .path = view_of(path),
-                                          .kind = NO_ROW,
-                                          .state = ITEM_APPLIED,
-                                          .origin = item.row.path },
+            item_pack(&(struct item){ .row = row_of_file(view_of(path), item.row.path, 0),
                           .copy = item.copy },
                 &versions);
         free(path);

@@ -33,9 +33,6 @@ const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);
 /* True if the point with this arrival has the present or old row. No point has a tombstone. */
 bool history_point_has(uint64_t arrival, const struct message_item *row);
 
-/* The time from which a row counts. */
-uint64_t history_since_ns(const struct message_item *row);
-
 /*
  * True if a new series has reached a point without this row. The row has then ended with the start
  * of the series (head.series_arrival), although its item may still be at its path.
@@ -62,9 +59,7 @@ void history_later_rows(struct manifest *, const struct message_item *row, size_
     struct bytes *found);
 enum { LATER_ROWS = 64 }; /* limits that search among many files with the same content */
 
-#define UNKNOWN_NS UINT64_C(0)
 #define ARRIVAL_MAX ((uint64_t) INT64_MAX)
-#define UNKNOWN_SEQ UINT64_MAX /* as previous_seq: any change may have come before the row */
 
 /*
  * Append the packed items whose copies may be the row's content, or may begin with it, up to

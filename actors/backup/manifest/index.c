@@ -159,8 +159,7 @@ index_replay(struct manifest *self, struct view items)
         if (index_omits(self, &item))
             continue;
         manifest_get(self, item.path, &old);
-        if (item.row.state == ITEM_ANNOUNCED && item.row.series == 0)
-            merged.row.series = self->head.series;
+        row_replay(&merged.row, &self->head);
         if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
             merged.copy = old.copy;
         if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&

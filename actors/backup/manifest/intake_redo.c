@@ -212,11 +212,10 @@ add_item(struct redoing *self, const struct record *record, bool is_applied)
     struct message head;
 
     if (is_applied && message_next(&end, &head)) {
-        item.row.state = ITEM_APPLIED;
-        item.row.series = head.segment.series;
+        row_apply(&item.row, head.segment.series);
         content_hash_of(record->content, stored.hash);
-        item.copy = item_copy(&item, stored);
-        item.copy.exists = item.row.kind == PUT;
+        if (item.row.kind == PUT)
+            item.copy = item_copy(&item, stored);
     }
     item_pack(&item, &self->redone);
 }

@@ -88,22 +88,17 @@ manifest_put(struct manifest *self, const struct item *item, uint64_t due_ms)
 void
 manifest_put_again(struct manifest *self, const struct item *item, uint64_t due_ms)
 {
-    struct bytes packed = { NULL, 0, 0 }, repeated = { NULL, 0, 0 };
+    struct bytes packed = { NULL, 0, 0 };
     struct item known = { .path = NULL };
 
-    manifest_get(self, item->path, &known);
-    known.row.failures = item->row.failures;
-    known.row.reason = item->row.reason;
-    if (known.path)
-        item_pack(&known, &repeated);
-    item_pack(item, &packed);
-    if (view_equal(bytes_view(&packed), bytes_view(&repeated)))
+    if (manifest_get(self, item->path, &known) && item_repeats(item, &known)) {
+        item_pack(item, &packed);
         index_put(self, item, bytes_view(&packed), due_ms);
-    else
+    } else {
         manifest_put(self, item, due_ms);
+    }
     item_fini(&known);
     bytes_free(&packed);
-    bytes_free(&repeated);
 }
 
 void
@@ -117,13 +112,9 @@ void
 manifest_put_copy(struct manifest *self, const char *path, const struct copy *copy)
 {
     struct item item = { .path = view_dup(view_of(path)),
-        .row = { .path = view_of(path),
-            .kind = NO_ROW,
-            .state = ITEM_APPLIED,
-            .series = self->head.series } };
+        .row = row_of_file(view_of(path), view_of(""), self->head.series),
+        .copy = copy ? *copy : (struct copy){ .exists = false } };
 
-    if (copy)
-        item.copy = *copy;
     manifest_put(self, &item, 0);
     item_fini(&item);
 }

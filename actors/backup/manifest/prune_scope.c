@@ -48,7 +48,6 @@ prune_covers_content(struct manifest *manifest, const struct prune_scope *scope,
         { ITEMS_CHAIN_ROWS, .number = prior->copy.chain },
     };
     struct item old = { .path = NULL };
-    struct message_item own = prior->row;
     bool is_covered = true, has_row = false;
 
     for (size_t i = 0; i < sizeof searches / sizeof *searches; i++)
@@ -58,8 +57,9 @@ prune_covers_content(struct manifest *manifest, const struct prune_scope *scope,
             searches[i].arrival = MAX(old.row.arrival, 1);
         }
     item_fini(&old);
-    own.end_ns = content_end_ns(&manifest->head, &own);
-    return has_row ? is_covered : prune_covers(scope, &own);
+    if (has_row)
+        return is_covered;
+    return prune_reaches(scope, prior->row.origin, content_end_ns(&manifest->head, &prior->row));
 }
 
 uint64_t
@@ -108,8 +108,8 @@ loses_last_version(struct manifest *manifest, const struct prune_scope *scope, c
         is_found = last.row.kind == PUT &&
             (last.row.end_arrival == 0 ||
                 history_availability(manifest, &last.row) != CONTENT_MISSING);
-    last.row.origin = view_of(path);
-    is_lost = is_found && last.row.end_arrival > 0 && prune_covers(scope, &last.row) &&
+    is_lost = is_found && last.row.end_arrival > 0 &&
+        prune_reaches(scope, view_of(path), last.row.end_ns) &&
         frees_all_copies(manifest, scope, &last.row);
     item_fini(&last);
     return is_lost;

@@ -137,16 +137,6 @@ pending_up_to(const struct history *self, const char *path)
     return low;
 }
 
-/* Give a row the shape for an answer. */
-static void
-normalize(struct message_item *row)
-{
-    row->path = row->origin.length > 0 ? row->origin : row->path;
-    row->origin = row->reason = view_of("");
-    if (row->kind == REMOVE)
-        row->end_arrival = row->end_ns = 0;
-}
-
 static bool
 present_row(const struct history *self, const char *path, struct item *item)
 {
@@ -160,12 +150,11 @@ present_row(const struct history *self, const char *path, struct item *item)
         bytes_free(&packed);
     } else if (manifest_get(self->manifest, path, item) &&
         history_is_left_behind(&item->row, head)) {
-        item->row.end_arrival = head->series_arrival;
-        item->row.end_ns = head->series_ns;
+        row_end_with_series(&item->row, head);
     }
     if (item->row.kind == NO_ROW)
         item_fini(item);
-    normalize(&item->row);
+    row_to_answer(&item->row);
     return item->path;
 }
 
@@ -175,8 +164,7 @@ old_row(const struct history *self, enum item_query side, const char *path, uint
     struct item *item)
 {
     manifest_first(self->manifest, (struct item_search){ side, path, .arrival = arrival }, item);
-    item->row.arrival = MAX(item->row.arrival, 1); /* as in the index */
-    normalize(&item->row);
+    old_row_to_answer(&item->row);
     return item->path;
 }
 
@@ -197,21 +185,12 @@ static bool
 has_begun(const struct message_item *row, const struct history_point *point,
     const struct history_query *query)
 {
-    const uint64_t since_ns = history_since_ns(row);
+    const uint64_t since_ns = row_since_ns(row);
 
     if (point->arrival > 0 && row->arrival <= point->arrival)
         return true;
     return !query->is_consistent && since_ns <= query->at_ns &&
         since_ns + SECOND_NS >= point->since_ns;
-}
-
-static void
-move_item(struct item *to, struct item *from)
-{
-    item_fini(to);
-    *to = *from;
-    from->path = NULL;
-    item_fini(from);
 }
 
 /*
@@ -255,9 +234,9 @@ find_rows_around(const struct history *self, const struct history_query *query, 
     while (old_row(self, ITEMS_LATER, path, last->path ? last->row.arrival : 0, next) &&
         (has_begun(&next->row, point, query) ||
             is_overtaken_form(self, query, path, point, last, next)))
-        move_item(last, next);
+        item_move(last, next);
     if (!next->path && present_row(self, path, next) && has_begun(&next->row, point, query))
-        move_item(last, next);
+        item_move(last, next);
 }
 
 /* Find the last file or directory of a path, whether or not it has ended. */
@@ -283,13 +262,7 @@ choose_form(const struct history *self, const char *path, struct message_item *r
     while (arrival > 1 && old_row(self, ITEMS_EARLIER, path, arrival, earlier) &&
         history_is_same_change(&earlier->row, row)) {
         if (self->is_authentic(self->context, &earlier->row)) {
-            row->changed_ns = earlier->row.changed_ns;
-            row->hash = earlier->row.hash;
-            row->attributes = earlier->row.attributes;
-            row->label = earlier->row.label;
-            row->excluded = earlier->row.excluded;
-            row->content_id = earlier->row.content_id;
-            row->mac = earlier->row.mac;
+            row_take_proof(row, &earlier->row);
             return;
         }
         arrival = earlier->row.arrival;
@@ -309,7 +282,8 @@ add_pair(const struct history *self, const struct history_query *query, const ch
     if (last.path)
         choose_form(self, path, &last.row, &earlier);
     if (last.path || next.path) {
-        last.row.path = next.row.path = view_of(path);
+        row_relocate(&last.row, view_of(path));
+        row_relocate(&next.row, view_of(path));
         item_pack(&(struct item){ .row = last.row }, &page->rows);
         item_pack(&(struct item){ .row = next.row }, &page->rows);
     }
@@ -326,12 +300,11 @@ add_changes(const struct history *self, const char *path, uint64_t until_ns,
     struct item item = { .path = NULL };
 
     while (!page->end && history_previous(self, path, &item)) {
-        if (history_since_ns(&item.row) > until_ns)
+        if (row_since_ns(&item.row) > until_ns)
             continue;
-        item.row.state = item.row.kind != PUT ||
-                history_availability(self->manifest, &item.row) == CONTENT_AVAILABLE
-            ? ITEM_APPLIED
-            : ITEM_FAILED;
+        row_report_content(&item.row,
+            item.row.kind != PUT ||
+                history_availability(self->manifest, &item.row) == CONTENT_AVAILABLE);
         item_pack(&(struct item){ .row = item.row }, &page->rows);
         if (page->rows.length >= CHANGES_BYTES)
             page->end = view_dup(view_of(path));
@@ -443,8 +416,7 @@ add_source(struct item source, struct view hash, struct bytes *found)
 
     for (struct view rest = bytes_view(found); item_next(&rest, &known);)
         is_known |= view_equal(known.row.path, source.row.path) && view_equal(known.row.hash, hash);
-    source.row.hash = hash;
-    source.row.attributes = source.row.reason = view_of("");
+    row_to_source(&source.row, hash);
     if (!is_known)
         item_pack(&source, found);
 }
@@ -521,8 +493,7 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
     history_find_content(manifest, row, SOURCES_MAX, &items);
     for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
         add_source(item, row->hash, found);
-    item.row.path = row->path;
-    add_source(item, row->hash, found);
+    add_source((struct item){ .row = row_of_file(row->path, view_of(""), 0) }, row->hash, found);
     add_other_names(manifest, row, found);
     if (row->chain > 0)
         add_unlisted_priors(manifest, bytes_view(&items), row, found);

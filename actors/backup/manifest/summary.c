@@ -47,8 +47,7 @@ search_items(struct search *self, const struct message_segment *segment, struct 
     struct item item = { .path = NULL };
 
     while (item_next(&items, &item)) {
-        if (item.row.series == 0)
-            item.row.series = segment->series;
+        row_replay(&item.row, segment);
         if (item.row.seq > self->summary->seq && place_has_change(self, &item)) {
             self->summary->seq = self->summary->row_seq = item.row.seq;
             self->summary->changed_ns = item.row.changed_ns;

@@ -103,17 +103,16 @@ retries_note(struct job *job, enum outcome outcome, const struct report *report)
     struct message_item *row = &job->item.row;
     const struct item *old = &job->old;
     const bool is_repeated = old->row.state == ITEM_FAILED && old->row.seq == row->seq;
+    uint64_t failures;
 
-    row->state = outcome == DONE ? ITEM_APPLIED : ITEM_FAILED;
     if (outcome == DONE) {
+        row_apply(row, self->manifest.head.series);
         if (is_repeated)
             note_success(self, old);
         return 0;
     }
-    row->failures = is_repeated && continues_count(old, report) ? old->row.failures + 1 : 1;
-    row->refused = outcome == REFUSED;
-    row->cause = view_of(cause_name(report->cause));
-    row->reason = view_of(report->text);
+    failures = is_repeated && continues_count(old, report) ? old->row.failures + 1 : 1;
+    row_fail(row, self->manifest.head.series, failures, outcome, report);
     describe(self, &job->item, &job->result);
     self->retries.due_ms = 0;
     return clock_ms() + delay_ms(self, &job->item);

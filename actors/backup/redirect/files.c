@@ -15,15 +15,9 @@ void
 target_record(struct backup *self, const char *path, struct view owner, const struct copy *copy)
 {
     struct item file = { .path = view_dup(view_of(path)),
-        .row = { .path = view_of(path),
-            .kind = NO_ROW,
-            .state = ITEM_APPLIED,
-            .series = self->manifest.head.series,
-            .origin = owner },
-        .copy = copy ? *copy : (struct copy){ .exists = true } };
+        .row = row_of_file(view_of(path), owner, self->manifest.head.series),
+        .copy = copy ? *copy : copy_unread(path) };
 
-    if (!copy)
-        content_hash_of(view_of(path), file.copy.stored.hash); /* fits no content */
     manifest_put(&self->manifest, &file, 0);
     item_fini(&file);
 }

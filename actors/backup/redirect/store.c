@@ -38,7 +38,7 @@ set_content_path(struct job *job, char *take)
 {
     free(job->content_path);
     job->content_path = take;
-    job->item.row.content_path = view_of(take ? take : "");
+    row_place_content(&job->item.row, view_of(take ? take : ""));
 }
 
 /* Return the end of a file's name, with characters that every bucket takes. */
@@ -95,10 +95,8 @@ target_announce(struct job *job, const struct item *old)
     const bool is_repeated = old->row.state != ITEM_APPLIED && view_equal(old->row.hash, row->hash);
 
     target_note_id(job->backup, item_content_id(old));
-    if (job->offer.lost && row->kind == PUT && !row->holds && item_content_id(old) != 0) {
-        row->content_id = old->row.content_id;
-        row->holds = true;
-    }
+    if (job->offer.lost && row->kind == PUT && !row->holds && item_content_id(old) != 0)
+        row_keep_claim(row, &old->row);
     if (!row->holds)
         return;
     set_content_path(job, find_path(job->backup, row->content_id, row->hash));
@@ -136,7 +134,7 @@ verify_recorded(struct job *job, struct item *file, const struct entry *entry,
 
     verification.entry = *entry;
     if (outcome == DONE && file->copy.etag != 0)
-        file->copy.etag = entry->version;
+        copy_bind_object(&file->copy, entry->version, &file->copy.version_id);
     if (is_wrong_copy(outcome, report) &&
         content_set_aside(job, &verification, DISPOSAL_SET_ASIDE, &failure) != DONE)
         outcome = report_set(report, RETRY, failure.cause, "%s", failure.text);
@@ -156,7 +154,7 @@ identify(struct job *job, struct item *file, struct report *report)
     if (outcome != DONE)
         return outcome;
     if (!copy_is_known(&file->copy))
-        found.label = file->row.series == 0 ? job->item.row.label : LABEL_UNKNOWN;
+        copy_relabel(&found, file->row.series == 0 ? job->item.row.label : LABEL_UNKNOWN);
     file->copy = found;
     record(job, file->path, &found);
     return DONE;
@@ -222,10 +220,9 @@ search_file(struct job *job, struct item *file, struct search *search, struct re
         return outcome;
     if (outcome == DONE && copy_has(&file->copy, row->hash)) {
         if (!backup_is_bucket(job->backup) && !row->excluded && !has_attributes(job, file->path))
-            file->copy.label = LABEL_UNKNOWN;
-        search->right = *file;
+            copy_relabel(&file->copy, LABEL_UNKNOWN);
+        item_move(&search->right, file);
         search->entry = found.entry;
-        file->path = NULL;
     } else if (outcome == DONE) {
         search->has_other = true;
         job->is_repair |= !job->backup->args.relay && file->copy.seq == row->seq && row->seq > 0 &&
@@ -270,7 +267,7 @@ write_content(struct job *job, const struct search *search, const struct occupan
     if (search->right.path)
         return content_copy(job, &search->right, report);
     if (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash))
-        own.copy.label = LABEL_UNKNOWN;
+        copy_relabel(&own.copy, LABEL_UNKNOWN);
     if (here->is_right && copy_has(&own.copy, row->hash) && content_copy(job, &own, report) == DONE)
         return DONE;
     if (job->offer.inlined)
@@ -334,7 +331,8 @@ write_file(struct job *job, const struct search *search, const struct occupant *
         (!search->is_name_free && manifest_get(&job->backup->manifest, job->content_path, &taken)))
         set_content_path(job, new_path(job, job->item.row.content_id));
     item_fini(&taken);
-    job->item.copy.exists = job->assumes_no_file = false;
+    copy_forget(&job->item.copy);
+    job->assumes_no_file = false;
     outcome = write_content(job, search, here, report);
     *content = job->item.copy;
     job->item.copy = shown;
@@ -407,7 +405,7 @@ static void
 use_file(struct job *job, const struct item *file, struct copy *content)
 {
     *content = file->copy;
-    content->seq = job->item.row.seq;
+    copy_reuse(content, &job->item.row);
     set_content_path(job, view_dup(file->row.path));
     record(job, file->path, content);
 }
@@ -452,7 +450,7 @@ target_store(struct job *job, const struct occupant *here, struct copy *content,
     struct search search = { .broken = NULL };
     enum outcome outcome = search_files(job, &search, report);
 
-    content->exists = false;
+    *content = (struct copy){ .exists = false };
     if (outcome == DONE)
         outcome = store(job, &search, here, content, report);
     if (outcome == DONE && content->exists && search.broken)

@@ -371,7 +371,6 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     if (outcome == DONE)
         record_new_form(job);
     target_note_result(job, outcome);
-    item->row.series = self->manifest.head.series;
     assert_result(job);
     if (retries_is_unchanged(job))
         manifest_put_again(&self->manifest, item, due_ms);

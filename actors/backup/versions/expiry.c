@@ -626,8 +626,7 @@ expiry_finish_zero_term(struct backup *self)
             if (!item_ended_before_point(old, &self->manifest.head))
                 continue;
             release_row(self, old, /* is_expired: */ true);
-            old->row =
-                (struct message_item){ old->row.path, .kind = NO_ROW, .state = ITEM_APPLIED };
+            old->row = row_of_file(old->row.path, view_of(""), 0);
             manifest_put_now(&self->manifest, old, 0);
         }
     item_pages_fini(&pages);

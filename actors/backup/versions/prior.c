@@ -29,18 +29,15 @@
 
 enum { PAGE_NAMES = 256, SUFFIX_BYTES = 17 };
 
-/* Return the row of an item that keeps content from now on. */
-static struct message_item
-prior_row(struct backup *self, const char *path, uint64_t until)
+/* Return the end of content that becomes a prior now, and that the change `until` has replaced. */
+static struct item_end
+end_now(struct backup *self, uint64_t until)
 {
-    return (struct message_item){ .path = view_of(path),
-        .kind = NO_ROW,
-        .state = ITEM_APPLIED,
-        .series = self->manifest.head.series,
+    return (struct item_end){ .series = self->manifest.head.series,
         .until = until,
-        .end_arrival = self->manifest.head.arrival,
-        .end_ns = clock_wall_ns(),
-        .end_use_ns = backup_use_ns(self) };
+        .arrival = self->manifest.head.arrival,
+        .time_ns = clock_wall_ns(),
+        .use_ns = backup_use_ns(self) };
 }
 
 /*
@@ -64,13 +61,12 @@ has_hash_of_row(const struct copy *copy)
 void
 prior_retire(struct backup *self, const struct item *file, uint64_t until)
 {
-    struct item prior = { prior_row(self, file->path, until), file->copy, file->path };
+    struct item_end end = end_now(self, until);
+    struct item prior;
 
-    prior.row.origin = file->row.origin;
-    prior.row.moved = file->row.series != prior.row.series;
-    prior.row.series = file->row.series;
     if (!has_hash_of_row(&file->copy)) /* no old row may find the file, so it stays for the term */
-        prior.row.end_ns = UNKNOWN_NS;
+        end.time_ns = UNKNOWN_NS;
+    prior = item_retire(file, end);
     manifest_put(&self->manifest, &prior, 0);
     expiry_note_end(self, until);
 }
@@ -246,28 +242,25 @@ put_prior(struct job *job, const struct keeping *keeping, char *name)
 {
     struct backup *self = job->backup;
     const struct item *old = keeping->old;
-    struct item prior = { prior_row(self, name, job->item.row.seq), old->copy, name };
+    const struct item_end end = end_now(self, job->item.row.seq);
     struct item kept = { .path = NULL };
     const bool is_listed = manifest_get(&self->manifest, name, &kept);
-    const bool is_of_series = is_listed && kept.row.series == prior.row.series;
-    const bool is_repeated = is_of_series && !keeping->is_new &&
-        kept.row.until >= prior.row.until && kept.row.end_arrival >= job->item.row.arrival &&
-        job->kind == ROW_JOB;
+    const bool is_of_series = is_listed && kept.row.series == end.series;
+    const bool is_repeated = is_of_series && !keeping->is_new && kept.row.until >= end.until &&
+        kept.row.end_arrival >= job->item.row.arrival && job->kind == ROW_JOB;
+    struct item prior = item_prior(is_listed && !keeping->is_new ? &kept.copy : &old->copy, name,
+        old->row.path, keeping->is_moved, end);
 
     assert(view_begins(view_of(name), PRIOR_DIRECTORY));
     assert(!self->rounds.is_saving); /* a saved index must not be ahead of the segments */
-    prior.copy = is_listed && !keeping->is_new ? kept.copy : prior.copy;
     if (fingerprint_is_known(&keeping->stored)) {
-        prior.copy.stored = keeping->stored;
-        prior.copy.etag = 0;
+        copy_rewrite(&prior.copy, keeping->stored);
+        copy_bind_object(&prior.copy, 0, NULL);
     }
-    prior.copy.chain = MAX(prior.copy.chain, kept.copy.chain);
-    if (!is_listed && prior.copy.chain == 0 && self->expiry.may_have_unlisted)
-        prior.copy.chain = chain_of_rows(&self->manifest, &prior.copy);
-    prior.copy.version_id.text[0] = '\0';
-    prior.row.origin = old->row.path;
-    prior.row.moved = keeping->is_moved || kept.row.moved;
-    prior.row.until = MAX(prior.row.until, is_of_series ? kept.row.until : 0);
+    if (is_listed)
+        item_merge_prior(&prior, &kept);
+    else if (prior.copy.chain == 0 && self->expiry.may_have_unlisted)
+        copy_join_chain(&prior.copy, chain_of_rows(&self->manifest, &prior.copy));
     if (!is_repeated || prior.row.moved != kept.row.moved)
         manifest_put(&self->manifest, &prior, 0);
     expiry_note_end(self, prior.row.until);
@@ -612,29 +605,44 @@ chain_of_copies(struct manifest *manifest, const struct copy *copy)
     return chain;
 }
 
+/*
+ * Find the hash and the chain of a prior from its name. Return the client's path, which points into
+ * job->old, and is empty if no old row has that hash.
+ */
+static struct view
+identify_unlisted(struct job *job, const char *name, struct copy *copy)
+{
+    struct manifest *manifest = &job->backup->manifest;
+    const char *suffix = strchr(name, '-');
+    uint8_t hash[CONTENT_HASH_BYTES];
+    const bool has_hash = parse_name(name, hash);
+
+    if (has_hash)
+        copy_identify(copy, content_hash_view(hash));
+    if (!has_hash || !history_row_with(manifest, hash, 0, &job->old)) {
+        copy_join_chain(copy, chain_of_copies(manifest, copy));
+        return view_of("");
+    }
+    copy_join_chain(copy, suffix ? chain_in_suffix(copy, suffix) : chain_of_rows(manifest, copy));
+    return job->old.row.origin;
+}
+
 /* Give a prior its item again. We do not know when it ended, so it stays for a whole term. */
 static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
 {
-    struct backup *self = job->backup;
-    struct item prior = { prior_row(self, path, 0), .path = path };
-    const enum outcome outcome =
-        content_hash_file(job, path, file->entry.size, &prior.copy, report);
+    struct item_end end = end_now(job->backup, 0);
+    struct copy found;
+    const enum outcome outcome = content_hash_file(job, path, file->entry.size, &found, report);
 
     if (outcome == DONE && job_await_index(job)) {
-        prior.copy.label = LABEL_UNKNOWN;
-        if (parse_name(file->name, prior.copy.hash) &&
-            history_row_with(&self->manifest, prior.copy.hash, 0, &job->old)) {
-            const char *suffix = strchr(file->name, '-');
+        const struct view origin = identify_unlisted(job, file->name, &found);
+        struct item prior;
 
-            prior.copy.chain = suffix ? chain_in_suffix(&prior.copy, suffix)
-                                      : chain_of_rows(&self->manifest, &prior.copy);
-            prior.row.origin = job->old.row.origin;
-        } else {
-            prior.copy.chain = chain_of_copies(&self->manifest, &prior.copy);
-        }
-        prior.row.end_ns = UNKNOWN_NS;
-        manifest_put(&self->manifest, &prior, 0);
+        copy_relabel(&found, LABEL_UNKNOWN);
+        end.time_ns = UNKNOWN_NS;
+        prior = item_prior(&found, path, origin, /* is_moved: */ false, end);
+        manifest_put(&job->backup->manifest, &prior, 0);
     }
     return outcome == RETRY && report->cause != CAUSE_PERMISSION_DENIED ? RETRY : DONE;
 }

@@ -31,29 +31,35 @@ predates_point(const struct backup *self, const struct message_item *row)
     return row->seq > 0 && row->seq <= self->manifest.head.point_seq;
 }
 
+/* Correct the offer's hints. A hostile server may have sent some that fit no change. */
+static void
+correct_hints(struct job *job)
+{
+    const struct message_item *row = &job->item.row;
+    struct message_offer *offer = &job->offer;
+    /* A former primary may have had no time to release a redirected file. */
+    const bool may_be_unreleased =
+        job->facts.demoted_seq > 0 && (offer->released || row->seq >= job->facts.demoted_seq);
+    /* Otherwise nobody would compare an excluded file, which may be an unreplicated write. */
+    const bool may_be_unreplicated = job->facts.lost_seq > 0 && !offer->lost;
+
+    if (row->kind != PUT || row->excluded || row->holds || offer->inlined)
+        offer->appended = false;
+    if (row->excluded && (may_be_unreleased || may_be_unreplicated))
+        offer->evicts = true;
+}
+
 void
 record_offer(struct job *job)
 {
-    struct message_item *row = &job->item.row;
-    const bool is_brought_back = predates_point(job->backup, row);
+    struct backup *self = job->backup;
+    const struct message_item *row = &job->item.row;
+    const uint64_t claimed_ns = predates_point(self, row) ? UNKNOWN_NS : row->changed_ns;
+    const uint64_t arrival = backup_next_arrival(self);
 
-    /* A hostile server may have set the backup's own fields, or hints that fit no change. */
-    job->item.copy = (struct copy){ .exists = false };
-    row->state = ITEM_ANNOUNCED;
-    row->origin = row->content_path = view_of("");
-    row->holds &= row->kind == PUT && row->content_id != 0 && !path_is_internal(row->path);
-    row->series = row->until = row->chain = row->arrival = row->since_ns = 0;
-    row->end_arrival = row->end_ns = row->end_use_ns = 0;
-    job->offer.appended &= row->kind == PUT && !row->excluded && !row->holds && !job->offer.inlined;
-    /* A former primary may have had no time to release a redirected file. */
-    job->offer.evicts |= row->excluded && job->facts.demoted_seq > 0 &&
-        (job->offer.released || row->seq >= job->facts.demoted_seq);
-    /* Otherwise nobody would compare an excluded file, which may be an unreplicated write. */
-    job->offer.evicts |= row->excluded && job->facts.lost_seq > 0 && !job->offer.lost;
-    row->previous_seq = job->offer.previous_seq;
-    row->arrival = backup_next_arrival(job->backup);
-    row->since_ns = backup_since_ns(job->backup, is_brought_back ? UNKNOWN_NS : row->changed_ns);
-    point_note_change(job->backup, row);
+    item_announce(&job->item, job->offer.previous_seq, arrival, backup_since_ns(self, claimed_ns));
+    correct_hints(job);
+    point_note_change(self, row);
 }
 
 /* Return true if the old row's MAC can serve for the new row. Without encryption, neither has one. */
@@ -91,57 +97,56 @@ record_keep_proof(struct job *job, const struct item *old)
     if (!job->offer.lost || item.row.kind != PUT || item.row.hash.length > 0 || item.row.holds ||
         !stays_true || !can_share_mac(&old->row, &item.row))
         return;
-    item.row.hash = old->row.hash;
-    item.row.attributes = old->row.attributes;
-    item.row.label = old->row.label;
-    item.row.excluded = old->row.excluded;
-    item.row.content_id = old->row.content_id;
-    item.row.mac = old->row.mac;
+    row_take_proof(&item.row, &old->row);
     item_pack(&item, &packed);
     rest = bytes_view(&packed);
     item_next(&rest, &job->item);
     bytes_free(&packed);
 }
 
-/*
- * Return true if the row only repeats the old row. The hash may come later, and a lost catalog
- * knows no seq.
- */
+/* Return true if the rows show the same file, whatever its time. The hash may come later. */
+static bool
+is_same_file(const struct message_item *old, const struct message_item *new)
+{
+    const bool has_same_entry =
+        old->kind == new->kind && old->size == new->size && old->mode == new->mode;
+    const bool has_same_content = old->hash.length == 0 || view_equal(old->hash, new->hash);
+
+    return has_same_entry && has_same_content && old->label == new->label &&
+        old->excluded == new->excluded;
+}
+
+/* Return true if the row only repeats the old row. A lost catalog knows no seq. */
 static bool
 is_same_version(const struct message_item *old, const struct message_item *new)
 {
     const bool is_same_change = new->seq == old->seq || new->seq == 0;
-    const bool has_same_entry = old->kind == new->kind && old->size == new->size &&
-        old->mode == new->mode && (old->mtime_ns == new->mtime_ns || old->kind == MKDIR);
-    const bool has_same_content = old->hash.length == 0 || view_equal(old->hash, new->hash);
+    const bool has_same_time = old->mtime_ns == new->mtime_ns || old->kind == MKDIR;
 
-    return is_same_change && has_same_entry && has_same_content && old->label == new->label &&
-        old->excluded == new->excluded;
+    return is_same_change && has_same_time && is_same_file(old, new);
 }
 
 /* Return true if the row is the old one with another time, as after `touch` on the primary. */
 static bool
 is_touched(const struct message_item *old, const struct message_item *new)
 {
-    struct message_item touched = *old;
-
-    touched.mtime_ns = new->mtime_ns;
-    return is_same_version(&touched, new) && old->seq == new->seq &&
-        old->changed_ns == new->changed_ns;
+    return is_same_file(old, new) && old->seq == new->seq && old->changed_ns == new->changed_ns;
 }
 
-static void
-inherit(struct message_item *new, const struct message_item *old)
+/*
+ * Return a seq for an unknown change that has ended the state after `seq`. This is a lower bound,
+ * and need not be a change of the path: it only says "later than `seq`".
+ */
+static uint64_t
+some_change_after(uint64_t seq)
 {
-    new->arrival = old->arrival;
-    new->since_ns = history_since_ns(old);
-    new->previous_seq = old->previous_seq;
+    return seq + 1;
 }
 
 /*
  * Return the predecessor of a new version. A recovered catalog cannot name that change. But if a
  * point has since shown the path empty, the predecessor must be some removal between the old row
- * and that point.
+ * and that point. Readers then see a gap after the old row, but none after the point.
  */
 static uint64_t
 previous_seq_of(const struct job *job, const struct message_item *old)
@@ -153,7 +158,7 @@ previous_seq_of(const struct job *job, const struct message_item *old)
 
     if (is_forgotten && new->seq > old->seq && old->end_arrival > 0 &&
         old->end_arrival <= head->point_arrival)
-        return old->seq + 1;
+        return some_change_after(old->seq);
     if ((new->seq <= old->seq || is_forgotten) && !history_is_same_change(old, new) &&
         !is_touched(old, new))
         return UNKNOWN_SEQ;
@@ -181,30 +186,29 @@ chain_of(const struct job *job, const struct message_item *old)
 /* ---- old rows ------------------------------------------------------------------------------- */
 
 /*
- * Store a row as an old row. Only the kind, the seq, the arrival and the time of `successor` count.
- * If the catalog has no row, no change is known to have ended this one. But if the recovery point
- * has the row, it has ended after that point.
+ * Store a row as an old row. Only the kind, the seq, the arrival, the time and the chain of
+ * `successor` count. If the catalog has no row, no change is known to have ended this one. But if
+ * the recovery point has the row, it has ended after that point.
  */
 static void
 put_old_row(struct backup *self, struct message_item row, const struct message_item *successor)
 {
     const uint64_t number = backup_next_arrival(self);
     const bool ends_after_point = successor->kind == NO_ROW && point_has_unconfirmed(self, &row);
+    const struct item_end end = { .series = self->manifest.head.series,
+        .until =
+            ends_after_point ? some_change_after(self->point.saved.recovery_seq) : successor->seq,
+        .arrival = successor->arrival,
+        .time_ns = successor->since_ns,
+        .use_ns = backup_use_ns(self) };
     char path[PRIOR_PATH_BYTES];
+    struct item old;
 
     assert(row.kind != NO_ROW && !backup_is_volatile(self)); /* NO_ROW would read as a kept point */
     snprintf(path, sizeof path, OLD_ROWS "/%016" PRIx64, number);
-    row.origin = row.path;
-    row.path = view_of(path);
-    row.series = row.series == 0 ? self->manifest.head.series : row.series;
-    row.state = ITEM_APPLIED;
-    row.reason = view_of("");
-    row.until = ends_after_point ? self->point.saved.recovery_seq + 1 : successor->seq;
-    row.end_arrival = successor->arrival;
-    row.end_ns = successor->since_ns;
-    row.end_use_ns = backup_use_ns(self);
-    manifest_put_now(&self->manifest, &(struct item){ .row = row, .path = path }, 0);
-    expiry_note_end(self, row.until);
+    old = item_old_row(&row, path, successor->chain, end);
+    manifest_put_now(&self->manifest, &old, 0);
+    expiry_note_end(self, end.until);
 }
 
 void
@@ -228,14 +232,12 @@ follow_present(struct job *job, struct message_item old)
     const bool changes_file =
         old.holds != new->holds || (old.holds && old.content_id != new->content_id);
 
-    new->chain = chain_of(job, &old);
+    row_follow(new, previous_seq_of(job, &old), chain_of(job, &old));
     /* A worker does not trust the server to send the same content again. */
     if (is_same_version(&old, new) && !(changes_file && job->backup->args.relay)) {
-        inherit(new, &old);
+        row_repeat(new, &old);
         return;
     }
-    new->previous_seq = previous_seq_of(job, &old);
-    old.chain = new->chain > 0 ? new->chain : old.chain;
     put_old_row(job->backup, old, new);
     if (new->kind == REMOVE)
         put_old_row(job->backup, *new, new);
@@ -275,9 +277,9 @@ follow_absence(struct job *job, const struct message_item *old)
     if (last == &kept.row)
         history_row_before(&job->backup->manifest, job->item.path, ARRIVAL_MAX, &kept);
     if (new->kind == REMOVE && last->kind == REMOVE && last->seq == new->seq) {
-        inherit(new, last);
+        row_repeat(new, last);
     } else if (row_is_live(old) || !is_expired_tombstone(job->backup, new)) {
-        new->previous_seq = previous_seq_of(job, last);
+        row_follow(new, previous_seq_of(job, last), 0);
         if (new->kind == REMOVE)
             put_old_row(job->backup, *new, new);
         else if (view_is(new->path, SNAPSHOT_LIST))
@@ -330,14 +332,11 @@ record_new_form(struct job *job)
     if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
         is_earlier_form(job, &old.row)) {
         catalog_priors_make_due(self->manifest.index, manifest_key(old.row.hash), old.row.chain);
-        old.row.hash = new->hash;
-        old.row.label = new->label;
-        old.row.attributes = new->attributes;
-        old.row.mac = new->mac;
+        row_take_form(&old.row, new);
         if (job_of_path(self, job->item.path) != job) {
             manifest_put(&self->manifest, &old, 0);
         } else {
-            inherit(new, &old.row);
+            row_repeat(new, &old.row);
             manifest_forget(&self->manifest, old.path);
         }
     }
@@ -407,9 +406,9 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
             break;
         if (is_encrypted && has_time_of(entry, &old.row) && old.row.hash.length > 0 &&
             old.row.size < entry->size)
-            content_hash_from(found->hash, old.row.hash);
+            copy_identify(found, old.row.hash);
         if (found->chain == 0 || copy_has(found, old.row.hash))
-            found->chain = old.row.chain;
+            copy_join_chain(found, old.row.chain);
         if (copy_has(found, old.row.hash))
             found_seq = old.row.seq;
     }
@@ -429,17 +428,10 @@ end_point(struct backup *self)
     const struct message_segment *head = &self->manifest.head;
     const uint64_t now_ns = backup_use_ns(self);
     char path[PRIOR_PATH_BYTES];
-    const struct item point = { .path = path,
-        .row = { .path = view_of(history_point_path(head->point_arrival, path)),
-            .kind = NO_ROW,
-            .state = ITEM_APPLIED,
-            .seq = head->point_seq,
-            .arrival = head->point_arrival,
-            .since_ns = head->point_ns,
-            .end_ns = head->point_end_ns,
-            .end_use_ns = now_ns,
-            .period_ns = thinning_period_ns(head->point_use_ns, now_ns) } };
+    struct item point;
 
+    history_point_path(head->point_arrival, path);
+    point = item_kept_point(head, path, now_ns, thinning_period_ns(head->point_use_ns, now_ns));
     if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->point.is_saved))
         manifest_put_now(&self->manifest, &point, 0);
 }

@@ -13,9 +13,8 @@ enum { CANDIDATES_MAX = 8 };
 static void
 record_written(struct item *prior, const struct copy *written)
 {
-    prior->copy.stored = written->stored;
-    prior->copy.etag = written->etag;
-    prior->copy.version_id = written->version_id;
+    copy_rewrite(&prior->copy, written->stored);
+    copy_bind_object(&prior->copy, written->etag, &written->version_id);
 }
 
 /* Write the prior from the other item's copy; or else from the server, with that item's row. */
@@ -27,12 +26,12 @@ write_from(struct job *job, const struct item *other, struct item *prior)
     struct report ignored;
 
     if (!has_row)
-        writer.item.row.mode = 0600;
+        row_make_private(&writer.item.row);
     if (content_rewrite(&writer, other->path, &other->copy, &ignored) != DONE &&
         (!has_row || content_fetch(&writer, &ignored) != DONE))
         return false;
     record_written(prior, &writer.item.copy);
-    prior->copy.label = other->copy.label;
+    copy_relabel(&prior->copy, other->copy.label);
     return true;
 }
 
@@ -54,9 +53,9 @@ write_from_history(struct job *job, const struct item *old, struct item *prior)
     const char *base = is_gone && !path_flaw(old->row.origin) ? wanted.path : prior->path;
     bool is_written;
 
-    wanted.row.path = old->row.origin;
+    row_relocate(&wanted.row, old->row.origin);
     writer = job_stand_in(job, wanted, prior->path);
-    writer.item.row.mode = 0600;
+    row_make_private(&writer.item.row);
     is_written = content_fetch_old(&writer, &wanted, base, &ignored) == DONE;
     if (is_written)
         record_written(prior, &writer.item.copy);

@@ -21,11 +21,9 @@ end_row(struct backup *self, struct item *item)
     const bool retires_copy = item->copy.exists && item_is_explained(item, &self->manifest.head);
 
     record_left_behind(self, item);
-    item->row.kind = NO_ROW;
-    if (retires_copy) {
-        item->row.state = ITEM_FAILED;
+    row_drop(&item->row, /* asks_again: */ retires_copy);
+    if (retires_copy)
         self->retries.due_ms = 0;
-    }
     return retires_copy ? clock_ms() : 0;
 }
 

@@ -285,8 +285,7 @@ stage_moved(struct mirror *self, struct op *op, struct report *report)
     const struct item item = self->item;
     enum outcome outcome;
 
-    self->item.path = op->to;
-    self->item.row.path = view_of(op->to);
+    item_relocate(&self->item, op->to);
     outcome = stage(self, op, NULL, 0, report);
     self->item = item;
     if (!self->failure.text[0])

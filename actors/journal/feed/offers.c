@@ -84,7 +84,7 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
             .content_id = is_redirected ? file.content_id : 0,
             .holds = is_redirected && feed_is_named(self, b, &file) } };
     if (mac_keys(self->conf) && !self->conf->backups[b].is_standby)
-        message.item.mac = mac_of_row(mac_keys(self->conf), &message.item);
+        row_sign(&message.item, mac_of_row(mac_keys(self->conf), &message.item));
     message_append(&message, packed);
 }
 

@@ -249,7 +249,7 @@ search(struct histories *histories, struct piece_read *read, const struct messag
         if (!histories_selects(source->backup, m->backup))
             continue;
         if (source->backup->is_encrypted) /* must not learn a plain hash */
-            asked.row.hash = view_of("");
+            row_rehash(&asked.row, view_of(""));
         item_pack(&asked, &question);
         if (histories_ask(source->backup, read->fiber, bytes_view(&question), &items, &report) ==
             DONE)

@@ -210,17 +210,15 @@ add_entry(struct past_listing *self, struct message_past_entry m, struct message
         return false;
     path = view_dup(row.path);
     form_attributes(&form, path, row.attributes, &attributes);
-    row.origin = view_of(""); /* a worker could else spoil a MAC that check_macs() has accepted */
-    if (!keys || !mac_fits_row(keys, &row)) /* download.c relies on a MAC that stays */
-        row.mac = 0;
-    row.attributes = row.cause = row.reason = view_of("");
+    row_from_answer(&row); /* a worker could else spoil a MAC that check_macs() has accepted */
+    row_to_listing(&row, keys && mac_fits_row(keys, &row)); /* download.c relies on the MAC */
     item_pack(&(struct item){ .row = row }, &packed);
     m.path = row.path;
     m.kind = row.kind;
     m.mode = row.mode;
     m.size = row.size;
     m.mtime_ns = row.mtime_ns;
-    m.since_ns = history_since_ns(&row);
+    m.since_ns = row_since_ns(&row);
     m.attributes = attributes_if_valid(&attributes);
     m.row = bytes_view(&packed);
     m.is_excluded = row.excluded;
