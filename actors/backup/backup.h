@@ -30,8 +30,9 @@
  * The actor knows neither keys nor rules, because rows and content arrive in the form in which the
  * place stores them. So the same actor can run in the server and in knarr-worker.
  *
- * Each part of the folder has a header, and calls only the parts below it. The last two need no
- * actor, so a standby and a recovery use them, too.
+ * Each part of the folder has a header, and calls only the parts below it. The last one needs no
+ * actor, so a standby uses it, too. Below them all lies actors/manifest/, with the items, their
+ * segments and the intake log.
  *
  *     backup.c    the table of messages; a session begins and ends
  *     requests/   reads, listings, scans, and questions about the history
@@ -44,7 +45,6 @@
  *     claim/      opens the place, and makes sure that it is ours
  *     core/       the shared state; the means of a running job; the decisions about data
  *     transfer/   brings content from the server
- *     manifest/   the items, their segments and their index; the intake log; reads the history
  */
 #include "actors/runtime/actor.h"
 #include "actors/runtime/mailbox.h"

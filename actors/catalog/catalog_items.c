@@ -1,4 +1,4 @@
-/* catalog_items - a backup's index of its manifest (actors/backup/manifest/manifest.h). */
+/* catalog_items - a backup's index of its manifest (actors/manifest/manifest.h). */
 #include "actors/catalog/catalog_internal.h"
 
 size_t

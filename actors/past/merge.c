@@ -9,7 +9,7 @@
  */
 #include "actors/past/past.h"
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 
 #include <sys/param.h>
 

@@ -18,7 +18,7 @@
  *         intruder gains only from an early one.
  *     P3  No backup can hide a version of which another backup is certain.
  */
-#include "actors/backup/manifest/query.h"
+#include "actors/manifest/query.h"
 
 struct keys;
 

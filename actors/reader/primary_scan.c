@@ -5,8 +5,8 @@
  */
 #include "actors/scan/scan.h"
 
-#include "actors/backup/manifest/manifest.h"
 #include "actors/catalog/files.h"
+#include "actors/manifest/manifest.h"
 #include "actors/reader/source.h"
 #include "backends/openviking/state.h"
 #include "backends/place/place.h"

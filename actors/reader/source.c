@@ -10,7 +10,7 @@
  */
 #include "actors/reader/source_internal.h"
 
-#include "actors/backup/manifest/item.h"
+#include "actors/manifest/item.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/block_cache.h"
 #include "actors/reader/content.h"

@@ -1,9 +1,9 @@
 #include "actors/reader/supply.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/item.h"
 #include "actors/backup/transfer/blocks.h"
 #include "actors/encryption/stream.h"
+#include "actors/manifest/item.h"
 #include "actors/policy/rules.h"
 #include "actors/reader/content.h"
 #include "actors/reader/source.h"

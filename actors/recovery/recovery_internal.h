@@ -29,8 +29,8 @@
 #ifndef ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 #define ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 
-#include "actors/backup/manifest/query.h"
 #include "actors/catalog/catalog.h"
+#include "actors/manifest/query.h"
 #include "actors/recovery/recovery.h"
 #include "actors/verifier/proxy.h"
 #include "backends/place/walk.h"

@@ -5,10 +5,10 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/intake.h"
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/journal/journal.h"
+#include "actors/manifest/intake.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "actors/recovery/kit_search.h"

@@ -1,8 +1,8 @@
 #include "actors/server/promotion.h"
 
-#include "actors/backup/manifest/intake.h"
 #include "actors/catalog/catalog.h"
 #include "actors/journal/notes.h"
+#include "actors/manifest/intake.h"
 #include "actors/server/keyring.h"
 #include "actors/server/places/primary.h"
 #include "actors/server/places/timed_place.h"

@@ -8,8 +8,8 @@
  */
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/manifest.h"
 #include "actors/journal/journal.h"
+#include "actors/manifest/manifest.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/server/server.h"
 #include "actors/verifier/verifier.h"

@@ -1,9 +1,9 @@
 #include "actors/verifier/verifier.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/item.h"
 #include "actors/encryption/file_header.h"
 #include "actors/encryption/form.h"
+#include "actors/manifest/item.h"
 #include "actors/reader/content.h"
 #include "actors/verifier/browse.h"
 #include "actors/verifier/past/histories.h"

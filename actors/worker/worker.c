@@ -2,7 +2,7 @@
 #include "actors/worker/worker.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "actors/worker/servers.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"

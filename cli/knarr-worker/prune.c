@@ -1,7 +1,7 @@
 #include "cli/knarr-worker/prune.h"
 
-#include "actors/backup/manifest/prune_scope.h"
 #include "actors/backup/versions/prune.h"
+#include "actors/manifest/prune_scope.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/log.h"

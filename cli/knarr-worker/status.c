@@ -1,6 +1,6 @@
 #include "cli/knarr-worker/status.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "backends/place/place.h"
 #include "base/clock.h"
 #include "cli/output/json.h"

@@ -14,7 +14,8 @@ done | xargs awk '
 ' || status=1
 
 # A struct of the backup actor with more than 30 fields holds two ideas.
-for file in actors/backup/*.[ch] actors/backup/*/*.[ch] actors/journal/feed/*.[ch]; do
+for file in actors/backup/*.[ch] actors/backup/*/*.[ch] actors/manifest/*.[ch] \
+    actors/journal/feed/*.[ch]; do
     sed -e 's|/\*.*\*/||' -e 's|)(.*);|);|' "$file" | awk -v file="$file" '
         /^struct .*\{$/ { name = $2; fields = 0 }
         /^    [^ ]/ { fields += gsub(/[,;]/, "") }

@@ -11,7 +11,7 @@
  * the log, opens the manifest, and asks what a recovery asks, about the present and about the past.
  */
 
-#include "actors/backup/manifest/intake_internal.h"
+#include "actors/manifest/intake_internal.h"
 #include "actors/past/past.h"
 #include "base/log.h"
 #include "base/memory.h"

@@ -1,6 +1,6 @@
 #include "actors/backup/core/alarms.h"
 
-#include "actors/backup/manifest/history.h"
+#include "actors/manifest/history.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/moment.h"

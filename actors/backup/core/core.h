@@ -12,9 +12,9 @@
  *     waits.c      asks for a round, and lets a job wait for it
  */
 #include "actors/backup/core/state.h"
-#include "actors/backup/manifest/history.h"
-#include "actors/backup/manifest/intake.h"
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/history.h"
+#include "actors/manifest/intake.h"
+#include "actors/manifest/thinning.h"
 #include "backends/place/verification.h"
 #include "base/memory.h"
 

@@ -34,7 +34,7 @@
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
  * content under a new name (moved.c), and the history may need it (prior.c).
  */
-#include "actors/backup/manifest/item.h"
+#include "actors/manifest/item.h"
 #include "backends/backend.h"
 
 /* ---- a row, and the file at its path (apply.c) ---- */

@@ -6,7 +6,7 @@
  */
 #include "actors/backup/requests/requests.h"
 
-#include "actors/backup/manifest/query.h"
+#include "actors/manifest/query.h"
 #include "base/clock.h"
 
 #include <sys/param.h>

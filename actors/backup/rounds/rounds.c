@@ -11,9 +11,9 @@
  * change. A round without news writes none.
  *
  * On a disk that has no other work, small rows take a shorter way if they are few, or if a client
- * waits for them. They go into the intake log with their content (manifest/intake.h), and we apply
- * and report them without a flush. The next round empties the log. Every other row needs a round
- * before it may begin, so it never meets a log that still has changes.
+ * waits for them. They go into the intake log with their content (actors/manifest/intake.h), and
+ * we apply and report them without a flush. The next round empties the log. Every other row needs a
+ * round before it may begin, so it never meets a log that still has changes.
  *
  * If the place has no space for a segment, the round goes on without it, so that removals can free
  * space. Meanwhile apply_unannounced() lets no row succeed. Logged rows are acknowledged already,

@@ -11,8 +11,8 @@
  * they do not starve, a large file gets a turn whenever the small ones have had the credit of four.
  */
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/item.h"
 #include "actors/backup/transfer/window.h"
+#include "actors/manifest/item.h"
 #include "base/rate.h"
 
 enum { SMALL_FILE_BYTES = 64 << 10 };

@@ -3,8 +3,8 @@
 #include "actors/backup/versions/versions.h"
 
 #include "actors/backup/core/alarms.h"
-#include "actors/backup/manifest/query.h"
 #include "actors/backup/progress/progress.h"
+#include "actors/manifest/query.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"

@@ -18,7 +18,7 @@
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
  * recorded what it has removed.
  */
-#include "actors/backup/manifest/prune_scope.h"
+#include "actors/manifest/prune_scope.h"
 
 #define PRUNE_ORDER INTERNAL_PREFIX "-prune"
 #define PRUNE_OVERRULING_ORDER PRUNE_ORDER "-held"

@@ -7,9 +7,9 @@
 #include "actors/backup/versions/versions.h"
 
 #include "actors/backup/content.h"
-#include "actors/backup/manifest/query.h"
 #include "actors/backup/progress/progress.h"
 #include "actors/backup/redirect/target.h"
+#include "actors/manifest/query.h"
 #include "base/clock.h"
 #include "base/names/object.h"
 

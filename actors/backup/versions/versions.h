@@ -11,7 +11,7 @@
  *     V1  Keep first, then replace. We destroy the copy of a version only when its old row and its
  *         content are durable, and the row leads to that content.
  *     V2  No version goes early. It stays until a recovery point includes the change that has ended
- *         it, and for as long as manifest/thinning.h promises, which is at most the *term*,
+ *         it, and for as long as actors/manifest/thinning.h promises, which is at most the *term*,
  *         keep_days. Its row stays while its content may exist, and content stays while a row
  *         needs it.
  *     V3  Only real damage is reported. Even after a crash, a scan accepts a good prior, and does
@@ -45,7 +45,7 @@
  *
  * Every row reaches step 2 through apply/moved.c, which first asks whether a renamed file needs the
  * copy. A removal joins steps 2 and 3 in one rename. A small change may use a write-ahead log
- * instead of the flushes (manifest/intake.h), and prior.c tells what differs for an append and in a
+ * instead of the flushes (actors/manifest/intake.h), and prior.c tells what differs for an append and in a
  * bucket.
  *
  * If a crash comes between 3 and 4, and a client writes again, the file at the path is a version
@@ -161,7 +161,7 @@ void prior_retire(struct backup *, const struct item *file, uint64_t until);
 enum outcome priors_adopt_unlisted(struct job *, struct report *);
 
 /* expiry.c */
-/* Advance the clock of manifest/thinning.h, and return its time together with the term. */
+/* Advance the clock of actors/manifest/thinning.h, and return its time together with the term. */
 struct retention expiry_retention(struct backup *);
 bool expiry_has_reviews(struct backup *, const struct retention *); /* true if an item is due */
 void expiry_review_all(struct job *);                               /* review all due items */

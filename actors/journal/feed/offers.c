@@ -10,7 +10,6 @@
  */
 #include "actors/journal/feed/feed_internal.h"
 
-#include "actors/backup/manifest/item.h"
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/journal/core/decide.h"
@@ -18,6 +17,7 @@
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/manifest/item.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"

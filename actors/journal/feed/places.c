@@ -17,10 +17,10 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/item.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/polls.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/manifest/item.h"
 #include "actors/policy/rules.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"

@@ -7,13 +7,13 @@
  */
 #include "actors/journal/scans/scans_internal.h"
 
-#include "actors/backup/manifest/intake.h"
-#include "actors/backup/manifest/manifest.h"
 #include "actors/backup/versions/prune.h"
 #include "actors/encryption/file_header.h"
 #include "actors/encryption/kit.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
+#include "actors/manifest/intake.h"
+#include "actors/manifest/manifest.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/place.h"
 #include "backends/place/walk.h"

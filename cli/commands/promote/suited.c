@@ -2,7 +2,7 @@
 
 #include "cli/commands/promote/promote.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "actors/recovery/recovery.h"
 #include "actors/server/places/identity.h"
 #include "backends/openviking/state.h"

@@ -7,7 +7,7 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
 #include "base/disk.h"

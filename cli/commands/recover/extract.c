@@ -11,7 +11,7 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/manifest/intake.h"
+#include "actors/manifest/intake.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/recovery.h"
 #include "actors/server/serve.h"

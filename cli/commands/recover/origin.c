@@ -9,9 +9,9 @@
  */
 #include "cli/commands/recover/recover_internal.h"
 
-#include "actors/backup/manifest/manifest.h"
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
+#include "actors/manifest/manifest.h"
 #include "actors/recovery/location.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"

@@ -13,7 +13,7 @@
  */
 #include "cli/commands/restore/restore.h"
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/hex.h"

@@ -1,7 +1,7 @@
 /* A worker keeps and thins its versions, whatever its server says. */
 
-#include "actors/backup/manifest/history.h"
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/history.h"
+#include "actors/manifest/thinning.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/memory.h"

@@ -1,9 +1,9 @@
 /* The bytes that a backup gets for a PULL. The backup may be hostile. */
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/item.h"
 #include "actors/backup/transfer/blocks.h"
 #include "actors/encryption/form.h"
+#include "actors/manifest/item.h"
 #include "base/crypto/cipher.h"
 #include "conf/conf.h"
 #include "tests/actors/support/reader_fixture.h"

@@ -2,7 +2,7 @@
 #define TESTS_ACTORS_SUPPORT_BACKUP_FIXTURE_H
 /* backup_fixture - a worker's backup in a directory. The test acts as the journal and the reader. */
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
 enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
 

@@ -1,7 +1,7 @@
 #ifndef TESTS_ACTORS_SUPPORT_HISTORY_FIXTURE_H
 #define TESTS_ACTORS_SUPPORT_HISTORY_FIXTURE_H
 /* history_fixture - the backup of backup_fixture.h with a term, and with clocks that the test sets. */
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 #include "tests/actors/support/backup_fixture.h"
 
 #define NOON (20000 * DAY_NS + 12 * HOUR_NS)

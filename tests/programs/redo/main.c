@@ -1,11 +1,11 @@
 /*
- * redo_place - runs only the replay of a backup after a crash (actors/backup/manifest/intake.h). No
+ * redo_place - runs only the replay of a backup after a crash (actors/manifest/intake.h). No
  * server sends the missing changes.
  *
  *     redo_place DIRECTORY...
  */
 
-#include "actors/backup/manifest/intake.h"
+#include "actors/manifest/intake.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "tests/sim/checks/inspect.h"
 
-#include "actors/backup/manifest/intake.h"
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/intake.h"
+#include "actors/manifest/manifest.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/marker.h"
 #include "base/crypto/cipher.h"

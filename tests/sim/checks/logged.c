@@ -1,8 +1,8 @@
 #include "tests/sim/checks/logged.h"
 
 #include "actors/backup/backup.h"
-#include "actors/backup/manifest/intake_internal.h"
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/intake_internal.h"
+#include "actors/manifest/manifest.h"
 #include "base/crypto/cipher.h"
 #include "base/wal/wal.h"
 #include "tests/sim/checks/inspect.h"

@@ -1,7 +1,7 @@
 #include "tests/sim/checks/macs.h"
 
-#include "actors/backup/manifest/manifest.h"
 #include "actors/encryption/mac.h"
+#include "actors/manifest/manifest.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/disk/vfs.h"
 #include "tests/sim/runtime/process.h"

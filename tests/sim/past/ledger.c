@@ -1,8 +1,8 @@
 #include "tests/sim/past/ledger.h"
 
-#include "actors/backup/manifest/query.h"
 #include "actors/backup/progress/progress.h"
 #include "actors/backup/versions/versions.h"
+#include "actors/manifest/query.h"
 #include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/runtime/arena.h"

@@ -6,7 +6,7 @@
  * (docs/reference/manifest.md) without the backup's code.
  */
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
 void ledger_new(void);
 void ledger_note_acknowledged(unsigned backup, const char *path, uint64_t seq);

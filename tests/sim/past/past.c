@@ -1,6 +1,6 @@
 #include "tests/sim/past/past.h"
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 #include "actors/past/past.h"
 #include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"

@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_THINNING_H
-#define ACTORS_BACKUP_MANIFEST_THINNING_H
+#ifndef ACTORS_MANIFEST_THINNING_H
+#define ACTORS_MANIFEST_THINNING_H
 /*
  * thinning - how long each item of the history stays. All functions are pure.
  *

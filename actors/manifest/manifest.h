@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_MANIFEST_H
-#define ACTORS_BACKUP_MANIFEST_MANIFEST_H
+#ifndef ACTORS_MANIFEST_MANIFEST_H
+#define ACTORS_MANIFEST_MANIFEST_H
 /*
  * manifest - the rows of a backup and its cursor, in the backup's own place.
  *
@@ -15,8 +15,8 @@
  * A bucket charges for each segment, so we write one only for news. The end of a prior waits for
  * other news, and a repeated failure changes only the index.
  */
-#include "actors/backup/manifest/item.h"
 #include "actors/catalog/catalog.h"
+#include "actors/manifest/item.h"
 #include "backends/backend.h"
 #include "backends/place/file_watch.h"
 

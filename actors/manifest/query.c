@@ -1,6 +1,6 @@
-#include "actors/backup/manifest/query.h"
+#include "actors/manifest/query.h"
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 #include "backends/place/marker.h"
 #include "base/names/object.h"
 

@@ -1,4 +1,4 @@
-#include "actors/backup/manifest/history.h"
+#include "actors/manifest/history.h"
 
 #include "backends/place/place.h"
 

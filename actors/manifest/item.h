@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_ITEM_H
-#define ACTORS_BACKUP_MANIFEST_ITEM_H
+#ifndef ACTORS_MANIFEST_ITEM_H
+#define ACTORS_MANIFEST_ITEM_H
 /*
  * item - one record of a manifest: a row, and the file that lies at its path.
  *

@@ -1,6 +1,6 @@
 /* How long the past stays, as tables. */
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 
 #include "actors/backup/core/decide.h"
 #include "actors/backup/versions/prune.h"

@@ -4,9 +4,9 @@
  * The answer matters most after a crash, when the segments lag behind what the backup has
  * acknowledged. So the intake log counts, too, and so does an announced row whose file has arrived.
  */
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
-#include "actors/backup/manifest/intake.h"
+#include "actors/manifest/intake.h"
 
 enum { REDONE_BYTES_MAX = 64 << 20 };
 

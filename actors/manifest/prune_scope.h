@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_PRUNE_SCOPE_H
-#define ACTORS_BACKUP_MANIFEST_PRUNE_SCOPE_H
+#ifndef ACTORS_MANIFEST_PRUNE_SCOPE_H
+#define ACTORS_MANIFEST_PRUNE_SCOPE_H
 /*
  * prune_scope - finds the versions in a manifest that a prune would free.
  *
@@ -7,7 +7,7 @@
  * the old rows that have ended by then. Content goes if the scope covers every old row that needs
  * it. These functions only read, so a preview needs no running backup.
  */
-#include "actors/backup/manifest/history.h"
+#include "actors/manifest/history.h"
 
 struct prune_scope {
     const char *path; /* with all paths below; "": all paths */

@@ -1,6 +1,6 @@
-#include "actors/backup/manifest/prune_scope.h"
+#include "actors/manifest/prune_scope.h"
 
-#include "actors/backup/manifest/query.h"
+#include "actors/manifest/query.h"
 #include "base/names/object.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_INTAKE_H
-#define ACTORS_BACKUP_MANIFEST_INTAKE_H
+#ifndef ACTORS_MANIFEST_INTAKE_H
+#define ACTORS_MANIFEST_INTAKE_H
 
 /*
  * intake - a log in a backup's own place, for small changes that come alone, or that a client

@@ -1,4 +1,4 @@
-#include "actors/backup/manifest/item.h"
+#include "actors/manifest/item.h"
 
 #include "backends/place/place.h"
 #include "base/hex.h"

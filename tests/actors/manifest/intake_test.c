@@ -1,8 +1,8 @@
 /* The log in a backup's place: its content after a crash, and the replay at the next open. */
 
-#include "actors/backup/manifest/intake_internal.h"
+#include "actors/manifest/intake_internal.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "base/fault/fault.h"
 #include "base/wal/wal.h"
 #include "tests/check.h"

@@ -1,7 +1,7 @@
 /* index - stores the items of a manifest in its index, and finds them there. */
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 #include "base/names/object.h"
 
 #include <stdlib.h>

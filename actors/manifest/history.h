@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_HISTORY_H
-#define ACTORS_BACKUP_MANIFEST_HISTORY_H
+#ifndef ACTORS_MANIFEST_HISTORY_H
+#define ACTORS_MANIFEST_HISTORY_H
 /*
  * history - what a backup keeps of earlier times, as items of its manifest
  * (docs/reference/manifest.md).
@@ -22,7 +22,7 @@
  * Two rules hold. An old row stays for as long as a kept point includes it. Content stays for as
  * long as an old row needs it, even if only as the prefix of a longer file.
  */
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
 #define OLD_ROWS PRIOR_DIRECTORY "/rows"      /* no file has these paths */
 #define KEPT_POINTS PRIOR_DIRECTORY "/points" /* without the point in force, which is in the head */

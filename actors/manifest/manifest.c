@@ -7,9 +7,9 @@
  * The index remembers its last segment, with the checksum. A start reads on from there, and need
  * not list a bucket. If the place has another segment of that number, we build the index again.
  */
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
-#include "actors/backup/manifest/intake.h"
+#include "actors/manifest/intake.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"

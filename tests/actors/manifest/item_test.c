@@ -1,6 +1,6 @@
 /* The transitions between the kinds of item: what each keeps, and what it clears. */
 
-#include "actors/backup/manifest/item.h"
+#include "actors/manifest/item.h"
 
 #include "tests/check.h"
 

@@ -1,4 +1,4 @@
-#include "actors/backup/manifest/thinning.h"
+#include "actors/manifest/thinning.h"
 
 #include <stddef.h>
 #include <sys/param.h>

@@ -1,11 +1,11 @@
-#ifndef ACTORS_BACKUP_MANIFEST_INTAKE_INTERNAL_H
-#define ACTORS_BACKUP_MANIFEST_INTAKE_INTERNAL_H
+#ifndef ACTORS_MANIFEST_INTAKE_INTERNAL_H
+#define ACTORS_MANIFEST_INTAKE_INTERNAL_H
 
 /*
  * intake_internal - shared by intake.c and intake_redo.c: the record types and the files.
  */
 
-#include "actors/backup/manifest/intake.h"
+#include "actors/manifest/intake.h"
 
 enum intake_record { INTAKE_CHANGE = 1, INTAKE_FLUSHED = 2, INTAKE_POINT = 3 };
 

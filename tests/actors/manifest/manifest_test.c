@@ -1,8 +1,8 @@
 /* The manifest in a directory: a new start, damage, and the sweep. */
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 
-#include "actors/backup/manifest/history.h"
+#include "actors/manifest/history.h"
 #include "base/memory.h"
 #include "tests/check.h"
 

@@ -6,9 +6,9 @@
  * never leaves a path with an older version than we have acknowledged.
  */
 
-#include "actors/backup/manifest/intake_internal.h"
+#include "actors/manifest/intake_internal.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "backends/shorthand.h"
 #include "base/disk.h"
 #include "base/log.h"

@@ -1,5 +1,5 @@
-#ifndef ACTORS_BACKUP_MANIFEST_QUERY_H
-#define ACTORS_BACKUP_MANIFEST_QUERY_H
+#ifndef ACTORS_MANIFEST_QUERY_H
+#define ACTORS_MANIFEST_QUERY_H
 /*
  * query - what one backup knows about an earlier time. actors/past/past.h merges these answers.
  *
@@ -11,7 +11,7 @@
  * comes from the newest point that has kept it. Unfinished S3 uploads never appear, because no
  * backup gets their parts.
  */
-#include "actors/backup/manifest/history.h"
+#include "actors/manifest/history.h"
 #include "base/names/history_scope.h"
 
 struct marker;

@@ -1,6 +1,6 @@
-#include "actors/backup/manifest/intake_internal.h"
+#include "actors/manifest/intake_internal.h"
 
-#include "actors/backup/manifest/manifest.h"
+#include "actors/manifest/manifest.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
