@@ -34,7 +34,7 @@ is_small(const struct request *r, uint64_t size)
 
 /*
  * Fail the request, and return true, if the checksums of an empty file show lost content. The
- * change itself would read nothing of that file.
+ * change itself would read nothing of that file. The same if the request has ended meanwhile.
  */
 static bool
 fail_if_emptied(struct request *r, const struct entry *old)
@@ -46,7 +46,7 @@ fail_if_emptied(struct request *r, const struct entry *old)
     if (!old->version || old->size > 0 || r->router->is_slow)
         return false;
     outcome = read_whole(r, 1, &byte, &report);
-    if (outcome == DONE || report.cause != CAUSE_DAMAGED)
+    if (outcome == DONE || (report.cause != CAUSE_DAMAGED && !r->has_ended))
         return false;
     request_failed(r, outcome, &report);
     return true;
@@ -149,6 +149,10 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
         return;
     }
     r->is_tail = appends_in_place(r, head);
+    if (r->has_ended) { /* during that lookup */
+        request_free(r);
+        return;
+    }
     tail = tail && !r->is_tail;
     if (r->is_upload || r->pieces) {
         upload_begin(r, base, head, r->size, tail);
@@ -192,7 +196,10 @@ has_lost_mode(const struct request *r, const struct entry *old)
     return r->is_staged && r->keeps_mode && old->version && old->mode != r->mode;
 }
 
-/* Return true if the stage is a part whose bytes may have gone with the directory of its upload. */
+/*
+ * Return true if the stage is a part whose bytes may have gone with the directory of its upload. A
+ * request that has ended during the lookup has lost its stage, too.
+ */
 static bool
 has_lost_upload(struct request *r)
 {
@@ -206,7 +213,7 @@ has_lost_upload(struct request *r)
     directory = view_dup(path_parent(view_of(r->path)));
     is_gone = is_absent(request_lookup(r, directory, &entry, &report), &report);
     free(directory);
-    return is_gone;
+    return is_gone || r->has_ended;
 }
 
 /*
