@@ -93,17 +93,6 @@ session_send(struct router *self, struct session *session, const struct message 
     envelope_close(&plain);
 }
 
-void
-session_send_go(struct request *r, uint64_t credit)
-{
-    r->credit_owed += credit;
-    if (r->credit_owed == 0 || session_is_blocked(r->session))
-        return; /* one GO grants all credit when the session is unblocked */
-    session_send(r->router, r->session,
-        &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->credit_owed } }, NULL);
-    r->credit_owed = 0;
-}
-
 static void
 unsent_free(struct session *session)
 {
@@ -138,14 +127,8 @@ send_first(struct router *self, struct session *session)
 static void
 resume_session(struct router *self, struct session *session)
 {
-    struct request *r, *next;
-
     DL_DELETE2(self->blocked, session, blocked_prev, blocked_next);
-    HASH_ITER(hh_client, session->requests, r, next)
-    {
-        if (r->credit_owed > 0)
-            session_send_go(r, 0);
-    }
+    uploads_resume(session);
     lookups_resume(session);
 }
 

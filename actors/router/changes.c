@@ -23,9 +23,9 @@ set_ack_options(struct request *r, uint64_t acks, bool waits, uint64_t timeout_m
     const int backups = __builtin_popcountll(durable);
     struct report report;
 
-    r->acks = acks;
-    r->waits = waits;
-    r->timeout_ms = timeout_ms;
+    r->change.acks = acks;
+    r->change.waits = waits;
+    r->change.timeout_ms = timeout_ms;
     if (acks == UINT64_MAX || acks <= (uint64_t) backups)
         return true;
     report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
@@ -120,7 +120,7 @@ require_upload_slot(struct request *r)
     unsigned count = 0;
 
     for (const struct request *other = r->session->requests; other; other = other->hh_client.next)
-        if (other->is_upload || other->from)
+        if (other->upload.expects_data || other->change.from)
             count++;
     if (count < UPLOADS_PER_SESSION)
         return true;
@@ -144,24 +144,20 @@ stage_large(struct request *r)
         request_answer(r, outcome, &report);
         return;
     }
-    r->keeps_mode = r->mode == 0;
-    if (r->keeps_mode)
-        r->mode = old.version ? old.mode : MODE_FILE;
-    if (r->from)
+    r->change.keeps_mode = r->change.mode == 0;
+    if (r->change.keeps_mode)
+        r->change.mode = old.version ? old.mode : MODE_FILE;
+    if (r->change.from)
         upload_assemble(r);
     else
-        upload_begin(r, NULL, 0, r->size, false);
+        upload_begin(r, NULL, 0, r->change.size, false);
 }
 
 /* Begin the upload of a whole file. DATA may arrive before the check in stage_large(). */
 static void
 begin_large(struct request *r)
 {
-    struct body piece;
-
-    body_move(&piece, &r->body);
-    r->is_upload = body_view(&piece).length != r->size;
-    upload_piece(r, &piece, !r->is_upload);
+    upload_take_body(r);
     request_run(r, stage_large);
 }
 
@@ -169,13 +165,8 @@ begin_large(struct request *r)
 static void
 begin_patch(struct request *r)
 {
-    struct body piece;
-
-    if (body_view(&r->body).length != r->size) {
-        body_move(&piece, &r->body);
-        r->is_upload = true;
-        upload_piece(r, &piece, false);
-    }
+    if (body_view(&r->body).length != r->change.size)
+        upload_take_body(r);
     change_lock(r);
 }
 
@@ -186,7 +177,7 @@ on_write(void *arg, struct envelope *envelope)
     struct request *r = request_new(arg, envelope, m->id);
 
     if (r)
-        r->clone = (uint64_t) (handover_take(r->router->handover, m->handover) + 1);
+        upload_take_handover(r, m->handover);
     if (!r ||
         !require_no_flaw(r, write_flaw(m, body_view(envelope_body(envelope)).length), m->mode) ||
         !request_paths(r, m->uri, view_of("")) ||
@@ -194,21 +185,21 @@ on_write(void *arg, struct envelope *envelope)
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->how = m->how;
-    r->holes = m->holes;
-    r->offset = m->offset;
-    r->size = m->size;
-    r->mode = (uint32_t) m->mode;
-    r->mtime_ns = m->mtime_ns;
-    r->version = m->version;
+    r->change.how = m->how;
+    r->change.holes = m->holes;
+    r->change.offset = m->offset;
+    r->change.size = m->size;
+    r->change.mode = (uint32_t) m->mode;
+    r->change.mtime_ns = m->mtime_ns;
+    request_expect_version(r, m->version);
     if (!take_attributes(r, m->attributes))
         return;
     body_move(&r->body, envelope_body(envelope));
-    if (body_view(&r->body).length != r->size && !require_upload_slot(r))
+    if (body_view(&r->body).length != r->change.size && !require_upload_slot(r))
         return;
-    if (r->how == APPEND || r->how == AT_OFFSET)
+    if (r->change.how == APPEND || r->change.how == AT_OFFSET)
         begin_patch(r);
-    else if (body_view(&r->body).length == r->size && is_small(r, r->size))
+    else if (body_view(&r->body).length == r->change.size && is_small(r, r->change.size))
         change_lock(r);
     else
         begin_large(r);
@@ -241,11 +232,11 @@ on_assemble(void *arg, struct envelope *envelope)
     if (!r || !require_no_flaw(r, assemble_flaw(m, body_view(envelope_body(envelope))), m->mode) ||
         !require_upload_slot(r) || !request_paths(r, m->uri, m->from))
         return;
-    r->from = r->to;
+    r->change.from = r->to;
     r->to = NULL;
-    r->how = m->how;
-    r->mode = (uint32_t) m->mode;
-    r->version = m->version;
+    r->change.how = m->how;
+    r->change.mode = (uint32_t) m->mode;
+    request_expect_version(r, m->version);
     if (!require_permission(r, URI_FILE, m->uri, r->path) ||
         !set_ack_options(r, m->acks, m->wait, m->timeout_ms) || !take_attributes(r, m->attributes))
         return;
@@ -264,7 +255,7 @@ on_truncate(void *arg, struct envelope *envelope)
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->size = m->size;
+    r->change.size = m->size;
     change_lock(r);
 }
 
@@ -279,8 +270,8 @@ on_delete(void *arg, struct envelope *envelope)
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->recursive = m->recursive;
-    r->version = m->version;
+    r->change.recursive = m->recursive;
+    request_expect_version(r, m->version);
     change_lock(r);
 }
 
@@ -311,7 +302,7 @@ on_make(void *arg, struct envelope *envelope)
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->mode = (uint32_t) m->mode;
+    r->change.mode = (uint32_t) m->mode;
     change_lock(r);
 }
 
@@ -349,7 +340,7 @@ on_mode(void *arg, struct envelope *envelope)
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
-    r->mode = (uint32_t) m->mode;
-    r->mtime_ns = m->mtime_ns;
+    r->change.mode = (uint32_t) m->mode;
+    r->change.mtime_ns = m->mtime_ns;
     change_lock(r);
 }

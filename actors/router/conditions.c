@@ -10,11 +10,17 @@
 #include <sys/stat.h>
 
 void
+request_expect_version(struct request *r, uint64_t version)
+{
+    r->conditions.version = version;
+}
+
+void
 request_set_attributes(struct request *r, struct view text)
 {
-    if (!r->attributes && text.length > 0)
-        r->attributes = memory_new(sizeof *r->attributes);
-    attributes_fill(r->attributes, text);
+    if (!r->conditions.attributes && text.length > 0)
+        r->conditions.attributes = memory_new(sizeof *r->conditions.attributes);
+    attributes_fill(r->conditions.attributes, text);
 }
 
 /*
@@ -42,7 +48,7 @@ check_attribute_support(struct router *self, struct report *report)
 static enum outcome
 check_attributes(struct request *r, struct view text, struct report *report)
 {
-    if (r->how == APPEND || r->how == AT_OFFSET)
+    if (r->change.how == APPEND || r->change.how == AT_OFFSET)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "only a write of the whole file can set attributes");
     if (attributes_validate(text, report) != DONE)
@@ -55,7 +61,7 @@ take_attributes(struct request *r, struct view text)
 {
     struct report report;
 
-    if (text.length == 0 && r->how != HOW_ATTRIBUTES)
+    if (text.length == 0 && r->change.how != HOW_ATTRIBUTES)
         return true;
     if (check_attributes(r, text, &report) != DONE) {
         request_answer(r, REFUSED, &report);
@@ -68,15 +74,15 @@ take_attributes(struct request *r, struct view text)
 enum outcome
 check_conditions(struct request *r, const struct entry *old, struct report *report)
 {
-    const uint32_t mode = r->mode ? r->mode : old ? old->mode : MODE_FILE;
+    const uint32_t mode = r->change.mode ? r->change.mode : old ? old->mode : MODE_FILE;
 
-    if (!old && (r->version != 0 || r->how == HOW_ATTRIBUTES))
+    if (!old && (r->conditions.version != 0 || r->change.how == HOW_ATTRIBUTES))
         return client_error_of_cause(report, CAUSE_NOT_FOUND, r->uri);
-    if (r->version != 0 && r->version != old->version &&
-        r->version != read_version(old->size, old->mtime_ns))
+    if (r->conditions.version != 0 && r->conditions.version != old->version &&
+        r->conditions.version != read_version(old->size, old->mtime_ns))
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "The file no longer has the expected version: %.400s", r->uri);
-    if ((r->attributes || r->how == HOW_ATTRIBUTES) && !(mode & S_IRUSR))
+    if ((r->conditions.attributes || r->change.how == HOW_ATTRIBUTES) && !(mode & S_IRUSR))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "A file with attributes needs read permission for its owner: %.400s", r->uri);
     return DONE;

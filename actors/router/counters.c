@@ -35,7 +35,7 @@ count_uploads(const struct router *self)
     uint64_t count = 0;
 
     for (const struct request *r = self->requests; r; r = r->hh.next)
-        if (r->is_upload)
+        if (r->upload.expects_data)
             count++;
     return count;
 }

@@ -36,11 +36,12 @@ grace_ms(const struct request *r)
 {
     const bool is_restarting = r->router->args->is_restarting;
 
-    if (!r->session || r->tag == WAIT_SYNC || (r->waits && !is_restarting))
+    if (!r->session || r->tag == WAIT_SYNC || (r->change.waits && !is_restarting))
         return 0;
     if (is_restarting)
-        return r->is_committed && r->seq == 0 ? APPLY_MS : ANSWER_MS;
-    return r->has_lock && !r->is_upload && r->seq == 0 ? CHANGE_MS : ANSWER_MS;
+        return r->commit.is_sent && r->commit.seq == 0 ? APPLY_MS : ANSWER_MS;
+    return r->locked.has_lock && !r->upload.expects_data && r->commit.seq == 0 ? CHANGE_MS
+                                                                               : ANSWER_MS;
 }
 
 static void
@@ -51,9 +52,9 @@ send_leaving(struct router *self, struct session *session)
 
     HASH_ITER(hh_client, session->requests, r, next)
     {
-        if (r->seq > 0 && self->args->is_restarting)
+        if (r->commit.seq > 0 && self->args->is_restarting)
             change_hand_over_wait(r);
-        else if (r->is_committed)
+        else if (r->commit.is_sent)
             last_id = MAX(last_id, r->id);
     }
     session_send(self, session, &(struct message){ .tag = LEAVING, .leaving = { last_id } }, NULL);

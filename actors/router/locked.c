@@ -17,6 +17,7 @@
 #include "conf/gateway/key_list.h"
 
 #include <inttypes.h>
+#include <stddef.h>
 #include <string.h>
 
 enum { TAIL_BYTES_MAX = 64 << 20 }; /* the journal copies a tail in one step */
@@ -56,7 +57,7 @@ fail_if_emptied(struct request *r, const struct entry *old)
 static bool
 verify_promoted_first(struct request *r)
 {
-    return r->file.is_unverified && verify_first(r);
+    return r->step.file.is_unverified && verify_first(r);
 }
 
 /*
@@ -66,7 +67,7 @@ verify_promoted_first(struct request *r)
 static bool
 verify_unchecked_first(struct request *r)
 {
-    return (r->file.is_unverified || is_unchecked(r)) && verify_first(r);
+    return (r->step.file.is_unverified || is_unchecked(r)) && verify_first(r);
 }
 
 /* Build a small file of `size` bytes from the old file, and from the new bytes at `head`. */
@@ -74,8 +75,8 @@ static void
 commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t size)
 {
     const struct view fresh = body_view(&r->body);
-    const uint64_t needed = r->old.size < size ? r->old.size : size;
-    const uint64_t read = size > 0 && is_small(r, r->old.size) ? r->old.size : needed;
+    const uint64_t needed = r->locked.old.size < size ? r->locked.old.size : size;
+    const uint64_t read = size > 0 && is_small(r, r->locked.old.size) ? r->locked.old.size : needed;
     char *bytes = memory_new(read > size ? read : size);
     struct report report;
     const enum outcome outcome = read_whole(r, read, bytes, &report);
@@ -86,8 +87,7 @@ commit_rebuilt(struct request *r, enum change_kind kind, uint64_t head, uint64_t
             request_failed(r, outcome, &report);
         return;
     }
-    r->base.size = read;
-    content_hash_of((struct view){ bytes, read }, r->base.hash);
+    commit_note_base(r, (struct view){ bytes, read });
     if (fresh.length > 0)
         memcpy(bytes + head, fresh.at, fresh.length);
     body_clear(&r->body);
@@ -125,8 +125,9 @@ static bool
 appends_in_place(struct request *r, uint64_t head)
 {
     const struct router *self = r->router;
-    const bool extends_large_file = head == r->old.size && !is_small(r, head);
-    const bool is_plain_tail = r->size > 0 && r->size <= TAIL_BYTES_MAX && r->mode == r->old.mode;
+    const bool extends_large_file = head == r->locked.old.size && !is_small(r, head);
+    const bool is_plain_tail = r->change.size > 0 && r->change.size <= TAIL_BYTES_MAX &&
+        r->change.mode == r->locked.old.mode;
     const bool is_replayable = !self->conf->redirects && !self->has_recalled;
 
     return extends_large_file && is_plain_tail && is_replayable &&
@@ -139,35 +140,31 @@ static void
 patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 {
     uint64_t length = body_view(&r->body).length;
-    uint64_t fresh = r->size == SIZE_UNKNOWN ? length : r->size;
+    uint64_t fresh = r->change.size == SIZE_UNKNOWN ? length : r->change.size;
     uint64_t size = tail && old->size > head + fresh ? old->size : head + fresh;
     const char *base = old->version ? r->path : NULL;
-    struct body whole;
 
     if (head > INT64_MAX || fresh > INT64_MAX - head) {
         answer_too_large(r, size);
         return;
     }
-    r->is_tail = appends_in_place(r, head);
+    r->locked.is_tail = appends_in_place(r, head);
     if (r->has_ended) { /* during that lookup */
         request_free(r);
         return;
     }
-    tail = tail && !r->is_tail;
-    if (r->is_upload || r->pieces) {
-        upload_begin(r, base, head, r->size, tail);
+    tail = tail && !r->locked.is_tail;
+    if (r->upload.expects_data || r->upload.pieces) {
+        upload_begin(r, base, head, r->change.size, tail);
         return;
     }
     if (is_small(r, size) && is_small(r, old->size)) {
         commit_rebuilt(r, PUT, head, size);
         return;
     }
-    upload_begin(r, base, head, r->size, tail);
-    if (length > 0) { /* otherwise the stage expects no piece */
-        body_move(&whole, &r->body);
-        upload_piece(r, &whole, true);
-    }
-    r->is_upload = false;
+    upload_begin(r, base, head, r->change.size, tail);
+    if (length > 0) /* otherwise the stage expects no piece */
+        upload_take_body(r);
 }
 
 enum outcome
@@ -179,8 +176,8 @@ check_write(struct request *r, struct entry *old, struct report *report)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
     if (outcome == DONE)
-        return r->how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
-                                : check_conditions(r, old, report);
+        return r->change.how == CREATE ? client_error_of_cause(report, CAUSE_ALREADY_EXISTS, r->uri)
+                                       : check_conditions(r, old, report);
     *old = (struct entry){ 0 };
     if (cause_is_absent(report->cause))
         return check_conditions(r, NULL, report) == DONE ? check_parents(r, r->path, report)
@@ -193,7 +190,8 @@ check_write(struct request *r, struct entry *old, struct report *report)
 static bool
 has_lost_mode(const struct request *r, const struct entry *old)
 {
-    return r->is_staged && r->keeps_mode && old->version && old->mode != r->mode;
+    return r->upload.is_staged && r->change.keeps_mode && old->version &&
+        old->mode != r->change.mode;
 }
 
 /*
@@ -208,7 +206,7 @@ has_lost_upload(struct request *r)
     char *directory;
     bool is_gone;
 
-    if (!r->is_staged || part_number_of(view_of(r->path)) == 0)
+    if (!r->upload.is_staged || part_number_of(view_of(r->path)) == 0)
         return false;
     directory = view_dup(path_parent(view_of(r->path)));
     is_gone = is_absent(request_lookup(r, directory, &entry, &report), &report);
@@ -223,17 +221,14 @@ has_lost_upload(struct request *r)
 static void
 replace_attributes(struct request *r)
 {
-    if (recall(r) || verify_promoted_first(r) || fail_if_emptied(r, &r->old))
+    if (recall(r) || verify_promoted_first(r) || fail_if_emptied(r, &r->locked.old))
         return;
-    if (is_small(r, r->old.size)) {
-        commit_rebuilt(r, PUT, 0, r->old.size);
-    } else if (r->was_recalled || r->file.is_redirected) {
-        upload_begin(r, r->path, r->old.size, 0, false);
-    } else {
-        r->sets_attributes = true;
-        r->result_size = r->old.size;
-        change_commit(r, CHMOD);
-    }
+    if (is_small(r, r->locked.old.size))
+        commit_rebuilt(r, PUT, 0, r->locked.old.size);
+    else if (r->recall.was_recalled || r->step.file.is_redirected)
+        upload_begin(r, r->path, r->locked.old.size, 0, false);
+    else
+        change_commit_attributes(r);
 }
 
 /*
@@ -243,7 +238,7 @@ replace_attributes(struct request *r)
 static bool
 verify_before_append(struct request *r)
 {
-    return r->old.mtime_ns / 1000000000 <= r->router->args->run && verify_promoted_first(r);
+    return r->locked.old.mtime_ns / 1000000000 <= r->router->args->run && verify_promoted_first(r);
 }
 
 static void
@@ -263,22 +258,22 @@ granted_write(struct request *r)
         request_answer(r, outcome, &report);
         return;
     }
-    r->old = old;
-    if ((r->how == APPEND || r->how == AT_OFFSET) &&
+    r->locked.old = old;
+    if ((r->change.how == APPEND || r->change.how == AT_OFFSET) &&
         (recall(r) || verify_before_append(r) || fail_if_emptied(r, &old)))
         return;
-    if (r->how == AT_OFFSET && r->offset != old.size && verify_unchecked_first(r))
+    if (r->change.how == AT_OFFSET && r->change.offset != old.size && verify_unchecked_first(r))
         return;
-    if (r->mode == 0)
-        r->mode = old.version ? old.mode : MODE_FILE;
-    if (r->is_staged)
+    if (r->change.mode == 0)
+        r->change.mode = old.version ? old.mode : MODE_FILE;
+    if (r->upload.is_staged)
         change_commit(r, PUT);
-    else if (r->how == APPEND)
+    else if (r->change.how == APPEND)
         patch(r, &old, old.size, false);
-    else if (r->how == HOW_ATTRIBUTES)
+    else if (r->change.how == HOW_ATTRIBUTES)
         replace_attributes(r);
-    else if (r->how == AT_OFFSET)
-        patch(r, &old, r->offset, true);
+    else if (r->change.how == AT_OFFSET)
+        patch(r, &old, r->change.offset, true);
     else
         change_commit_small(r, PUT);
 }
@@ -300,20 +295,20 @@ granted_truncate(struct request *r)
         request_answer(r, REFUSED, &report);
         return;
     }
-    if (r->size > INT64_MAX) {
-        answer_too_large(r, r->size);
+    if (r->change.size > INT64_MAX) {
+        answer_too_large(r, r->change.size);
         return;
     }
-    if (r->size > 0 && (recall(r) || fail_if_emptied(r, &old)))
+    if (r->change.size > 0 && (recall(r) || fail_if_emptied(r, &old)))
         return;
-    r->old = old;
-    r->mode = old.mode;
-    if (r->size > 0 && verify_unchecked_first(r))
+    r->locked.old = old;
+    r->change.mode = old.mode;
+    if (r->change.size > 0 && verify_unchecked_first(r))
         return;
-    if (is_small(r, r->size))
-        commit_rebuilt(r, PUT, 0, r->size);
+    if (is_small(r, r->change.size))
+        commit_rebuilt(r, PUT, 0, r->change.size);
     else
-        upload_begin(r, r->path, r->size, 0, false);
+        upload_begin(r, r->path, r->change.size, 0, false);
 }
 
 /*
@@ -346,11 +341,11 @@ granted_delete(struct request *r)
         request_answer(r, REFUSED, &report);
         return;
     }
-    if (outcome == DONE && old.is_directory && !r->recursive) {
+    if (outcome == DONE && old.is_directory && !r->change.recursive) {
         outcome = REFUSED;
         report.cause = CAUSE_DIRECTORY_NOT_EMPTY;
     }
-    r->old = old;
+    r->locked.old = old;
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else
@@ -408,8 +403,8 @@ granted_make(struct request *r)
         outcome = check_parents(r, r->path, &report);
     else
         client_error_of_failure(r, &report, false);
-    if (r->mode == 0)
-        r->mode = MODE_DIRECTORY;
+    if (r->change.mode == 0)
+        r->change.mode = MODE_DIRECTORY;
     if (outcome != DONE)
         request_answer(r, outcome, &report);
     else
@@ -474,8 +469,8 @@ target_takes_directory(const struct request *r, struct report *report)
 static void
 move_file(struct request *r, const struct entry *from)
 {
-    r->mode = from->mode;
-    if (r->file.content_id) {
+    r->change.mode = from->mode;
+    if (r->step.file.content_id) {
         change_commit(r, RENAME);
     } else if (verify_promoted_first(r) || fail_if_emptied(r, from)) {
         return;
@@ -505,7 +500,7 @@ granted_move(struct request *r)
         outcome = check_target(r, &from, &report);
     if (outcome == DONE)
         outcome = (from.is_directory ? target_takes_directory : target_takes_file)(r, &report);
-    r->old = from;
+    r->locked.old = from;
     if (!from.is_directory) /* a replay writes the file again */
         request_set_attributes(r, attributes_view(&attributes));
     if (outcome != DONE)
@@ -523,11 +518,31 @@ granted_mode(struct request *r)
     struct entry old;
     enum outcome outcome = request_lookup(r, r->path, &old, &report);
 
-    r->old = old;
+    r->locked.old = old;
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
         change_commit(r, CHMOD);
+}
+
+static void
+granted_release(struct request *r)
+{
+    struct attributes attributes;
+    struct report report;
+    const enum outcome outcome = request_lookup_attributes(r, &r->locked.old, &attributes, &report);
+    const bool is_file = outcome == DONE && !r->locked.old.is_directory;
+
+    if (r->step.file.content_id != 0 || (outcome != DONE && !cause_is_absent(report.cause))) {
+        request_free(r);
+        return;
+    }
+    if (is_file)
+        request_set_attributes(r, attributes_view(&attributes));
+    else /* a failed change has taken the file away */
+        r->locked.old = (struct entry){ .size = SIZE_UNKNOWN };
+    r->change.mode = r->locked.old.mode;
+    change_commit_release(r);
 }
 
 static void
@@ -559,13 +574,22 @@ change_granted(struct request *r)
 static void
 on_granted(struct path_lock *lock)
 {
-    change_granted((struct request *) lock);
+    void *request = (char *) lock - offsetof(struct request, locked.lock);
+
+    change_granted(request);
 }
 
 void
 change_lock(struct request *r)
 {
-    r->has_lock = true;
-    r->lock.granted = on_granted;
-    path_lock_request(r->router->locks, &r->lock, r->path, r->to);
+    r->locked.has_lock = true;
+    r->locked.lock.granted = on_granted;
+    path_lock_request(r->router->locks, &r->locked.lock, r->path, r->to);
+}
+
+void
+change_unlock(struct request *r)
+{
+    r->locked.has_lock = false;
+    path_lock_release(r->router->locks, &r->locked.lock);
 }

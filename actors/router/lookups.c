@@ -26,7 +26,7 @@ on_ping(void *arg, struct envelope *envelope)
         request_answer(r, DONE, NULL);
 }
 
-static void
+void
 send_read_request(struct request *r, const struct message_read_request *asked)
 {
     struct message message = { .tag = READ_REQUEST, .read_request = *asked };
@@ -43,7 +43,7 @@ lookup_for_client(struct request *r, struct entry *entry, struct attributes *att
     struct report *report)
 {
     const enum outcome outcome =
-        request_lookup_attributes(r, entry, r->is_detailed ? attributes : NULL, report);
+        request_lookup_attributes(r, entry, r->lookup.is_detailed ? attributes : NULL, report);
 
     if (outcome == DONE || report->cause != CAUSE_NOT_FOUND || !path_is_scope(view_of(r->path)))
         return outcome;
@@ -77,10 +77,10 @@ answer_stat(struct request *r)
     }
     path_to_uri(view_of(r->path), uri);
     message = entry_message(uri, &entry);
-    if (r->is_detailed) {
+    if (r->lookup.is_detailed) {
         entry_add_details(&message, r->path, &entry, &attributes);
-        message.entry.hash = content_hash_view(r->file.recorded.hash);
-        message.entry.since_ns = r->file.since_ns;
+        message.entry.hash = content_hash_view(r->step.file.recorded.hash);
+        message.entry.since_ns = r->step.file.since_ns;
     }
     send_entry(r, &message);
 }
@@ -181,13 +181,8 @@ begin_read_copy(struct request *r, const struct message_read_copy *m)
         return;
     }
     r->tag = READ;
-    r->version = m->version;
     if (path_is_unreplicated(r->path))
-        send_read_request(r,
-            &(struct message_read_request){ .kind = READER_READ,
-                .offset = m->offset,
-                .limit = m->length,
-                .as_stored = m->as_stored });
+        read_unreplicated(r, m);
     else
         read_begin(r,
             &(struct message_read){ .offset = m->offset,
@@ -216,9 +211,9 @@ pass_on(struct request *r, const char *actor, struct message message)
 static void
 begin(struct request *r, const struct message *message)
 {
-    DL_APPEND2(r->session->working, r, lookup_prev, lookup_next);
+    DL_APPEND2(r->session->working, r, lookup.prev, lookup.next);
     r->session->working_count++;
-    r->is_working = true;
+    r->lookup.is_working = true;
     switch (message->tag) {
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
@@ -250,10 +245,10 @@ wait_for_turn(struct request *r, const struct message *message)
 {
     char packed[HEADER_BYTES_MAX];
 
-    r->queued_length = message_pack(message, packed, sizeof packed);
-    r->queued = memory_copy(packed, r->queued_length);
-    r->is_waiting = true;
-    DL_APPEND2(r->session->waiting, r, lookup_prev, lookup_next);
+    r->lookup.queued_length = message_pack(message, packed, sizeof packed);
+    r->lookup.queued = memory_copy(packed, r->lookup.queued_length);
+    r->lookup.is_waiting = true;
+    DL_APPEND2(r->session->waiting, r, lookup.prev, lookup.next);
 }
 
 /*
@@ -311,12 +306,12 @@ lookups_resume(struct session *session)
     session->is_resuming = true;
     while (session->waiting && may_begin(session)) {
         struct request *r = session->waiting;
-        struct view queued = { r->queued, r->queued_length };
+        struct view queued = { r->lookup.queued, r->lookup.queued_length };
         struct message message;
 
-        DL_DELETE2(session->waiting, r, lookup_prev, lookup_next);
-        r->is_waiting = false;
-        r->queued = NULL;
+        DL_DELETE2(session->waiting, r, lookup.prev, lookup.next);
+        r->lookup.is_waiting = false;
+        r->lookup.queued = NULL;
         if (message_next(&(struct view){ queued.at, queued.length }, &message))
             begin(r, &message);
         free((char *) (uintptr_t) queued.at);
@@ -329,13 +324,13 @@ lookup_ended(struct request *r)
 {
     struct session *session = r->session;
 
-    if (r->is_waiting) {
-        DL_DELETE2(session->waiting, r, lookup_prev, lookup_next);
+    if (r->lookup.is_waiting) {
+        DL_DELETE2(session->waiting, r, lookup.prev, lookup.next);
     } else {
-        DL_DELETE2(session->working, r, lookup_prev, lookup_next);
+        DL_DELETE2(session->working, r, lookup.prev, lookup.next);
         session->working_count--;
     }
-    r->is_waiting = r->is_working = false;
+    r->lookup.is_waiting = r->lookup.is_working = false;
     lookups_resume(session);
 }
 
@@ -346,12 +341,12 @@ lookup_ended(struct request *r)
 void
 lookup_cancel(struct request *r)
 {
-    if (r->is_waiting) {
+    if (r->lookup.is_waiting) {
         request_free(r);
         return;
     }
     HASH_DELETE(hh_client, r->session->requests, r);
-    r->is_cancelled = true;
+    r->lookup.is_cancelled = true;
     request_abandon(r);
 }
 
@@ -361,16 +356,16 @@ lookups_forget(struct session *session)
     struct request *r, *next;
 
     session->is_resuming = true; /* start no more lookups */
-    DL_FOREACH_SAFE2(session->waiting, r, next, lookup_next)
+    DL_FOREACH_SAFE2(session->waiting, r, next, lookup.next)
     {
         request_free(r);
     }
-    DL_FOREACH_SAFE2(session->working, r, next, lookup_next)
+    DL_FOREACH_SAFE2(session->working, r, next, lookup.next)
     {
-        if (!r->is_cancelled)
+        if (!r->lookup.is_cancelled)
             HASH_DELETE(hh_client, session->requests, r);
-        DL_DELETE2(session->working, r, lookup_prev, lookup_next);
-        r->is_working = false;
+        DL_DELETE2(session->working, r, lookup.prev, lookup.next);
+        r->lookup.is_working = false;
         r->session = NULL;
         request_abandon(r);
     }
@@ -385,7 +380,7 @@ on_stat(void *arg, struct envelope *envelope)
 
     if (!r || !request_paths(r, m->uri, view_of("")))
         return;
-    r->is_detailed = m->detailed;
+    r->lookup.is_detailed = m->detailed;
     request_run(r, answer_stat);
 }
 
@@ -485,7 +480,7 @@ explain(struct request *r)
         return;
     }
     for (size_t i = 0; i < count; i++)
-        if (r->readers >> order[i] & 1) {
+        if (r->lookup.readers >> order[i] & 1) {
             bytes_add(&readers, view_of(self->conf->backups[order[i]].name));
             bytes_add(&readers, view_of(", "));
         }
@@ -493,10 +488,10 @@ explain(struct request *r)
         &(struct message){ .tag = EVALUATE,
             .evaluate = { .request = r->number,
                 .path = view_of(r->path),
-                .size = r->size == SIZE_UNKNOWN ? entry.size : r->size,
+                .size = r->lookup.size == SIZE_UNKNOWN ? entry.size : r->lookup.size,
                 .exists = outcome == DONE,
                 .is_directory = entry.is_directory,
-                .is_released = r->file.content_id != 0,
+                .is_released = r->step.file.content_id != 0,
                 .readers = bytes_view(&readers) } },
         NULL);
     bytes_free(&readers);
@@ -521,7 +516,7 @@ on_routed(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    r->readers = m->copies | m->caches;
+    r->lookup.readers = m->copies | m->caches;
     if (m->read_ns != r->router->conf->read_ns) /* a reload is on its way */
         send_route(r);
     else
@@ -536,7 +531,7 @@ on_explain(void *arg, struct envelope *envelope)
 
     if (!r || !request_paths(r, m->uri, view_of("")))
         return;
-    r->size = m->size;
+    r->lookup.size = m->size;
     if (r->router->conf->has_read_backups)
         send_route(r);
     else

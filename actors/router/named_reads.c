@@ -24,18 +24,18 @@ ask_named(struct request *r, struct view backup, struct message *request)
         request_answer(r, REFUSED, &report);
         return;
     }
-    r->named = &conf->backups[b];
-    r->due_ms = clock_ms() + SILENCE_MS;
-    DL_APPEND2(r->router->named_reads, r, named_prev, named_next);
-    host_wake_at(r->router->host, r->due_ms);
-    request->browse.backup = r->named->serial; /* the same field as in READ_BACKUP */
+    r->named.backup = &conf->backups[b];
+    r->named.due_ms = clock_ms() + SILENCE_MS;
+    DL_APPEND2(r->router->named_reads, r, named.prev, named.next);
+    host_wake_at(r->router->host, r->named.due_ms);
+    request->browse.backup = r->named.backup->serial; /* the same field as in READ_BACKUP */
     host_post(r->router->host, "verifier", request, NULL);
 }
 
 void
 named_reads_read(struct request *r, const struct message_read_copy *m)
 {
-    r->version = m->version;
+    r->named.version = m->version;
     ask_named(r, m->backup,
         &(struct message){
             .tag = READ_BACKUP,
@@ -76,7 +76,7 @@ on_backup_response(void *arg, struct envelope *envelope)
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (m->outcome != DONE) {
         request_failed(r, m->outcome, &report);
-    } else if (r->version != 0 && r->version != version) {
+    } else if (r->named.version != 0 && r->named.version != version) {
         report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
         request_failed(r, RETRY, &report);
     } else {
@@ -98,17 +98,17 @@ on_backup_advances(void *arg, struct envelope *envelope)
 {
     const struct router *self = arg;
 
-    for (struct request *r = self->named_reads; r; r = r->named_next)
-        if (r->named->serial == envelope_message(envelope)->backup_advances.backup)
-            r->due_ms = clock_ms() + SILENCE_MS;
+    for (struct request *r = self->named_reads; r; r = r->named.next)
+        if (r->named.backup->serial == envelope_message(envelope)->backup_advances.backup)
+            r->named.due_ms = clock_ms() + SILENCE_MS;
 }
 
 void
 named_reads_forget(struct request *r)
 {
-    if (r->named)
-        DL_DELETE2(r->router->named_reads, r, named_prev, named_next);
-    r->named = NULL;
+    if (r->named.backup)
+        DL_DELETE2(r->router->named_reads, r, named.prev, named.next);
+    r->named.backup = NULL;
 }
 
 /* Return the request with the earliest deadline, or NULL. */
@@ -117,8 +117,8 @@ first_due(const struct router *self)
 {
     struct request *first = self->named_reads;
 
-    for (struct request *r = first; r; r = r->named_next)
-        if (r->due_ms < first->due_ms)
+    for (struct request *r = first; r; r = r->named.next)
+        if (r->named.due_ms < first->named.due_ms)
             first = r;
     return first;
 }
@@ -130,12 +130,13 @@ named_reads_expire(struct router *self)
     struct report report;
     struct request *r;
 
-    for (r = first_due(self); r && r->due_ms <= clock_ms(); r = first_due(self)) {
-        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer", r->named->name);
+    for (r = first_due(self); r && r->named.due_ms <= clock_ms(); r = first_due(self)) {
+        report_set(&report, RETRY, CAUSE_TIMEOUT, "backup '%s' does not answer",
+            r->named.backup->name);
         request_failed(r, RETRY, &report);
     }
     if (r)
-        host_wake_at(self->host, r->due_ms);
+        host_wake_at(self->host, r->named.due_ms);
 }
 
 /* Find the request's backup in the new configuration, or fail the request. */
@@ -143,11 +144,11 @@ static void
 renew_named(struct request *r)
 {
     const struct conf *conf = r->router->conf;
-    const unsigned b = conf_index_of(conf, r->named->serial);
+    const unsigned b = conf_index_of(conf, r->named.backup->serial);
     struct report report;
 
     if (b < conf->backup_count) {
-        r->named = &conf->backups[b];
+        r->named.backup = &conf->backups[b];
         return;
     }
     report_set(&report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
@@ -159,7 +160,7 @@ named_reads_reconfigure(struct router *self)
 {
     struct request *r, *next;
 
-    DL_FOREACH_SAFE2(self->named_reads, r, next, named_next)
+    DL_FOREACH_SAFE2(self->named_reads, r, next, named.next)
     {
         renew_named(r);
     }

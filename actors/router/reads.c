@@ -81,7 +81,7 @@ send_content(struct request *r, const struct message_read_response *found, struc
     struct message_primary_status *totals = &r->router->primary_status;
     struct report report;
 
-    if (!file_has_version(&entry, r->version)) {
+    if (!file_has_version(&entry, r->read.version)) {
         body_clear(take_body);
         report_set(&report, RETRY, CAUSE_CONFLICT, "replaced");
         read_failed(r, RETRY, &report);
@@ -100,7 +100,7 @@ send_content(struct request *r, const struct message_read_response *found, struc
             .content = { .id = r->id,
                 .offset = found->offset,
                 .size = found->size,
-                .version = r->version ? r->version : found->version,
+                .version = r->read.version ? r->read.version : found->version,
                 .mode = found->mode,
                 .mtime_ns = found->mtime_ns,
                 .source = view_of(source->name),
@@ -132,14 +132,14 @@ read_by_reader(struct request *r)
             .read_request = { .request = r->number,
                 .kind = READER_READ,
                 .path = view_of(r->path),
-                .offset = r->offset,
-                .limit = r->length,
-                .shows_damage = r->shows_damage,
-                .verifies = r->verifies,
-                .asks_backups = r->asks_backups,
-                .version = r->version,
-                .stale_ms = r->stale_ms,
-                .min_seq = r->min_seq },
+                .offset = r->read.offset,
+                .limit = r->read.length,
+                .shows_damage = r->read.shows_damage,
+                .verifies = r->read.verifies,
+                .asks_backups = r->read.asks_backups,
+                .version = r->read.version,
+                .stale_ms = r->read.stale_ms,
+                .min_seq = r->read.min_seq },
         },
         NULL);
 }
@@ -148,8 +148,8 @@ read_by_reader(struct request *r)
 static bool
 is_small_local_read(const struct request *r, const struct entry *entry)
 {
-    return r->file.content_id == 0 && !r->file.is_unverified &&
-        (r->length <= SMALL_READ_BYTES || entry->size <= SMALL_READ_BYTES);
+    return r->step.file.content_id == 0 && !r->step.file.is_unverified &&
+        (r->read.length <= SMALL_READ_BYTES || entry->size <= SMALL_READ_BYTES);
 }
 
 /*
@@ -161,9 +161,9 @@ read_here(struct request *r)
 {
     struct router *self = r->router;
     struct reading reading = { .path = r->path,
-        .offset = r->offset,
+        .offset = r->read.offset,
         .into = self->small,
-        .length = r->length < SMALL_READ_BYTES ? (size_t) r->length : SMALL_READ_BYTES,
+        .length = r->read.length < SMALL_READ_BYTES ? (size_t) r->read.length : SMALL_READ_BYTES,
         .is_bounded = true };
     struct report report;
     struct entry entry;
@@ -176,13 +176,13 @@ read_here(struct request *r)
     }
     if (!is_small_local_read(r, &entry) ||
         backend_read(self->primary_kind, self->primary, &reading, &report) != DONE ||
-        reading.is_unchecked || !file_fits(&r->file, &reading.entry)) {
+        reading.is_unchecked || !file_fits(&r->step.file, &reading.entry)) {
         read_by_reader(r);
         return;
     }
     body_copy(&body, (struct view){ reading.into, reading.got });
     send_content(r,
-        &(struct message_read_response){ .offset = r->offset,
+        &(struct message_read_response){ .offset = r->read.offset,
             .size = entry.size,
             .version = entry.version,
             .mode = entry.mode,
@@ -193,9 +193,9 @@ read_here(struct request *r)
 static bool
 needs_reader(const struct request *r)
 {
-    const bool has_choice = r->asks_backups || r->min_seq > 0;
-    const bool is_ordinary = !r->verifies && !r->shows_damage;
-    const bool continues_download = r->version != 0 && r->offset > 0;
+    const bool has_choice = r->read.asks_backups || r->read.min_seq > 0;
+    const bool is_ordinary = !r->read.verifies && !r->read.shows_damage;
+    const bool continues_download = r->read.version != 0 && r->read.offset > 0;
 
     return has_choice || r->router->is_slow || !is_ordinary || continues_download;
 }
@@ -221,16 +221,27 @@ read_begin(struct request *r, const struct message_read *m)
         request_answer(r, REFUSED, &report);
         return;
     }
-    r->offset = m->offset;
-    r->length = m->length;
-    r->version = m->version;
-    r->stale_ms = allowed_stale_ms(r->router->conf, m);
-    r->min_seq = m->min_seq;
-    r->asks_backups = r->router->conf->has_read_backups && m->consistency < PRIMARY_ONLY;
-    r->shows_damage = m->consistency == UNCHECKED;
-    r->verifies = m->verifies && !r->shows_damage && m->length > 0;
+    r->read.offset = m->offset;
+    r->read.length = m->length;
+    r->read.version = m->version;
+    r->read.stale_ms = allowed_stale_ms(r->router->conf, m);
+    r->read.min_seq = m->min_seq;
+    r->read.asks_backups = r->router->conf->has_read_backups && m->consistency < PRIMARY_ONLY;
+    r->read.shows_damage = m->consistency == UNCHECKED;
+    r->read.verifies = m->verifies && !r->read.shows_damage && m->length > 0;
     if (needs_reader(r))
         read_by_reader(r);
     else
         request_run(r, read_here);
+}
+
+void
+read_unreplicated(struct request *r, const struct message_read_copy *m)
+{
+    r->read.version = m->version;
+    send_read_request(r,
+        &(struct message_read_request){ .kind = READER_READ,
+            .offset = m->offset,
+            .limit = m->length,
+            .as_stored = m->as_stored });
 }

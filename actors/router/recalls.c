@@ -10,10 +10,6 @@
 #include "actors/router/router_internal.h"
 
 #include "base/log.h"
-#include "base/memory.h"
-#include "transport/commit.h"
-
-#include <string.h>
 
 /*
  * Return true if a repair of the path is open. Every read of a damaged file reports the damage
@@ -23,25 +19,9 @@ static bool
 is_being_repaired(const struct router *self, struct view path)
 {
     for (const struct request *r = self->requests; r; r = r->hh.next)
-        if (r->is_damaged && view_is(path, r->path))
+        if (r->recall.is_damaged && view_is(path, r->path))
             return true;
     return false;
-}
-
-/* Create a request that has no client. */
-static struct request *
-internal_request_new(struct router *self, enum message_tag tag, struct view path)
-{
-    struct request *r = memory_new(sizeof *r);
-
-    r->router = self;
-    r->number = self->next_number++;
-    r->tag = tag;
-    r->is_internal = true;
-    r->path = view_dup(path);
-    body_init(&r->body);
-    HASH_ADD(hh, self->requests, number, sizeof r->number, r);
-    return r;
 }
 
 void
@@ -51,8 +31,8 @@ repair_primary(struct router *self, struct view path)
 
     if (is_being_repaired(self, path))
         return;
-    r = internal_request_new(self, REPAIR_FILE, path);
-    r->is_damaged = true;
+    r = request_new_internal(self, REPAIR_FILE, path);
+    r->recall.is_damaged = true;
     LOG(WARN, "repairing", "path=%s", log_quote(r->path));
     change_lock(r);
 }
@@ -68,16 +48,16 @@ on_rewrite_file(void *arg, struct envelope *envelope)
 {
     const struct message_rewrite_file *m = &envelope_message(envelope)->rewrite_file;
 
-    change_lock(internal_request_new(arg, REWRITE_FILE, m->path));
+    change_lock(request_new_internal(arg, REWRITE_FILE, m->path));
 }
 
 void
 on_release_file(void *arg, struct envelope *envelope)
 {
     const struct message_release_file *m = &envelope_message(envelope)->release_file;
-    struct request *r = internal_request_new(arg, RELEASE_FILE, m->path);
+    struct request *r = request_new_internal(arg, RELEASE_FILE, m->path);
 
-    r->content_id = m->content_id;
+    r->recall.content_id = m->content_id;
     change_lock(r);
 }
 
@@ -89,8 +69,8 @@ send_recall(struct request *r)
             .tag = RECALL,
             .recall = { .request = r->number,
                 .path = view_of(r->path),
-                .rewrite = r->is_internal || r->is_damaged,
-                .damaged = r->is_damaged },
+                .rewrite = r->is_internal || r->recall.is_damaged,
+                .damaged = r->recall.is_damaged },
         },
         NULL);
 }
@@ -100,51 +80,30 @@ granted_rewrite(struct request *r)
 {
     struct attributes attributes;
     struct report report;
-    const enum outcome outcome = request_lookup_attributes(r, &r->old, &attributes, &report);
-    const bool is_file = outcome == DONE && !r->old.is_directory;
+    struct entry old;
+    const enum outcome outcome = request_lookup_attributes(r, &old, &attributes, &report);
+    const bool is_file = outcome == DONE && !old.is_directory;
 
-    if (!r->has_ended && (is_file || r->is_damaged))
+    if (!r->has_ended && (is_file || r->recall.is_damaged))
         send_recall(r);
     else
         request_free(r);
 }
 
-void
-granted_release(struct request *r)
-{
-    struct attributes attributes;
-    struct report report;
-    const enum outcome outcome = request_lookup_attributes(r, &r->old, &attributes, &report);
-    const bool is_file = outcome == DONE && !r->old.is_directory;
-
-    if (r->file.content_id != 0 || (outcome != DONE && !cause_is_absent(report.cause))) {
-        request_free(r);
-        return;
-    }
-    if (is_file)
-        request_set_attributes(r, attributes_view(&attributes));
-    else /* a failed change has taken the file away */
-        r->old = (struct entry){ .size = SIZE_UNKNOWN };
-    r->mode = r->old.mode;
-    r->has_hash = true;
-    memcpy(r->hash, r->file.recorded.hash, sizeof r->hash);
-    change_commit(r, RELEASE);
-}
-
 bool
 recall(struct request *r)
 {
-    if (r->file.content_id != 0)
+    if (r->step.file.content_id != 0)
         send_recall(r);
-    return r->file.content_id != 0;
+    return r->step.file.content_id != 0;
 }
 
 bool
 verify_first(struct request *r)
 {
-    if (r->is_base_verified)
+    if (r->recall.is_base_verified)
         return false;
-    r->is_base_verified = r->is_damaged = true;
+    r->recall.is_base_verified = r->recall.is_damaged = true;
     send_recall(r);
     return true;
 }
@@ -164,16 +123,17 @@ on_recalled(void *arg, struct envelope *envelope)
     if (!r)
         return;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
-    r->is_damaged = false;
-    r->was_recalled |= !m->was_right;
-    if (r->is_committed) { /* the policy has sent the RECALL instead */
-        r->is_committed = false;
-        r->is_base_verified = r->is_staged;
+    r->recall.is_damaged = false;
+    r->recall.was_recalled |= !m->was_right;
+    if (r->commit.is_sent) { /* the policy has sent the RECALL instead */
+        commit_take_back(r);
+        r->recall.is_base_verified = r->upload.is_staged;
         upload_drop_stage(r);
     }
     if (r->is_internal)
         request_answer(r, m->outcome, &report);
-    else if (m->outcome == DONE || (r->is_base_verified && m->cause == CAUSE_PERMISSION_DENIED))
+    else if (m->outcome == DONE ||
+        (r->recall.is_base_verified && m->cause == CAUSE_PERMISSION_DENIED))
         change_granted(r);
     else
         request_failed(r, m->outcome, &report);

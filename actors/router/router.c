@@ -30,6 +30,19 @@ send_in_order(struct router *self, const struct message *message, struct body *t
     host_post(self->host, "policy", message, take_body);
 }
 
+static struct request *
+add_request(struct router *self, enum message_tag tag)
+{
+    struct request *request = memory_new(sizeof *request);
+
+    request->router = self;
+    request->number = self->next_number++;
+    request->tag = tag;
+    body_init(&request->body);
+    HASH_ADD(hh, self->requests, number, sizeof request->number, request);
+    return request;
+}
+
 struct request *
 request_new(struct router *self, struct envelope *envelope, uint64_t id)
 {
@@ -58,18 +71,23 @@ request_new(struct router *self, struct envelope *envelope, uint64_t id)
         refuse_peer(self, envelope_peer(envelope), id, &report);
         return NULL;
     }
-    request = memory_new(sizeof *request);
-    request->router = self;
+    request = add_request(self, tag);
     request->session = session;
-    request->number = self->next_number++;
     request->id = id;
     request->began_ns = clock_ns();
-    request->tag = tag;
-    body_init(&request->body);
-    HASH_ADD(hh, self->requests, number, sizeof request->number, request);
     HASH_ADD(hh_client, session->requests, id, sizeof request->id, request);
     if (id > session->last_id && request->tag != PING) /* PINGs have separate ids */
         session->last_id = id;
+    return request;
+}
+
+struct request *
+request_new_internal(struct router *self, enum message_tag tag, struct view path)
+{
+    struct request *request = add_request(self, tag);
+
+    request->is_internal = true;
+    request->path = view_dup(path);
     return request;
 }
 
@@ -126,9 +144,9 @@ request_optional_path(struct request *request, struct view uri)
 static void
 request_detach(struct request *request)
 {
-    if (request->session && !request->is_cancelled)
+    if (request->session && !request->lookup.is_cancelled)
         HASH_DELETE(hh_client, request->session->requests, request);
-    if (request->session && (request->is_waiting || request->is_working))
+    if (request->session && (request->lookup.is_waiting || request->lookup.is_working))
         lookup_ended(request);
     request->session = NULL;
 }
@@ -139,8 +157,7 @@ request_forget(struct request *request)
     struct router *self = request->router;
 
     request->has_ended = true;
-    if (request->has_lock)
-        path_lock_release(self->locks, &request->lock);
+    change_unlock(request);
     HASH_DELETE(hh, self->requests, request);
     request_detach(request);
     named_reads_forget(request);
@@ -152,16 +169,16 @@ request_free(struct request *request)
 {
     if (!request->has_ended)
         request_forget(request);
-    if (request->is_suspended)
+    if (request->step.is_suspended)
         return;
     body_clear(&request->body);
-    free(request->queued);
-    free(request->attributes);
+    free(request->lookup.queued);
+    free(request->conditions.attributes);
     free(request->uri);
     free(request->to_uri);
     free(request->path);
     free(request->to);
-    free(request->from);
+    free(request->change.from);
     free(request);
 }
 
@@ -170,7 +187,7 @@ request_end(struct request *request, const struct message *message, struct body 
 {
     struct session *session = request->session;
 
-    if (session && !request->is_cancelled) {
+    if (session && !request->lookup.is_cancelled) {
         counters_note(request, message);
         session_send(request->router, session, message, take_body);
     } else if (take_body) {
@@ -198,7 +215,7 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 {
     struct report worded = *report;
 
-    if (report->cause == CAUSE_DAMAGED && request->has_lock && !request->is_committed &&
+    if (report->cause == CAUSE_DAMAGED && request->locked.has_lock && !request->commit.is_sent &&
         !request->is_internal) /* the change builds on the file, and may succeed later */
         repair_primary(request->router, view_of(request->path));
     client_error_of_failure(request, &worded, false);
@@ -208,9 +225,11 @@ request_failed(struct request *request, enum outcome outcome, const struct repor
 void
 request_abandon(struct request *request)
 {
-    bool waits = request_only_waits(request) || (request->is_committed && !request->has_lock);
+    bool waits =
+        request_only_waits(request) || (request->commit.is_sent && !request->locked.has_lock);
 
-    if (request->is_upload || (request->from && !request->has_lock && !request->is_committed))
+    if (request->upload.expects_data ||
+        (request->change.from && !request->locked.has_lock && !request->commit.is_sent))
         request_free(request);
     else if (waits)
         send_in_order(request->router,
@@ -231,12 +250,13 @@ on_cancel(void *arg, struct envelope *envelope)
 
     if (!request)
         return;
-    if (request->is_waiting || request->is_working) {
+    if (request->lookup.is_waiting || request->lookup.is_working) {
         lookup_cancel(request);
         return;
     }
     request_detach(request);
-    if (request->has_lock && !request->is_staged && !path_lock_is_granted(&request->lock))
+    if (request->locked.has_lock && !request->upload.is_staged &&
+        !path_lock_is_granted(&request->locked.lock))
         request_free(request);
     else
         request_abandon(request);

@@ -21,14 +21,15 @@
  *     admin.c          requests of operators
  *     counters.c       numbers for monitoring
  *     leaving.c        ends the open requests when the server stops
+ *
+ * The state of each request is in request.h.
  */
 
-#include "actors/catalog/files.h"
 #include "actors/reader/entry.h"
+#include "actors/router/request.h"
 #include "actors/router/router.h"
 #include "actors/runtime/durations.h"
 #include "backends/backend.h"
-#include "base/path_locks.h"
 #include "transport/handover.h"
 #include "transport/tcp_meter.h"
 
@@ -36,7 +37,6 @@
 
 enum {
     SMALL_READ_BYTES = 65536,
-    STAGE_PATH_BYTES = 64,
     REQUESTS_PER_SESSION = 1024, /* unanswered requests */
     UPLOADS_PER_SESSION = 64,    /* uploads that still expect bytes */
     RUNNING_LOOKUPS_MAX = 8,     /* per session; further lookups wait */
@@ -73,94 +73,6 @@ struct session {
 
     size_t peer_length;
     char peer[];
-};
-
-/* A part of a body that arrived before its stage (the temporary file) was begun. */
-struct piece {
-    struct piece *next;
-    struct body body;
-    bool is_last;
-};
-
-/* A request of a client that has no answer yet. */
-struct request {
-    struct path_lock lock; /* first: a grant hands back a pointer to it */
-    UT_hash_handle hh;     /* by number */
-    UT_hash_handle hh_client;
-    struct router *router;
-    struct session *session; /* NULL: the client is gone */
-    uint64_t number, id, began_ns;
-    enum message_tag tag;
-    bool is_internal; /* from another actor, not from a client */
-    bool has_lock, is_committed;
-
-    char *uri, *to_uri; /* as the client wrote them, for error messages */
-    char *path, *to;
-    uint64_t how, offset, size, acks, timeout_ms;
-    uint64_t mtime_ns; /* from the client; else 0 */
-    uint32_t mode;
-    bool waits, recursive;
-    bool keeps_mode;               /* the client gave no mode: keep the mode of the existing file */
-    struct body body;              /* a small file's bytes */
-    struct attributes *attributes; /* of the file after the change; or NULL */
-    bool sets_attributes;          /* as in COMMIT */
-    bool has_content;              /* as in COMMIT */
-
-    /* uploads.c */
-    bool is_upload;    /* more pieces are expected */
-    bool is_staging;   /* the journal was sent a STAGE */
-    bool takes_pieces; /* the journal has written the bytes before the pieces */
-    bool is_staged;
-    bool is_tail;                          /* the stage has only the new bytes of an append */
-    uint64_t received_bytes, staged_bytes; /* bytes of the body */
-    uint64_t active_ms;
-    uint64_t credit_owed; /* bytes not yet granted in a GO */
-    struct piece *pieces; /* until takes_pieces */
-    unsigned piece_count;
-    char stage[STAGE_PATH_BYTES];
-    char *from;            /* of an ASSEMBLE, whose PARTs are in `body` */
-    uint64_t clone, holes; /* as in STAGE; `clone` only until the STAGE is sent */
-
-    /* lookups.c */
-    bool is_waiting, is_working;
-    bool is_detailed;  /* of a STAT */
-    bool is_cancelled; /* still working, but the answer is not wanted */
-    char *queued;      /* the message, while the request waits */
-    size_t queued_length;
-    struct request *lookup_prev, *lookup_next;
-
-    /* reads.c, named_reads.c */
-    uint64_t length;   /* of a READ, as is offset */
-    uint64_t version;  /* expected by a READ or a change; or 0 */
-    uint64_t stale_ms; /* as in ROUTE */
-    uint64_t min_seq;
-    bool asks_backups;                /* as in READ_REQUEST */
-    bool is_damaged;                  /* as in RECALL */
-    bool shows_damage;                /* as in READ_REQUEST */
-    bool verifies;                    /* as in READ */
-    const struct conf_backend *named; /* the backup that the client names, while being asked */
-    uint64_t due_ms;                  /* the deadline of the named backup */
-    uint64_t readers;                 /* of an EXPLAIN: the backups that may answer a READ */
-    struct request *named_prev, *named_next;
-
-    /* validate.c */
-    void (*step)(struct request *);
-    struct fiber *fiber; /* of the step */
-    bool is_suspended;   /* the step waits for a fiber, or for the primary */
-    bool has_ended;      /* freed while suspended: the step fails, and frees the memory */
-
-    uint64_t content_id; /* as in RELEASE_FILE */
-    bool was_recalled;
-    struct file file;        /* the row at path, from the last lookup */
-    struct entry old;        /* the entry at path, read under the lock; zeros: no entry */
-    struct fingerprint base; /* of the first bytes of `old` that the change has read */
-    bool is_base_verified;   /* by verify_first() */
-
-    /* for the answer */
-    uint64_t seq, required; /* as in COMMITTED, while the change waits for backups */
-    uint64_t result_size;
-    uint8_t hash[CONTENT_HASH_BYTES];
-    bool has_hash;
 };
 
 struct router {
@@ -209,7 +121,6 @@ void on_greet(void *, struct envelope *);
 /* answers.c */
 void session_send(struct router *, struct session *, const struct message *,
     struct body *take_body);
-void session_send_go(struct request *, uint64_t credit);
 bool session_is_blocked(const struct session *);
 void answers_flush(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
@@ -258,6 +169,8 @@ void send_journal(struct router *, const struct message *, struct body *take_bod
 void send_in_order(struct router *, const struct message *, struct body *take_body);
 /* Create a request in the sender's session. NULL: the request was refused and answered. */
 struct request *request_new(struct router *, struct envelope *, uint64_t id);
+/* Create a request that has no client. */
+struct request *request_new_internal(struct router *, enum message_tag, struct view path);
 struct request *request_find(struct router *, uint64_t number);
 struct request *request_of_client(struct session *, uint64_t id);
 /* Set the request's paths from URIs. false: the request was refused, answered and freed. */
@@ -278,9 +191,15 @@ request_only_waits(const struct request *request)
 }
 
 /* commits.c */
+/* Tell the journal which bytes the change has read from the start of the old file. */
+void commit_note_base(struct request *, struct view old_bytes);
+void commit_note_stage(struct request *, const struct message_staged *);
 void change_commit(struct request *, enum change_kind);
 /* Commit a change whose body is the whole file. */
 void change_commit_small(struct request *, enum change_kind);
+void change_commit_attributes(struct request *); /* the content stays */
+void change_commit_release(struct request *);
+void commit_take_back(struct request *); /* the COMMIT has not reached the journal */
 void on_committed(void *, struct envelope *);
 /* Answer a change that waits for backups. Its client goes on waiting at the next server. */
 void change_hand_over_wait(struct request *);
@@ -290,6 +209,7 @@ bool is_small(const struct request *, uint64_t size);
 /* Check that a file may be written at the path. `old` gets the existing entry, or zeros. */
 enum outcome check_write(struct request *, struct entry *old, struct report *);
 void change_lock(struct request *);
+void change_unlock(struct request *); /* also without a lock, or before the grant */
 void lock_if_empty(struct request *);
 void change_granted(struct request *); /* the request has locked its paths */
 
@@ -306,7 +226,6 @@ void on_move(void *, struct envelope *);
 void on_mode(void *, struct envelope *);
 
 /* recalls.c */
-void granted_release(struct request *);
 void granted_rewrite(struct request *);
 /* Bring released content back to the primary. True: change_granted() runs again afterwards. */
 bool recall(struct request *);
@@ -320,6 +239,7 @@ void on_repair_file(void *, struct envelope *);
 void on_recalled(void *, struct envelope *);
 
 /* conditions.c */
+void request_expect_version(struct request *, uint64_t version); /* 0: any */
 /* Keep the client's attributes, unless empty. False: the request was refused and answered. */
 bool take_attributes(struct request *, struct view);
 void request_set_attributes(struct request *, struct view);
@@ -327,16 +247,18 @@ void request_set_attributes(struct request *, struct view);
 enum outcome check_conditions(struct request *, const struct entry *old, struct report *);
 
 /* uploads.c */
-/* Stage a hard link to the file at the path. */
-void upload_assemble(struct request *);
-void upload_link(struct request *);
+void upload_assemble(struct request *); /* stage the parts that the request's body lists */
+void upload_link(struct request *);     /* stage a hard link to the file at the path */
 /* Begin a stage. `base` is the file whose bytes surround the new bytes, or NULL. */
 void upload_begin(struct request *, const char *base, uint64_t head, uint64_t size,
     bool keeps_tail);
-/* Add the next bytes. Pieces may arrive before upload_begin. */
-void upload_piece(struct request *, struct body *take_body, bool is_last);
+/* Make the request's body the first piece. Pieces may arrive before upload_begin(). */
+void upload_take_body(struct request *);
+/* Take the open file that the client has passed to us (transport/handover.h), if there is one. */
+void upload_take_handover(struct request *, uint64_t token);
 void upload_drop_stage(struct request *); /* a new stage may follow */
 void upload_fini(struct request *);       /* removes a stage that was not committed */
+void uploads_resume(struct session *);    /* grant the credit that a blocked session has missed */
 void uploads_expire(struct router *);
 void on_data(void *, struct envelope *);
 void on_staged(void *, struct envelope *);
@@ -365,6 +287,7 @@ enum outcome check_parents(struct request *, const char *path, struct report *);
 /* reads.c */
 enum consistency { AS_CONFIGURED, FRESH, ANY, NO_OLDER, PRIMARY_ONLY, UNCHECKED, CONSISTENCIES };
 void read_begin(struct request *, const struct message_read *);
+void read_unreplicated(struct request *, const struct message_read_copy *); /* has no row */
 void read_answered(struct request *, const struct message_read_response *, struct body *);
 void reads_pack(struct router *, struct body *); /* PRIMARY_STATUS and READS */
 void on_reads(void *, struct envelope *);
@@ -380,6 +303,8 @@ void on_backup_response(void *, struct envelope *);
 void on_backup_advances(void *, struct envelope *);
 
 /* lookups.c */
+/* Ask the reader. This adds the request's number, its path and its user. */
+void send_read_request(struct request *, const struct message_read_request *);
 /* Begin waiting lookups, after the end of a lookup or the delivery of an answer. */
 void lookups_resume(struct session *);
 void lookups_forget(struct session *); /* when the session ends */

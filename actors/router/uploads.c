@@ -26,6 +26,13 @@ enum {
     EARLY_PIECES_MAX = 1024, /* pieces in the router; the credit limits their bytes */
 };
 
+/* A part of a body that arrived before its stage (the temporary file) was begun. */
+struct piece {
+    struct piece *next;
+    struct body body;
+    bool is_last;
+};
+
 /* Send a piece to the journal. */
 static void
 forward(struct request *r, struct body *take_body, bool is_last)
@@ -43,13 +50,13 @@ forward_queued(struct request *r)
 {
     struct piece *piece, *next;
 
-    r->takes_pieces = true;
-    LL_FOREACH_SAFE(r->pieces, piece, next)
+    r->upload.takes_pieces = true;
+    LL_FOREACH_SAFE(r->upload.pieces, piece, next)
     {
         forward(r, &piece->body, piece->is_last);
         free(piece);
     }
-    r->pieces = NULL;
+    r->upload.pieces = NULL;
 }
 
 /* Return the size of the resulting file; 0: not known yet. */
@@ -58,40 +65,41 @@ whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tai
 {
     if (size == SIZE_UNKNOWN)
         return 0;
-    return keeps_tail && r->old.size > head + size ? r->old.size : head + size;
+    return keeps_tail && r->locked.old.size > head + size ? r->locked.old.size : head + size;
 }
 
 /* Name a new stage, and send the STAGE. `m` says where the bytes come from. */
 static void
 send_stage(struct request *r, struct message_stage m, struct body *take_body)
 {
-    snprintf(r->stage, sizeof r->stage, STAGE_DIRECTORY "/%016" PRIx64, r->router->next_number++);
-    if (r->mtime_ns == 0)
-        r->mtime_ns = clock_wall_ns();
-    r->is_staging = true;
-    r->active_ms = clock_ms();
+    snprintf(r->upload.stage, sizeof r->upload.stage, STAGE_DIRECTORY "/%016" PRIx64,
+        r->router->next_number++);
+    if (r->upload.mtime_ns == 0)
+        r->upload.mtime_ns = r->change.mtime_ns ? r->change.mtime_ns : clock_wall_ns();
+    r->upload.is_staging = true;
+    r->upload.active_ms = clock_ms();
     m.request = r->number;
-    m.path = view_of(r->stage);
-    m.mode = r->mode;
+    m.path = view_of(r->upload.stage);
+    m.mode = r->change.mode;
     m.owner = view_of(r->to ? r->to : r->path);
-    m.mtime_ns = r->mtime_ns;
-    m.holes = r->holes;
-    m.clone = r->clone;
-    r->clone = 0;
+    m.mtime_ns = r->upload.mtime_ns;
+    m.holes = r->change.holes;
+    m.clone = r->upload.clone;
+    r->upload.clone = 0;
     send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, take_body);
 }
 
 void
 upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, bool keeps_tail)
 {
-    r->base.size = base ? head : SIZE_UNKNOWN;
+    r->upload.base_bytes = base ? head : SIZE_UNKNOWN;
     send_stage(r,
         (struct message_stage){ .base = view_of(base ? base : ""),
             .head = head,
             .size = size,
             .tail = keeps_tail,
             .whole = whole_size(r, head, size, keeps_tail),
-            .is_tail = r->is_tail },
+            .is_tail = r->locked.is_tail },
         NULL);
     if (head == 0)
         forward_queued(r);
@@ -100,7 +108,7 @@ upload_begin(struct request *r, const char *base, uint64_t head, uint64_t size, 
 void
 upload_link(struct request *r)
 {
-    r->base.size = SIZE_UNKNOWN;
+    r->upload.base_bytes = SIZE_UNKNOWN;
     send_stage(r, (struct message_stage){ .base = view_of(r->path), .links = true }, NULL);
 }
 
@@ -109,29 +117,46 @@ upload_assemble(struct request *r)
 {
     struct body parts;
 
-    r->base.size = SIZE_UNKNOWN;
-    r->takes_pieces = true;
+    r->upload.base_bytes = SIZE_UNKNOWN;
+    r->upload.takes_pieces = true;
     body_move(&parts, &r->body);
-    send_stage(r, (struct message_stage){ .from = view_of(r->from) }, &parts);
+    send_stage(r, (struct message_stage){ .from = view_of(r->change.from) }, &parts);
 }
 
-void
-upload_piece(struct request *r, struct body *take_body, bool is_last)
+/* Add the next bytes. */
+static void
+add_piece(struct request *r, struct body *take_body, bool is_last)
 {
     struct piece *piece;
 
     memory_keep_freed(body_view(take_body).length);
-    r->received_bytes += body_view(take_body).length;
-    r->active_ms = clock_ms();
-    if (r->takes_pieces) {
+    r->upload.received_bytes += body_view(take_body).length;
+    r->upload.active_ms = clock_ms();
+    if (r->upload.takes_pieces) {
         forward(r, take_body, is_last);
         return;
     }
     piece = memory_new(sizeof *piece);
     body_move(&piece->body, take_body);
     piece->is_last = is_last;
-    LL_APPEND(r->pieces, piece);
-    r->piece_count++;
+    LL_APPEND(r->upload.pieces, piece);
+    r->upload.piece_count++;
+}
+
+void
+upload_take_body(struct request *r)
+{
+    struct body piece;
+
+    body_move(&piece, &r->body);
+    r->upload.expects_data = body_view(&piece).length != r->change.size;
+    add_piece(r, &piece, !r->upload.expects_data);
+}
+
+void
+upload_take_handover(struct request *r, uint64_t token)
+{
+    r->upload.clone = (uint64_t) (handover_take(r->router->handover, token) + 1);
 }
 
 /*
@@ -141,14 +166,14 @@ upload_piece(struct request *r, struct body *take_body, bool is_last)
 void
 upload_drop_stage(struct request *r)
 {
-    if (r->is_staging && !r->is_committed)
+    if (r->upload.is_staging && !r->commit.is_sent)
         host_post(r->router->host, "journal",
             &(struct message){
                 .tag = UNSTAGE,
-                .unstage = { .request = r->number, .path = view_of(r->stage) },
+                .unstage = { .request = r->number, .path = view_of(r->upload.stage) },
             },
             NULL);
-    r->is_staging = r->is_staged = false;
+    r->upload.is_staging = r->upload.is_staged = false;
 }
 
 void
@@ -157,9 +182,9 @@ upload_fini(struct request *r)
     struct piece *piece, *next;
 
     upload_drop_stage(r);
-    if (r->clone > 0)
-        close((int) r->clone - 1);
-    LL_FOREACH_SAFE(r->pieces, piece, next)
+    if (r->upload.clone > 0)
+        close((int) r->upload.clone - 1);
+    LL_FOREACH_SAFE(r->upload.pieces, piece, next)
     {
         body_clear(&piece->body);
         free(piece);
@@ -172,24 +197,25 @@ is_valid_piece(const struct request *r, const struct message_data *m, uint64_t l
 {
     uint64_t credit = r->session->credit_bytes;
 
-    if (m->offset != r->received_bytes)
+    if (m->offset != r->upload.received_bytes)
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "DATA at offset %" PRIu64 ", but %" PRIu64 " was next", m->offset, r->received_bytes);
+            "DATA at offset %" PRIu64 ", but %" PRIu64 " was next", m->offset,
+            r->upload.received_bytes);
     else if (length > CHUNK_BYTES)
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "DATA: the body is longer than chunk_bytes");
-    else if (r->received_bytes + length - r->staged_bytes > credit)
+    else if (r->upload.received_bytes + length - r->upload.staged_bytes > credit)
         report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
             "more than the credit of %" PRIu64 " bytes was sent", credit);
-    else if (length > 0 && !r->takes_pieces && r->piece_count == EARLY_PIECES_MAX)
+    else if (length > 0 && !r->upload.takes_pieces && r->upload.piece_count == EARLY_PIECES_MAX)
         report_set(report, REFUSED, CAUSE_BUSY,
             "more than %d pieces before the file was ready to be changed", EARLY_PIECES_MAX);
-    else if (r->size != SIZE_UNKNOWN &&
-        (r->received_bytes + length > r->size ||
-            (m->last && r->received_bytes + length != r->size)))
+    else if (r->change.size != SIZE_UNKNOWN &&
+        (r->upload.received_bytes + length > r->change.size ||
+            (m->last && r->upload.received_bytes + length != r->change.size)))
         report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "%" PRIu64 " bytes came of the %" PRIu64 " that were announced",
-            r->received_bytes + length, r->size);
+            r->upload.received_bytes + length, r->change.size);
     else
         return true;
     return false;
@@ -205,7 +231,7 @@ on_data(void *arg, struct envelope *envelope)
     struct request *r = session ? request_of_client(session, m->id) : NULL;
     struct report report;
 
-    if (!r || !r->is_upload)
+    if (!r || !r->upload.expects_data)
         return; /* the answer was already sent */
     if (!is_valid_piece(r, m, body_view(body).length, &report)) {
         request_answer(r, REFUSED, &report);
@@ -215,8 +241,28 @@ on_data(void *arg, struct envelope *envelope)
         return;
     if (body_view(body).length == 0 && !m->last)
         return;
-    r->is_upload = !m->last && r->received_bytes + body_view(body).length != r->size;
-    upload_piece(r, body, !r->is_upload);
+    r->upload.expects_data =
+        !m->last && r->upload.received_bytes + body_view(body).length != r->change.size;
+    add_piece(r, body, !r->upload.expects_data);
+}
+
+static void
+send_go(struct request *r, uint64_t credit)
+{
+    r->upload.credit_owed += credit;
+    if (r->upload.credit_owed == 0 || session_is_blocked(r->session))
+        return; /* one GO grants all credit when the session is unblocked */
+    session_send(r->router, r->session,
+        &(struct message){ .tag = GO, .go = { .id = r->id, .credit = r->upload.credit_owed } },
+        NULL);
+    r->upload.credit_owed = 0;
+}
+
+void
+uploads_resume(struct session *session)
+{
+    for (struct request *r = session->requests; r; r = r->hh_client.next)
+        send_go(r, 0);
 }
 
 void
@@ -227,12 +273,12 @@ on_stage_credit(void *arg, struct envelope *envelope)
 
     if (!r)
         return;
-    r->staged_bytes += m->bytes;
-    r->active_ms = clock_ms();
-    if (!r->takes_pieces)
+    r->upload.staged_bytes += m->bytes;
+    r->upload.active_ms = clock_ms();
+    if (!r->upload.takes_pieces)
         forward_queued(r);
-    else if (r->session && r->is_upload)
-        session_send_go(r, m->bytes);
+    else if (r->session && r->upload.expects_data)
+        send_go(r, m->bytes);
 }
 
 void
@@ -243,26 +289,22 @@ on_staged(void *arg, struct envelope *envelope)
     struct report report = { .cause = m->cause };
 
     /* An assembly takes long, and needs no client. An interrupted copy must not land afterwards. */
-    if (!r || (r->from && m->outcome == DONE && session_end_if_gone(r->router, r->session)))
+    if (!r || (r->change.from && m->outcome == DONE && session_end_if_gone(r->router, r->session)))
         return;
-    if (cause_is_absent(m->cause) && !r->takes_pieces && verify_first(r)) {
-        r->is_staging = false; /* the base has vanished, and a backup may have the file */
+    if (cause_is_absent(m->cause) && !r->upload.takes_pieces && verify_first(r)) {
+        r->upload.is_staging = false; /* the base has vanished, and a backup may have the file */
         return;
     }
-    r->is_upload = false;
+    r->upload.expects_data = false;
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (m->outcome != DONE) {
-        r->is_staging = false;
+        r->upload.is_staging = false;
         request_failed(r, m->outcome, &report);
         return;
     }
-    r->is_staged = true;
-    r->result_size = m->size;
-    content_hash_from(r->base.hash, m->head_hash);
-    r->has_hash = m->hash.length == sizeof r->hash;
-    if (r->has_hash)
-        memcpy(r->hash, m->hash.at, sizeof r->hash);
-    if (r->has_lock)
+    r->upload.is_staged = true;
+    commit_note_stage(r, m);
+    if (r->locked.has_lock)
         change_commit(r, r->tag == MOVE ? RENAME : PUT);
     else
         change_lock(r);
@@ -279,8 +321,9 @@ find_silent(struct router *self)
     uint64_t now = clock_ms();
 
     for (struct request *r = self->requests; r; r = r->hh.next)
-        if (r->is_upload && r->takes_pieces && r->received_bytes == r->staged_bytes &&
-            now - MAX(r->active_ms, r->session ? r->session->arriving_ms : 0) > SILENCE_MS)
+        if (r->upload.expects_data && r->upload.takes_pieces &&
+            r->upload.received_bytes == r->upload.staged_bytes &&
+            now - MAX(r->upload.active_ms, r->session ? r->session->arriving_ms : 0) > SILENCE_MS)
             return r;
     return NULL;
 }

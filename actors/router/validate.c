@@ -19,31 +19,31 @@ run_step(struct fiber *fiber, void *router, void *arg, struct report *report)
     struct request *r = arg;
 
     (void) router, (void) report;
-    r->fiber = fiber;
-    r->is_suspended = false;
-    (r->has_ended ? request_free : r->step)(r);
+    r->step.fiber = fiber;
+    r->step.is_suspended = false;
+    (r->has_ended ? request_free : r->step.run)(r);
     return DONE;
 }
 
 void
 request_run(struct request *r, void (*step)(struct request *))
 {
-    r->step = step;
-    r->is_suspended = true;
+    r->step.run = step;
+    r->step.is_suspended = true;
     fiber_start(&r->router->fibers, run_step, NULL, r);
 }
 
 static struct blocking
 suspend(struct request *r)
 {
-    r->is_suspended = true;
-    return (struct blocking){ r->router->primary_kind, r->router->primary, r->fiber };
+    r->step.is_suspended = true;
+    return (struct blocking){ r->router->primary_kind, r->router->primary, r->step.fiber };
 }
 
 static enum outcome
 resume(struct request *r, enum outcome outcome, struct report *report)
 {
-    r->is_suspended = false;
+    r->step.is_suspended = false;
     return r->has_ended ? report_set(report, RETRY, CAUSE_BUSY, "the request has ended") : outcome;
 }
 
@@ -51,7 +51,7 @@ static enum outcome
 look_up(struct request *r, const char *path, struct entry *entry, struct attributes *attributes,
     struct report *report)
 {
-    struct file other, *file = path == r->path ? &r->file : &other;
+    struct file other, *file = path == r->path ? &r->step.file : &other;
     const enum outcome outcome =
         files_lookup(r->router->args->catalog, suspend(r), path, file, attributes, report);
 
