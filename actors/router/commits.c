@@ -9,6 +9,7 @@
 #include "base/hex.h"
 #include "transport/commit.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
@@ -118,6 +119,8 @@ change_commit(struct request *r, enum change_kind kind)
     };
     struct body body;
 
+    assert(path_lock_is_granted(&r->locked.lock));
+    assert(!r->commit.is_sent && !r->upload.expects_data);
     if (r->conditions.attributes)
         message.commit.attributes = attributes_view(r->conditions.attributes);
     if (r->commit.base.size != r->locked.old.size)

@@ -16,6 +16,7 @@
 #include "base/names/uri.h"
 #include "conf/gateway/key_list.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <string.h>
@@ -567,6 +568,7 @@ decide(struct request *r)
 void
 change_granted(struct request *r)
 {
+    assert(path_lock_is_granted(&r->locked.lock) && !r->commit.is_sent);
     if (r->router->left_ms == 0)
         request_run(r, decide);
 }

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 
+#include <assert.h>
 #include <string.h>
 #include <utlist.h>
 
@@ -208,9 +209,16 @@ pass_on(struct request *r, const char *actor, struct message message)
     host_post(r->router->host, actor, &message, NULL);
 }
 
+static bool
+may_begin(const struct session *session)
+{
+    return !session_is_blocked(session) && session->working_count < RUNNING_LOOKUPS_MAX;
+}
+
 static void
 begin(struct request *r, const struct message *message)
 {
+    assert(may_begin(r->session));
     DL_APPEND2(r->session->working, r, lookup.prev, lookup.next);
     r->session->working_count++;
     r->lookup.is_working = true;
@@ -229,12 +237,6 @@ begin(struct request *r, const struct message *message)
 }
 
 /* ---- queueing ------------------------------------------------------------------------- */
-
-static bool
-may_begin(const struct session *session)
-{
-    return !session_is_blocked(session) && session->working_count < RUNNING_LOOKUPS_MAX;
-}
 
 /*
  * Queue a lookup. The envelope is freed before the lookup starts, so keep the message in wire
@@ -327,6 +329,7 @@ lookup_ended(struct request *r)
     if (r->lookup.is_waiting) {
         DL_DELETE2(session->waiting, r, lookup.prev, lookup.next);
     } else {
+        assert(r->lookup.is_working && session->working_count > 0);
         DL_DELETE2(session->working, r, lookup.prev, lookup.next);
         session->working_count--;
     }

@@ -22,9 +22,16 @@
  *                             large: STAGE before or after the lock
  *     a read     small: from the page cache, in the router; else READ_REQUEST
  *
- * A change holds the lock on its paths from the validation until the primary has
- * applied the change. The validation therefore still holds when the journal records the change, and
- * the journal never contains a change that cannot be applied.
+ * The router asserts four invariants:
+ *
+ *   - A change holds the lock on its paths from its validation until the primary has applied it.
+ *     So the validation is still true when the journal records the change, and the journal never
+ *     contains a change that cannot be applied.
+ *   - The journal gets a change at most once, and only after the client has sent all its bytes.
+ *   - A request runs one step at a time, and has at most one stage. Once it has ended, it begins
+ *     no step and no stage, and commits nothing.
+ *   - A session runs only a few reads and queries at once, and begins none while its client leaves
+ *     answers unread. That limits the memory that a client can tie up.
  */
 
 #include "actors/runtime/actor.h"

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
@@ -72,6 +73,8 @@ whole_size(const struct request *r, uint64_t head, uint64_t size, bool keeps_tai
 static void
 send_stage(struct request *r, struct message_stage m, struct body *take_body)
 {
+    assert(!r->has_ended && !r->upload.is_staging);
+    assert(m.base.length == 0 || path_lock_is_granted(&r->locked.lock));
     snprintf(r->upload.stage, sizeof r->upload.stage, STAGE_DIRECTORY "/%016" PRIx64,
         r->router->next_number++);
     if (r->upload.mtime_ns == 0)

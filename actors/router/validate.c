@@ -11,6 +11,7 @@
 #include "base/bucket/bucket.h"
 #include "base/names/path.h"
 
+#include <assert.h>
 #include <string.h>
 
 static enum outcome
@@ -28,6 +29,7 @@ run_step(struct fiber *fiber, void *router, void *arg, struct report *report)
 void
 request_run(struct request *r, void (*step)(struct request *))
 {
+    assert(!r->has_ended && !r->step.is_suspended);
     r->step.run = step;
     r->step.is_suspended = true;
     fiber_start(&r->router->fibers, run_step, NULL, r);
