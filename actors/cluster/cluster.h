@@ -20,6 +20,13 @@
  *
  * Among the members, the node with the most changes leads. The other nodes then only go forward,
  * and fetch no file that an unacknowledged change has replaced.
+ *
+ * Whatever etcd answers, the election keeps three invariants, and asserts them:
+ *
+ *   - A node asks for the leader's key only together with a record that names it as a member.
+ *   - A leader lets the router serve, and changes the members, only if its last read shows the
+ *     leader's key with its own name and lease, and a record with itself as a member.
+ *   - A process that runs as the leader never campaigns, and makes no move after it has resigned.
  */
 #include "base/outcome.h"
 #include "conf/cluster.h"

@@ -31,6 +31,7 @@
 #include "base/system/lease.h"
 #include "conf/conf.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum {
@@ -220,8 +221,10 @@ campaign(struct election *self, struct cluster *cluster)
     struct record *record = &cluster->record;
     struct report ignored;
 
+    assert(!self->own.leads);
     if (record->id == 0 || self->facts.served_alone)
         cluster_keep_only(cluster, self->own.node);
+    assert(cluster_is_complete(cluster, self->own.node));
     record->term++;
     record->since_s = clock_wall_ns() / 1000000000;
     record->successor = NO_NODE;
@@ -234,6 +237,8 @@ lead(struct election *self, struct cluster *cluster)
 {
     struct record *record = &cluster->record;
 
+    assert(cluster->leader == self->own.node && cluster->leader_lease == self->own.lease);
+    assert(record->members[self->own.node] != 0);
     lease_hold_until(self->renewed_ms + VALID_MS);
     if (self->wanted[self->own.node] == 0 ||
         memcmp(record->members, self->wanted, sizeof self->wanted) == 0)
@@ -276,6 +281,7 @@ make_move(struct election *self, struct cluster *cluster, enum move move)
     const bool is_asked =
         move == MOVE_HAND_OVER && cluster_successor(cluster) == cluster->record.successor;
 
+    assert(!self->has_resigned);
     if (move != MOVE_HAND_OVER)
         self->unchallenged_ms = clock_ms();
     if (move == MOVE_STEP_DOWN)
