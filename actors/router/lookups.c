@@ -165,12 +165,19 @@ begin_status(struct request *r, const struct message *message)
         &reads);
 }
 
+/* Pass a request on with the router's number. Every request begins with its id. */
+static void
+pass_on(struct request *r, const char *actor, struct message message)
+{
+    message.ping.id = r->number;
+    host_post(r->router->host, actor, &message, NULL);
+}
+
 static void
 begin_changes(struct request *r, struct message message)
 {
-    message.changes.id = r->number;
     message.changes.uri = view_of(r->path);
-    send_journal(r->router, &message, NULL);
+    pass_on(r, "journal", message);
 }
 
 /* Read from the named place. On the primary, a path also reaches files that have no URI. */
@@ -199,14 +206,6 @@ begin_list_copy(struct request *r, const struct message_list_copy *m)
         request_run(r, describe_unreplicated);
     else
         named_reads_list(r, m);
-}
-
-/* Pass a request on with the router's number. Every request begins with its id. */
-static void
-pass_on(struct request *r, const char *actor, struct message message)
-{
-    message.ping.id = r->number;
-    host_post(r->router->host, actor, &message, NULL);
 }
 
 static bool
