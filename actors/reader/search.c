@@ -177,10 +177,7 @@ relative_path(const struct search *self)
 static bool
 is_forbidden(const struct search *self)
 {
-    const struct view path = view_of(self->path);
-
-    return self->args->is_confined &&
-        (path_is_in_uploads(path) || path_belongs_to_other_user(path, self->args->user));
+    return self->args->is_confined && path_is_forbidden_to(view_of(self->path), self->args->user);
 }
 
 static bool
@@ -202,17 +199,14 @@ is_wanted(struct search *self)
     return glob_matches(self->glob, relative);
 }
 
-/*
- * Return true if the search would enter unfinished uploads, or cross between buckets and viking://.
- */
+/* A search shows unfinished uploads if it begins there, or if it wants hidden names. */
 static bool
 is_in_other_tree(const struct search *self)
 {
-    const struct view path = view_of(self->path), start = view_of(self->start);
-    const bool enters_uploads =
-        !self->args->hidden && path_is_in_uploads(path) && !path_is_in_uploads(start);
+    const struct view start = view_of(self->start);
+    const bool shows_uploads = self->args->hidden || path_is_in_uploads(start);
 
-    return enters_uploads || path_is_in_buckets(path) != path_is_in_buckets(start);
+    return path_is_in_other_tree(view_of(self->path), start, shows_uploads);
 }
 
 /* Add the current entry to the page, if the search wants the entry. False if the page is full. */

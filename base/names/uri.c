@@ -586,14 +586,27 @@ path_is_scope(struct view path)
         (!path_next(&rest, &part) || (is_scope(part) && rest.length == 0));
 }
 
-bool
-path_belongs_to_other_user(struct view path, struct view user)
+static bool
+belongs_to_other_user(struct view path, struct view user)
 {
     struct view account, scope, owner;
     const bool has_owner = path_next(&path, &account) && path_next(&path, &scope) &&
         view_is(scope, "user") && path_next(&path, &owner);
 
     return has_owner && !view_equal(owner, user);
+}
+
+bool
+path_is_forbidden_to(struct view path, struct view user)
+{
+    return path_is_in_uploads(path) || belongs_to_other_user(path, user);
+}
+
+bool
+path_is_in_other_tree(struct view path, struct view start, bool shows_uploads)
+{
+    return (!shows_uploads && path_is_in_uploads(path)) ||
+        path_is_in_buckets(path) != path_is_in_buckets(start);
 }
 
 bool

@@ -56,8 +56,14 @@ enum outcome uri_permits(enum uri_use, struct view uri, struct view path, struct
 /* True for the root of an account and for scopes: both always exist as directories. */
 bool path_is_scope(struct view path);
 
-/* True at and below the directory of any user but this one: /{account}/user/{other}. */
-bool path_belongs_to_other_user(struct view path, struct view user);
+/*
+ * Listings, searches and the change feed all leave out the paths for which one of these is true.
+ *
+ * A client that is confined to its user may not see /{account}/user/{other}, or unfinished uploads.
+ */
+bool path_is_forbidden_to(struct view path, struct view user);
+/* From `start`, no client crosses between buckets and viking://, or sees uploads without asking. */
+bool path_is_in_other_tree(struct view path, struct view start, bool shows_uploads);
 
 /* True if a directory at the top of a place is an account because it has this entry. */
 bool name_shows_account(struct view name, bool is_directory);

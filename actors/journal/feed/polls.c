@@ -267,10 +267,9 @@ is_listed(const struct poll *poll, struct view path)
 {
     const struct view top = view_of(poll->top);
     const bool is_forbidden =
-        *poll->only_user && path_belongs_to_other_user(path, view_of(poll->only_user));
+        *poll->only_user && path_is_forbidden_to(path, view_of(poll->only_user));
 
-    return path_is_under(path, top) && path_is_in_buckets(path) == path_is_in_buckets(top) &&
-        !path_is_in_uploads(path) && !is_forbidden;
+    return path_is_under(path, top) && !path_is_in_other_tree(path, top, false) && !is_forbidden;
 }
 
 /* Add the row, unless the client cannot know the path. False: the file is not hashed yet. */
