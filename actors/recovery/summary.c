@@ -171,7 +171,7 @@ json_name(char *text)
 static const char *
 name_of(const struct recovery_run *self, const char *path, char uri[URI_BYTES_MAX + 1])
 {
-    const struct view account = { path + 1, strcspn(path + 1, "/") };
+    const struct view account = path_account(path);
 
     return view_is(account, self->conf->default_account) && path_to_uri(view_of(path), uri) ? uri
                                                                                             : path;

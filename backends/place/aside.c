@@ -18,7 +18,7 @@ name_with_id(const char *prefix, const char *path, uint64_t version)
 {
     const bool fits = strlen(prefix) + strlen(path) + sizeof "0123456789abcdef" <= PATH_BYTES_MAX;
     const uint64_t id = XXH3_64bits_withSeed(path, strlen(path), version);
-    const int account_bytes = fits ? 0 : 1 + (int) strcspn(path + 1, "/");
+    const int account_bytes = fits ? 0 : 1 + (int) path_account(path).length;
 
     return memory_print("%s%016" PRIx64 "%.*s%s", prefix, id, account_bytes, path,
         fits ? path : strrchr(path, '/'));

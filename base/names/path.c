@@ -46,6 +46,12 @@ path_name(struct view path)
     return (struct view){ path.at + before, path.length - before };
 }
 
+struct view
+path_account(const char *path)
+{
+    return (struct view){ path + 1, strcspn(path + 1, "/") };
+}
+
 bool
 path_next(struct view *rest, struct view *part)
 {

@@ -24,8 +24,9 @@ enum { PATH_BYTES_MAX = 4000, NAME_BYTES_MAX = 255 };
 /* The reason why the path is illegal ("has an empty part"), or NULL. */
 const char *path_flaw(struct view path);
 
-struct view path_parent(struct view path); /* "/a/b": "/a"; "/a" and "/": "/" */
-struct view path_name(struct view path);   /* "/a/b": "b"; "/": "" */
+struct view path_parent(struct view path);  /* "/a/b": "/a"; "/a" and "/": "/" */
+struct view path_name(struct view path);    /* "/a/b": "b"; "/": "" */
+struct view path_account(const char *path); /* "/a/b" and "/a": "a"; "/": "" */
 
 /* Return the next part and advance *rest; false at the end. Start with the whole path in *rest. */
 bool path_next(struct view *rest, struct view *part);

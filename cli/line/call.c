@@ -3,6 +3,7 @@
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/path.h"
 #include "base/names/shell.h"
 #include "cli/line/arguments.h"
 #include "cli/line/client_keys.h"
@@ -393,7 +394,7 @@ call_connect(struct call *call)
 bool
 call_connect_for(struct call *call, const char *path, char uri[URI_BYTES_MAX + 1])
 {
-    const struct view account = { path + 1, strcspn(path + 1, "/") };
+    const struct view account = path_account(path);
 
     if (!path_to_uri(view_of(path), uri))
         return false;

@@ -39,7 +39,7 @@ static void
 add_account(void *context, const struct catalog_row *row)
 {
     struct place_names *names = context;
-    const size_t length = 1 + strcspn(row->path + 1, "/");
+    const size_t length = 1 + path_account(row->path).length;
 
     strcpy(names->after, row->path);
     if (row->path[length] && row->path[length + 1] != '\xff')

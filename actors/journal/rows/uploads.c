@@ -19,7 +19,7 @@ bool
 uploads_next(struct journal *self, char after[PATH_BYTES_MAX + 3], char path[PATH_BYTES_MAX + 1])
 {
     while (catalog_rows(self->catalog, "/", after, 1, take_path, after) > 0) {
-        const int length = 1 + (int) strcspn(after + 1, "/");
+        const int length = 1 + (int) path_account(after).length;
 
         if (!after[length] || after[length + 1] == '\xff') /* "/a-b" lies between "/a" and "/a/b" */
             continue;
@@ -62,7 +62,7 @@ uploads_find_largest(struct journal *self, uint64_t *bytes)
 
     *bytes = 0;
     while (self->primary_directory && uploads_next(self, after, path)) {
-        const struct view account = { path + 1, strcspn(path + 1, "/") };
+        const struct view account = path_account(path);
         uint64_t sum;
 
         if (view_is(account, GATEWAY_ACCOUNT)) /* it has the intents of gateway/server/staging.h */

@@ -37,7 +37,7 @@ note_accounts(void *accounts, const struct message_segment *head, struct view it
 
     (void) head;
     while (item_next(&items, &item)) {
-        char *account = view_dup((struct view){ item.path + 1, strcspn(item.path + 1, "/") });
+        char *account = view_dup(path_account(item.path));
 
         json_object_set_new_nocheck(accounts, account, json_true());
         free(account);
