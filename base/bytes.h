@@ -53,6 +53,16 @@ bytes_view(const struct bytes *bytes)
     return (struct view){ bytes->at ? bytes->at : "", bytes->length };
 }
 
+/* For a buffer that holds a list of texts, each with its NUL: true if this text is among them. */
+static inline bool
+bytes_has_text(const struct bytes *list, const char *text)
+{
+    for (size_t at = 0; at < list->length; at += strlen(list->at + at) + 1)
+        if (strcmp(list->at + at, text) == 0)
+            return true;
+    return false;
+}
+
 static inline void
 bytes_free(struct bytes *bytes)
 {

@@ -115,10 +115,7 @@ claim_free(struct claim **self)
 bool
 claim_has_account(const struct claim *self, const char *name)
 {
-    for (size_t at = 0; at < self->accounts.length; at += strlen(self->accounts.at + at) + 1)
-        if (strcmp(self->accounts.at + at, name) == 0)
-            return true;
-    return false;
+    return bytes_has_text(&self->accounts, name);
 }
 
 struct foreign_search {

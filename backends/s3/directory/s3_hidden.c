@@ -126,10 +126,7 @@ find_stem(struct job *job, size_t index, void *search)
 bool
 hidden_may_remain(const struct backend *place, const char *directory)
 {
-    for (size_t at = 0; at < place->hiding.length; at += strlen(place->hiding.at + at) + 1)
-        if (strcmp(place->hiding.at + at, directory) == 0)
-            return true;
-    return false;
+    return bytes_has_text(&place->hiding, directory);
 }
 
 static enum outcome
