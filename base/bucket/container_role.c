@@ -3,6 +3,7 @@
 #include "base/bucket/credentials.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/names/host.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -36,6 +37,10 @@ container_role_is_configured(void)
 
 /* ---- the URL -------------------------------------------------------------------------------- */
 
+/*
+ * Return true for this machine, or for the agent of ECS or EKS. An address counts only in its
+ * standard form, because curl might read a form such as "127.1" differently.
+ */
 static bool
 is_local_host(const char *host)
 {
@@ -43,11 +48,11 @@ is_local_host(const char *host)
     struct in_addr ipv4;
 
     if (inet_pton(AF_INET, host, &ipv4) == 1)
-        return ntohl(ipv4.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET ||
-            strcmp(host, ECS_AGENT) == 0 || strcmp(host, EKS_AGENT) == 0;
+        return host_is_loopback_address(host) || strcmp(host, ECS_AGENT) == 0 ||
+            strcmp(host, EKS_AGENT) == 0;
     inet_pton(AF_INET6, EKS_AGENT_IPV6, &agent);
     if (inet_pton(AF_INET6, host, &ipv6) == 1)
-        return IN6_IS_ADDR_LOOPBACK(&ipv6) || IN6_ARE_ADDR_EQUAL(&ipv6, &agent);
+        return host_is_loopback_address(host) || IN6_ARE_ADDR_EQUAL(&ipv6, &agent);
     return strcasecmp(host, "localhost") == 0;
 }
 

@@ -46,6 +46,7 @@ plain_http_stays_on_this_machine(void)
         { "http://[fd00:ec2::24]/", false },
         { "http://127.0.0.1.example.com/", false },
         { "http://127.0.0.1@example.com/", false },
+        { "http://127.0.0.1 @example.com/", false },
         { "http://127.0.0.1:80@example.com/", false },
         { "http://[::1]@example.com/", false },
         { "example.com/role", false },
