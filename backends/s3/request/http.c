@@ -285,8 +285,7 @@ may_send(struct transfer *transfer, bool has_begun)
         return false;
     if (!is_fenced(call) || (has_begun && !is_arriving(transfer)))
         return true;
-    report_set(&transfer->unsent, RETRY, CAUSE_TIMEOUT,
-        "the bucket answers too slowly to show that no other server has taken it");
+    report_set(&transfer->unsent, RETRY, CAUSE_TIMEOUT, HTTP_FENCE_ENDED);
     return false;
 }
 

@@ -15,6 +15,9 @@
 #include <stdint.h>
 #include <strings.h>
 
+/* The reason of a request that the fence has kept from leaving. See `fence_ms`. */
+#define HTTP_FENCE_ENDED "the bucket answers too slowly to show that no other server has taken it"
+
 struct http;
 
 struct http_settings {

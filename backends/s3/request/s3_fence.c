@@ -157,8 +157,7 @@ fence_await(struct job *job)
 {
     for (unsigned count = 0; fence_blocks(job); count++) {
         if (count == LOOKS_MAX)
-            return report_set(&job->report, RETRY, CAUSE_TIMEOUT,
-                "%s: the bucket answers too slowly to show that no other server has taken it",
+            return report_set(&job->report, RETRY, CAUSE_TIMEOUT, "%s: " HTTP_FENCE_ENDED,
                 job->place->name);
         if (await_look(job) != DONE)
             return RETRY;
