@@ -22,15 +22,17 @@
 enum outcome
 recovery_check_owner(const char *directory, bool writes, struct report *report)
 {
-    const struct advice advice = rights_advice_for_tree(directory, PLACE_MARKER, writes);
-    const struct passwd *service = *advice.text ? getpwnam(SERVICE_USER) : NULL;
+    const struct passwd *service;
+    struct report refusal;
     struct stat found;
 
-    if (!*advice.text ||
-        (service && stat(directory, &found) == 0 && found.st_uid == service->pw_uid))
+    if (rights_check_tree(directory, PLACE_MARKER, writes, &refusal) == DONE)
         return DONE;
-    return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-        "%.120s has another owner: Permission denied%s", directory, advice.text);
+    service = getpwnam(SERVICE_USER);
+    if (service && stat(directory, &found) == 0 && found.st_uid == service->pw_uid)
+        return DONE;
+    *report = refusal;
+    return REFUSED;
 }
 
 /* Return what the operator can do to let a recovery read this backup. The caller frees the text. */

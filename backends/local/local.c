@@ -26,16 +26,13 @@ enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
 {
-    struct advice for_all = { "" };
+    struct report of_all;
     char at[PLACE_BYTES];
 
     /* On a disk from another machine, every file has the wrong owner. */
-    if (error == EACCES && !self->is_primary)
-        for_all = rights_advice_for_tree(self->place, PLACE_MARKER, false);
-    if (*for_all.text)
-        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-            "%s: %.120s has another owner: Permission denied%s", self->name, self->place,
-            for_all.text);
+    if (error == EACCES && !self->is_primary &&
+        rights_check_tree(self->place, PLACE_MARKER, false, &of_all) != DONE)
+        return report_set(report, REFUSED, of_all.cause, "%s: %s", self->name, of_all.text);
     snprintf(at, sizeof at, "%s%s", self->place, path);
     return report_errno_at(report, error, at, "%s: cannot %s %s in %.150s", self->name, act,
         path_excerpt(path).text, self->place);

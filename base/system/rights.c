@@ -265,6 +265,16 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
         user, user_name(owner).text, user_name(owner).text);
 }
 
+/* Write the options by which chown changes a tree: all of it, or only the files of one owner. */
+static void
+print_tree_options(char options[NAME_BYTES], bool is_shared, uid_t owner)
+{
+    if (is_shared)
+        snprintf(options, NAME_BYTES, "-R --from=%u ", (unsigned) owner);
+    else
+        strcpy(options, "-R ");
+}
+
 /*
  * `chown -R` would change a symbolic link, and not the tree behind it. So we name that tree.
  *
@@ -280,10 +290,8 @@ by_chown(struct advice *advice, const struct denial *denial, const char *user)
     const char *path = tree ? tree : denial->path;
     char at[PATH_BYTES + 2], options[NAME_BYTES] = "";
 
-    if (denial->is_inside)
-        strcpy(options, "-R ");
-    else if (is_foreign)
-        snprintf(options, sizeof options, "-R --from=%u ", (unsigned) denial->stat.st_uid);
+    if (denial->is_inside || is_foreign)
+        print_tree_options(options, !denial->is_inside, denial->stat.st_uid);
     if (strlen(path) < PATH_BYTES && quote(at, view_of(path)))
         print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
             user, options, user, at);
@@ -347,23 +355,22 @@ static void
 by_tree(struct advice *advice, const struct denial *top, uid_t owner)
 {
     const struct name user = user_name(geteuid());
-    char at[PATH_BYTES + 2], from[NAME_BYTES] = "";
+    char at[PATH_BYTES + 2], options[NAME_BYTES];
 
-    if (owner != top->stat.st_uid)
-        snprintf(from, sizeof from, "--from=%u ", (unsigned) owner);
+    print_tree_options(options, owner != top->stat.st_uid, owner);
     if (!has_owners(top))
         print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user.text,
             user.text);
     else if (quote(at, view_of(top->path)))
         print_line(advice,
             RIGHTS_ADVICE "%s; " ADVICE "if this is your backup, %srun: " CMD
-                          "sudo chown -R %s%s: %s" CMD_END,
-            user.text, mount_is_read_only(top->path) ? "mount its disk writable, and " : "", from,
-            user.text, at);
+                          "sudo chown %s%s: %s" CMD_END,
+            user.text, mount_is_read_only(top->path) ? "mount its disk writable, and " : "",
+            options, user.text, at);
 }
 
-struct advice
-rights_advice_for_tree(const char *directory, const char *sample, bool writes)
+enum outcome
+rights_check_tree(const char *directory, const char *sample, bool writes, struct report *report)
 {
     const int rights = writes && !mount_is_read_only(directory) ? R_OK | W_OK : R_OK;
     char *tree = realpath(directory, NULL), file[2 * PATH_BYTES];
@@ -375,13 +382,16 @@ rights_advice_for_tree(const char *directory, const char *sample, bool writes)
         strcpy(top.path, tree);
     free(tree);
     if (geteuid() == 0 || stat(top.path, &top.stat) != 0)
-        return advice;
+        return DONE;
     snprintf(file, sizeof file, "%s%s", top.path, sample);
     if (stat(file, &found) != 0)
         found.st_uid = errno == EACCES ? top.stat.st_uid : geteuid();
     if (found.st_uid != geteuid() && is_denied_to_us(file, rights))
         by_tree(&advice, &top, found.st_uid);
-    return advice;
+    if (!*advice.text)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+        "%.120s has another owner: Permission denied%s", directory, advice.text);
 }
 
 /* ---- secrets ---------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
  */
 
 #include "base/health/remedy.h"
+#include "base/outcome.h"
 
 #include <stdbool.h>
 #include <sys/stat.h>
@@ -33,10 +34,11 @@ struct advice {
  */
 struct advice rights_advice(int error, const char *path);
 /*
- * Advice for a backup that has come from another machine, so that all its files have the wrong owner.
- * `sample` is one of them, with a slash at its start. The advice is empty if we can use both.
+ * Refuse, with advice, a backup that has come from another machine, so that all its files have the
+ * wrong owner. `sample` is one of them, with a slash at its start.
  */
-struct advice rights_advice_for_tree(const char *directory, const char *sample, bool writes);
+enum outcome rights_check_tree(const char *directory, const char *sample, bool writes,
+    struct report *);
 
 /*
  * Return true if the mode of a secret file, which we have opened, lets strangers use it. Its group
