@@ -716,11 +716,15 @@ def test_a_version_is_repaired_at_a_worker_between_forms_and_with_a_retired_key(
     assert site.run("key", "audit").stdout == audit, "a repaired version keeps its key"
 
 
+def start_with_keeping_worker(site):
+    site.configure([FAR], knarr={"quarantine_ms": 200})
+    site.start()
+    return Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+
+
 def test_a_full_worker_frees_versions_for_its_operator(site):
     with Mounted(site, "far", 4 << 20) as disk:
-        site.configure([FAR], knarr={"quarantine_ms": 200})
-        site.start()
-        worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+        worker = start_with_keeping_worker(site)
         for content in LARGE, b"second":
             site.knarr("put", "-", "a", "--wait", stdin=content)
         disk.fill()
@@ -737,9 +741,7 @@ def test_a_workers_prune_does_not_count_the_version_that_it_has_made_room_for(si
                    for path, item in manifest.items_of(site.path("far")).items())
 
     with Mounted(site, "far", 4 << 20) as disk:
-        site.configure([FAR], knarr={"quarantine_ms": 200})
-        site.start()
-        worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+        worker = start_with_keeping_worker(site)
         for content in LARGE[:500000], LARGE:
             site.knarr("put", "-", "a", "--wait", stdin=content)
         until(lambda: has_saved_version(500000), "the manifest has the first version")
