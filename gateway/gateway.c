@@ -3,13 +3,13 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "gateway/core/sandbox.h"
+#include "gateway/files/staging.h"
 #include "gateway/http/loop.h"
-#include "gateway/http/protocol.h"
 #include "gateway/ovpack/temp_files.h"
-#include "gateway/s3/service.h"
+#include "gateway/request/protocol.h"
+#include "gateway/s3/call/service.h"
 #include "gateway/server/direct.h"
-#include "gateway/server/sandbox.h"
-#include "gateway/server/staging.h"
 #include "gateway/users/peer.h"
 
 #include <errno.h>

@@ -10,17 +10,17 @@
  *
  * While a job works for a connection, the connection is suspended.  So a slow client occupies no
  * job thread, and a slow disk no HTTP thread.  Cached files and small writes need no job
- * (gateway/server/direct.h, gateway/quick.h).
+ * (gateway/server/direct.h, gateway/http/quick.h).
  *
  * Before authentication, a request stores no body, takes no thread from other requests, and has a
  * deadline (gateway/http/admission.h).  Links and keys that cannot write get only a share of the
- * gateway (gateway/http/budget.h).
+ * gateway (gateway/core/budget.h).
  */
 
 #include "base/system/listener.h"
 #include "conf/gateway/excerpt.h"
-#include "gateway/http/budget.h"
-#include "gateway/http/jobs.h"
+#include "gateway/core/budget.h"
+#include "gateway/core/jobs.h"
 #include "gateway/monitor/monitor.h"
 #include "gateway/server/sessions.h"
 
@@ -30,8 +30,8 @@ enum { HTTP_THREADS = 2, WAITS_MAX = 256 /* each wait occupies a job thread */ }
 
 struct gateway {
     const struct conf *conf;
-    const struct protocol *protocol; /* gateway/http/protocol.h */
-    struct s3_service *s3;           /* gateway/s3/service.h; NULL for OpenViking's API */
+    const struct protocol *protocol; /* gateway/request/protocol.h */
+    struct s3_service *s3;           /* gateway/s3/call/service.h; NULL for OpenViking's API */
     const struct conf_listener *listener_conf;
     struct tls tls;
     struct jobs *jobs;
@@ -51,8 +51,8 @@ struct gateway {
     atomic_size_t accepting;          /* loops that still use the listener */
     size_t connections_max;
     atomic_size_t connections; /* open */
-    atomic_size_t waits;       /* gateway/wait.h */
-    atomic_size_t relays;      /* gateway/relay.h */
+    atomic_size_t waits;       /* gateway/server/wait.h */
+    atomic_size_t relays;      /* gateway/server/relay.h */
     atomic_size_t buffered;    /* bytes of content in memory, of all requests */
 };
 

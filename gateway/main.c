@@ -15,10 +15,10 @@
 #include "base/system/heap.h"
 #include "base/system/program.h"
 #include "conf/service.h"
+#include "gateway/core/upload.h"
 #include "gateway/gateway.h"
 #include "gateway/http/loop.h"
 #include "gateway/metrics/s3_requests.h"
-#include "gateway/upload.h"
 
 #include <czmq.h>
 #include <popt.h>

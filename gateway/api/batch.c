@@ -7,15 +7,15 @@
 
 #include "base/memory.h"
 #include "base/names/base64.h"
-#include "gateway/answer.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
 #include "gateway/ovpack/manifest.h"
-#include "gateway/routes.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
-#include "gateway/text.h"
+#include "gateway/server/wait.h"
 #include "gateway/users/access.h"
-#include "gateway/wait.h"
+#include "gateway/wire/text.h"
 
 #include <openssl/evp.h>
 

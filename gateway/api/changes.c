@@ -3,12 +3,12 @@
 #include "base/clock.h"
 #include "base/mtime.h"
 #include "client/list.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/server/wait.h"
 #include "gateway/users/access.h"
-#include "gateway/wait.h"
+#include "gateway/wire/text.h"
 
 #include <stdio.h>
 #include <sys/param.h>

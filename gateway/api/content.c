@@ -4,16 +4,16 @@
 
 #include "gateway/api/content.h"
 #include "base/memory.h"
-#include "gateway/answer.h"
 #include "gateway/api/decode.h"
 #include "gateway/api/summary.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
-#include "gateway/quick.h"
-#include "gateway/routes.h"
+#include "gateway/http/quick.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/direct.h"
-#include "gateway/text.h"
-#include "gateway/wait.h"
+#include "gateway/server/wait.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>

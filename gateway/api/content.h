@@ -5,7 +5,7 @@
  * content - a file as lines of text.
  */
 
-#include "gateway/answer.h"
+#include "gateway/request/answer.h"
 
 enum { READ_BYTES_MAX = 16 << 20 };
 

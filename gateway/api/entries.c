@@ -2,11 +2,11 @@
 
 #include "base/memory.h"
 #include "base/mtime.h"
-#include "gateway/answer.h"
 #include "gateway/api/summary.h"
 #include "gateway/api/tags.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/text.h"
 
 #include <stdlib.h>
 #include <strings.h>

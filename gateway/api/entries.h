@@ -9,7 +9,7 @@
  * Only the requested entries stay in memory, however many entries the server lists.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 struct entry {
     char *uri;

@@ -3,16 +3,16 @@
  */
 
 #include "base/memory.h"
-#include "gateway/answer.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
-#include "gateway/copy.h"
-#include "gateway/routes.h"
+#include "gateway/files/copy.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
-#include "gateway/text.h"
+#include "gateway/server/wait.h"
 #include "gateway/users/access.h"
-#include "gateway/wait.h"
+#include "gateway/wire/text.h"
 
 #include <string.h>
 

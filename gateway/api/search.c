@@ -3,13 +3,13 @@
  */
 
 #include "base/memory.h"
-#include "gateway/answer.h"
 #include "gateway/api/content.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/tags.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/text.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/names/utf8.h"
-#include "gateway/text.h"
+#include "gateway/wire/text.h"
 
 #include <stdio.h>
 

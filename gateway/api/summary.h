@@ -6,7 +6,7 @@
  * file may begin with YAML between two lines `---`.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /* Return the text of `file` in the directory, or a sentence about the missing text. */
 json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);

@@ -6,10 +6,10 @@
 #include "base/names/uri.h"
 #include "client/backups/lag.h"
 #include "client/backups/operate.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/wire/text.h"
 
 #include <string.h>
 

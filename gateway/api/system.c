@@ -4,11 +4,11 @@
 
 #include "gateway/api/system.h"
 
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
-#include "gateway/wait.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/server/wait.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 #include "gateway/api/tags.h"
 
 #include "base/attributes.h"
-#include "gateway/answer.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/wire/text.h"
 
 #include <ctype.h>
 #include <string.h>

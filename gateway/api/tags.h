@@ -5,7 +5,7 @@
  * tags - OpenViking's tags of a file: each tag "key=value" is an attribute `tag`, in lower case.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /* Check `tags` and `tag_mode` in an object of the body.  False: the error is answered. */
 bool tags_are_valid(struct request *, const json_t *object);

@@ -11,11 +11,11 @@
 #include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/system/log_budget.h"
 #include "gateway/gateway.h"
-#include "gateway/http/exchange.h"
+#include "gateway/request/exchange.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

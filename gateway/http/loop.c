@@ -4,8 +4,8 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "client/put.h"
-#include "gateway/http/exchange.h"
-#include "gateway/quick.h"
+#include "gateway/http/quick.h"
+#include "gateway/request/exchange.h"
 
 #include <limits.h>
 #include <poll.h>

@@ -3,7 +3,7 @@
 
 /*
  * loop - an HTTP thread.  The thread waits for its clients, and for the server's answers to its
- * quick writes (gateway/quick.h).  All loops accept connections from the same socket.
+ * quick writes (gateway/http/quick.h).  All loops accept connections from the same socket.
  */
 
 struct MHD_Connection;

@@ -11,7 +11,7 @@
  */
 
 #include "base/memory.h"
-#include "gateway/http/exchange.h"
+#include "gateway/request/exchange.h"
 
 #include <pthread.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "gateway/metrics/exposition.h"
 
-#include "gateway/text.h"
+#include "gateway/wire/text.h"
 
 #include <math.h>
 #include <stdarg.h>

@@ -7,13 +7,13 @@
 
 #include "base/health/assess.h"
 #include "client/backups/numbers.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/metrics/exposition.h"
 #include "gateway/metrics/process.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/metrics/traffic.h"
-#include "gateway/routes.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 
 #include <math.h>
 #include <stdio.h>

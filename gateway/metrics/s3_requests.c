@@ -3,7 +3,7 @@
 #include "conf/gateway/excerpt.h"
 #include "gateway/metrics/exposition.h"
 #include "gateway/metrics/traffic.h"
-#include "gateway/s3/dispatch/dispatch.h"
+#include "gateway/s3/dispatch.h"
 
 #include <assert.h>
 #include <stdatomic.h>

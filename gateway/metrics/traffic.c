@@ -8,7 +8,7 @@
 #define ROUTE(...) +1
 enum {
     ROUTE_COUNT = 0
-#include "gateway/routes.def"
+#include "gateway/routes/routes.def"
 };
 
 static const double bounds_s[] = { 0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60 };

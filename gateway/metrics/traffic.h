@@ -9,7 +9,7 @@
  */
 
 #include "base/bytes.h"
-#include "gateway/routes.h"
+#include "gateway/routes/routes.h"
 
 enum { STATUS_FIRST = 100, STATUS_COUNT = 500, CLIENT_LEFT = 499 };
 

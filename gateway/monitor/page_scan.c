@@ -2,10 +2,10 @@
 
 #include "base/clock.h"
 #include "client/backups/operate.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/wire/text.h"
 
 #include <pthread.h>
 

@@ -8,7 +8,7 @@
  */
 
 #include "conf/conf.h"
-#include "gateway/http/jobs.h"
+#include "gateway/core/jobs.h"
 
 #include <stdatomic.h>
 

@@ -7,13 +7,13 @@
 #include "base/health/remedy.h"
 #include "client/backups/numbers.h"
 #include "client/folder.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/monitor/page_scan.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/server/wait.h"
 #include "gateway/users/access.h"
-#include "gateway/wait.h"
+#include "gateway/wire/text.h"
 
 #include <string.h>
 #include <sys/param.h>

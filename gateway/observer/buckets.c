@@ -7,11 +7,11 @@
  * directory for which the bucket stands.
  */
 
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/text.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -13,10 +13,10 @@
 
 #include "base/memory.h"
 #include "client/backups/lag.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <string.h>

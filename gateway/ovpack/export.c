@@ -10,15 +10,15 @@
  * new version.
  */
 
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
 #include "gateway/ovpack/manifest.h"
 #include "gateway/ovpack/zip_writer.h"
-#include "gateway/reader.h"
-#include "gateway/routes.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
-#include "gateway/text.h"
+#include "gateway/server/reader.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/text.h"
 
 #include "base/memory.h"
 #include "base/mtime.h"

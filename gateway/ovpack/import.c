@@ -2,20 +2,20 @@
  * import - /api/v1/resources/temp_upload, then /api/v1/pack/import or restore.
  *
  * Both routes check the whole package before the first write.  An import creates a new tree beside
- * the target, and renames the tree when it is complete (gateway/server/staging.h).  A restore adds
+ * the target, and renames the tree when it is complete (gateway/files/staging.h).  A restore adds
  * the files to existing directories, one by one, because a scope cannot be replaced.
  */
 
-#include "gateway/answer.h"
+#include "gateway/files/staging.h"
 #include "gateway/gateway.h"
-#include "gateway/ovpack/multipart.h"
 #include "gateway/ovpack/package.h"
 #include "gateway/ovpack/temp_files.h"
-#include "gateway/routes.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
-#include "gateway/server/staging.h"
-#include "gateway/text.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/multipart.h"
+#include "gateway/wire/text.h"
 
 #include "base/clock.h"
 #include "base/disk.h"

@@ -12,7 +12,7 @@
 #include "gateway/ovpack/package.h"
 
 #include "base/memory.h"
-#include "gateway/json_weight.h"
+#include "gateway/wire/json_weight.h"
 
 #include <inttypes.h>
 #include <stdio.h>

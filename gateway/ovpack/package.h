@@ -13,8 +13,8 @@
  * OpenViking's search, so they are checked, but not used.
  */
 
+#include "gateway/core/upload.h"
 #include "gateway/ovpack/manifest.h"
-#include "gateway/upload.h"
 
 #include <zip.h>
 

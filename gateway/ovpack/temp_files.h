@@ -7,8 +7,8 @@
  * The files have no names on the disk, so they disappear with the process.
  */
 
-#include "gateway/request.h"
-#include "gateway/upload.h"
+#include "gateway/core/upload.h"
+#include "gateway/request/request.h"
 
 enum { TEMP_FILE_ID_BYTES = 33 };
 

@@ -14,7 +14,7 @@
  * a spool, so memory does not depend on the number of files.  Format: PKWARE's APPNOTE 6.3.
  */
 
-#include "gateway/upload.h"
+#include "gateway/core/upload.h"
 
 #include <zlib.h>
 

@@ -6,8 +6,8 @@
  */
 
 #include "base/system/embed.h"
-#include "gateway/answer.h"
-#include "gateway/routes.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 
 #include <string.h>
 

@@ -6,12 +6,12 @@
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "base/names/url.h"
-#include "gateway/http/exchange.h"
 #include "gateway/metrics/s3_requests.h"
-#include "gateway/s3/dispatch/dispatch.h"
-#include "gateway/s3/web/form.h"
-#include "gateway/s3/web/rules.h"
-#include "gateway/s3/web/web.h"
+#include "gateway/request/exchange.h"
+#include "gateway/s3/dispatch.h"
+#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/wire/form.h"
+#include "gateway/s3/wire/rules.h"
 
 #include <inttypes.h>
 #include <strings.h>

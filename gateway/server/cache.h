@@ -9,7 +9,7 @@
  * eight.  Each thread has its own cache of at most 5 MiB.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 #include <sys/stat.h>
 

@@ -3,9 +3,9 @@
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "client/confine.h"
-#include "gateway/http/exchange.h"
-#include "gateway/text.h"
+#include "gateway/request/exchange.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/text.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -14,7 +14,7 @@
  * would still depend on closed files.  The server refuses to move or remove viking://user itself.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /* Return false if the user may access every file of the account. */
 bool access_is_limited(const struct request *);

@@ -1,8 +1,8 @@
 #include "gateway/users/credential.h"
 
 #include "base/clock.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
+#include "gateway/request/answer.h"
 #include "gateway/server/sessions.h"
 #include "gateway/users/identity.h"
 

@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/names/base64.h"
-#include "gateway/answer.h"
-#include "gateway/http/exchange.h"
+#include "gateway/request/answer.h"
+#include "gateway/request/exchange.h"
 #include "gateway/users/link.h"
 #include "gateway/users/origin.h"
 #include "gateway/users/peer.h"

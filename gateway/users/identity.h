@@ -13,7 +13,7 @@
  * WebDAV clients.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /*
  * Set request->identity, or answer with an error.  False: neither yet, because the answer depends

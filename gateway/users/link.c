@@ -3,11 +3,11 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/names/percent.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/request/answer.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/user_key.h"
+#include "gateway/wire/text.h"
 
 #include <openssl/hmac.h>
 #include <string.h>

@@ -9,7 +9,7 @@
  * also in the middle of a download, and a later key of the same name does not bring the link back.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /*
  * Take the maker's credential, and verify the link.  After true, the parameters `account` and

@@ -1,8 +1,8 @@
 #include "gateway/users/origin.h"
 
 #include "base/names/host.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
+#include "gateway/request/answer.h"
 
 #include <arpa/inet.h>
 #include <string.h>

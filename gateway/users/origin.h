@@ -17,7 +17,7 @@
  * A server with keys needs no such checks, because a stranger has no key.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 /* Check the marks of a proxy, Host and Origin.  False: the request is refused, and the error is answered. */
 bool origin_is_allowed(struct request *);

@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "gateway/answer.h"
 #include "gateway/gateway.h"
-#include "gateway/http/exchange.h"
+#include "gateway/request/answer.h"
+#include "gateway/request/exchange.h"
 
 #include <grp.h>
 #include <linux/inet_diag.h>

@@ -11,7 +11,7 @@
  */
 
 #include "conf/conf.h"
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 #include <sys/types.h>
 

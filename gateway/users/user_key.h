@@ -9,7 +9,7 @@
  * A key comes from `knarr access add`, or from OpenViking's users.json.
  */
 
-#include "gateway/request.h"
+#include "gateway/request/request.h"
 
 struct user_key {
     char account[256], user[256];

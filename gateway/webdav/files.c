@@ -2,13 +2,13 @@
  * files - GET, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
  */
 
-#include "gateway/copy.h"
-#include "gateway/http/conditions.h"
-#include "gateway/routes.h"
-#include "gateway/server/staging.h"
-#include "gateway/text.h"
+#include "gateway/files/copy.h"
+#include "gateway/files/staging.h"
+#include "gateway/request/conditions.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/text.h"
 
 #include "base/memory.h"
 

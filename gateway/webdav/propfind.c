@@ -8,10 +8,10 @@
 
 #include "base/names/uri.h"
 #include "gateway/gateway.h"
-#include "gateway/routes.h"
-#include "gateway/text.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/text.h"
 
 #include "base/memory.h"
 #include "base/mtime.h"

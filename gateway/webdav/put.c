@@ -1,15 +1,15 @@
 /*
  * put - PUT, with the checksums and times of ownCloud's clients.
  *
- * A large body goes to the server while it arrives (gateway/relay.h).  So the request is checked
+ * A large body goes to the server while it arrives (gateway/server/relay.h).  So the request is checked
  * twice: before the first bytes leave, and after the last, because much can change in between.
  */
 
-#include "gateway/http/conditions.h"
-#include "gateway/quick.h"
-#include "gateway/relay.h"
-#include "gateway/routes.h"
+#include "gateway/http/quick.h"
+#include "gateway/request/conditions.h"
+#include "gateway/routes/routes.h"
 #include "gateway/server/direct.h"
+#include "gateway/server/relay.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 

@@ -2,18 +2,18 @@
  * uri - converts between WebDAV's paths and URIs, and looks URIs up.
  */
 
-#include "gateway/http/target.h"
 #include "gateway/server/direct.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/target.h"
 
 #include "base/memory.h"
 #include "base/names/percent.h"
 #include "base/names/uri.h"
 #include "base/names/url.h"
-#include "gateway/copy.h"
+#include "gateway/files/copy.h"
 #include "gateway/gateway.h"
-#include "gateway/text.h"
 #include "gateway/users/origin.h"
+#include "gateway/wire/text.h"
 
 #include <stdio.h>
 #include <strings.h>

@@ -14,7 +14,7 @@
  */
 
 #include "base/bytes.h"
-#include "gateway/answer.h"
+#include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 
 #define WEBDAV_ROOT "/webdav"
@@ -62,7 +62,7 @@ bool webdav_permits(struct request *, const char *uri, enum presence, struct kna
  */
 uint64_t webdav_time(long long seconds);
 
-/* `take` and `end` of gateway/http/protocol.h.  request->state is the checksum of a PUT so far. */
+/* `take` and `end` of gateway/request/protocol.h.  request->state is the checksum of a PUT so far. */
 void webdav_put_take(struct request *);
 void webdav_put_end(struct request *);
 

@@ -2,8 +2,8 @@
  * xml - parses the bodies of WebDAV's requests, and escapes the text of answers.
  */
 
-#include "gateway/text.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/text.h"
 
 #include "base/memory.h"
 

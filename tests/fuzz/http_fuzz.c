@@ -11,11 +11,11 @@
 #include "base/memory.h"
 #include "base/names/utf8.h"
 #include "gateway/api/decode.h"
-#include "gateway/http/range.h"
-#include "gateway/http/target.h"
-#include "gateway/text.h"
 #include "gateway/users/user_key.h"
 #include "gateway/webdav/webdav.h"
+#include "gateway/wire/range.h"
+#include "gateway/wire/target.h"
+#include "gateway/wire/text.h"
 
 #include <stdlib.h>
 

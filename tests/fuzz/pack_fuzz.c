@@ -7,8 +7,8 @@
  */
 
 #include "base/names/path.h"
-#include "gateway/ovpack/multipart.h"
 #include "gateway/ovpack/package.h"
+#include "gateway/wire/multipart.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,9 +5,9 @@
  */
 
 #include "base/attributes.h"
-#include "gateway/s3/web/form.h"
-#include "gateway/s3/web/rules.h"
-#include "gateway/s3/web/web.h"
+#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/wire/form.h"
+#include "gateway/s3/wire/rules.h"
 
 #include <openssl/evp.h>
 

@@ -65,7 +65,7 @@ uploads_find_largest(struct journal *self, uint64_t *bytes)
         const struct view account = path_account(path);
         uint64_t sum;
 
-        if (view_is(account, GATEWAY_ACCOUNT)) /* it has the intents of gateway/server/staging.h */
+        if (view_is(account, GATEWAY_ACCOUNT)) /* it has the intents of gateway/files/staging.h */
             continue;
         sum = space_below(*self->primary_directory, path + 1, LEVELS);
         if (sum <= *bytes)

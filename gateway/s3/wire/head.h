@@ -8,7 +8,7 @@
  */
 
 #include "base/bytes.h"
-#include "gateway/http/target.h"
+#include "gateway/wire/target.h"
 
 #include <stdint.h>
 

@@ -148,7 +148,7 @@ def test_a_read_only_http_key_changes_nothing_through_any_route(site):
     only_reads = re.compile("page|health|ready|metrics|content_(read|download|abstract|overview)|search_(glob|grep)|ovpack_export|"
                             "fs_(ls|tree|stat|attrs|versions?|deleted|deletion|watched|changes)|system_(status|wait)|debug_health|"
                             "constant_result|observer_.*|webdav_(options|get|propfind)")
-    table = document("gateway/routes.def")
+    table = document("gateway/routes/routes.def")
     rows = re.findall(r'(?m)^ROUTE\("(.*?)", "(.*?)", (\w+),', table)
     serve(site)
     key = http_key(site, "prometheus", "--read-only")

@@ -1,4 +1,4 @@
-"""What a broken gateway, or another user of the machine, can get. tests/gateway/sandbox_test.c attacks the sandbox itself."""
+"""What a broken gateway, or another user of the machine, can get. tests/gateway/core/sandbox_test.c attacks the sandbox itself."""
 
 import base64
 import glob

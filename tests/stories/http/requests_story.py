@@ -178,7 +178,7 @@ def test_mutated_requests_to_every_route_of_http_and_webdav_do_no_harm(site):
     serve(site, server={"root_api_key": ROOT})
     keys = [user_key(site, "ann", *more) for more in ((), ("--admin",))]
     keys = [keys[0], *[keys[1]] * 8, ROOT]
-    rows = rows_of("routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
+    rows = rows_of("routes/routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
     with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav", row[2])]
     prepare()
     for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
@@ -242,4 +242,4 @@ def test_mutated_requests_to_every_operation_of_s3_do_no_harm(site):
         s3.connection.close()
 
     s3, uploads = s3_api.serve(site, {"buckets": {"mapped": R}}), []
-    fuzz(site, REQUESTS // 2, rows_of("s3/dispatch/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)
+    fuzz(site, REQUESTS // 2, rows_of("s3/operations/operations.def", r'^OPERATION\("[\w ]+", "(\w+)", (\w+), (?:NULL|"(\w+)"), (\w+), (.*)\)'), send, prepare)

@@ -1,0 +1,54 @@
+#ifndef GATEWAY_CORE_BUDGET_H
+#define GATEWAY_CORE_BUDGET_H
+
+/*
+ * budget - the share of a gateway for the credentials that are made to be given away.
+ *
+ *     all clients   ├───────────────────────────────┤
+ *     readers       ├───────────────┤                 read-only keys, and the guests
+ *     guests        ├───────┤                         links, forms and public readers
+ *
+ * A budget bounds connections, job threads, and the bytes that answers hold in memory or in a
+ * spool. So guests cannot lock out a read-only key, and no reader can lock out a key that writes.
+ *
+ * Nor may readers hold up the writes. The journal and each backup have one thread, and answer all
+ * waiting questions before they go on. So the requests of readers for HEAVY routes, such as those about
+ * the history, take turns on two threads.
+ *
+ * Any thread may call these functions. A budget of NULL has no limits.
+ */
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+enum {
+    READERS_BYTES = 256 << 20,
+    /* A reader's largest body. An answer of this size costs nothing, so that monitoring goes on. */
+    SMALL_BYTES = 64 << 10,
+};
+
+enum resource { CONNECTIONS, ANSWER_BYTES, RESOURCES };
+
+struct budget {
+    struct budget *parent;   /* pays for everything, too; or NULL */
+    struct jobs *jobs;       /* gateway/core/jobs.h */
+    struct jobs *heavy_jobs; /* the same for all readers */
+    size_t max[RESOURCES];
+    atomic_size_t used[RESOURCES];
+    size_t waits_max;
+    atomic_size_t
+        waits; /* gateway/server/wait.h; these count neither in the parent nor in the gateway */
+};
+
+/* Set up both budgets of a gateway that can have so many connections. */
+void budgets_init(struct budget *readers, struct budget *guests, size_t connections_max);
+
+/* Take the whole amount, or nothing. False: not enough is left. */
+bool budget_take(struct budget *, enum resource, size_t amount);
+void budget_return(struct budget *, enum resource, size_t amount);
+
+/* Return true if so many bytes are in use that further downloads should get small buffers. */
+bool budget_is_tight(const struct budget *);
+
+#endif

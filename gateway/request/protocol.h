@@ -1,0 +1,43 @@
+#ifndef GATEWAY_REQUEST_PROTOCOL_H
+#define GATEWAY_REQUEST_PROTOCOL_H
+
+/*
+ * protocol - the steps of an exchange that differ between OpenViking's API and S3.
+ *
+ *     parse ─▶ admit ─▶ take* ─▶ the route's handler ─▶ finish ─▶ end
+ *               ▲ └─ lookup
+ *
+ * A gateway process speaks one protocol.  Only `lookup`, `take` and the handler run in jobs.
+ */
+
+#include "gateway/request/request.h"
+#include "gateway/wire/target.h"
+
+struct protocol {
+    const char *(*parse)(struct target *, const char *raw); /* as target_parse() */
+    /*
+     * Set the route and the identity from the headers, or answer.  False: call `lookup`, which may
+     * block, and then call `admit` again.
+     */
+    bool (*admit)(struct request *);
+    /*
+     * Do the blocking part of `admit`.  With has_key_in_body, `lookup` also gets the start of the
+     * body, before any byte is stored.
+     */
+    void (*lookup)(struct request *);
+    /* Take a full buffer of the body, or answer.  The remaining bytes go to the file. */
+    void (*take)(struct request *);
+    /* Answer with an error in the protocol's form.  NULL: OpenViking's JSON. */
+    void (*fail)(struct request *, enum cause, const char *message);
+    /* Add the headers of every answer. */
+    void (*finish)(struct request *);
+    /* Free request->state, after the last job. */
+    void (*end)(struct request *);
+    /* Count a request for the metrics: after `admit` (may be NULL), and when it has ended. */
+    void (*count_begin)(struct request *);
+    void (*count_end)(struct request *);
+};
+
+extern const struct protocol api_protocol, s3_protocol;
+
+#endif

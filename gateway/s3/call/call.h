@@ -1,0 +1,174 @@
+#ifndef GATEWAY_S3_CALL_CALL_H
+#define GATEWAY_S3_CALL_CALL_H
+
+/*
+ * call - one S3 request, as an operation sees it.
+ *
+ * An operation reads the call, uses the session `knarr`, and writes its reply or its refusal into
+ * the call.  The operation never touches the connection, so it may go on after the client has left.
+ */
+
+#include "gateway/core/upload.h"
+#include "gateway/s3/call/service.h"
+#include "gateway/s3/wire/payload.h"
+#include "gateway/server/reader.h"
+#include "gateway/server/relay.h"
+
+#include <jansson.h>
+
+enum level { SERVICE, BUCKET, OBJECT };
+
+enum {               /* flags of an operation */
+    WRITES = 1,      /* not for read-only keys */
+    ADDS = 1024,     /* with WRITES: for add-only keys, too */
+    HAS_CONTENT = 2, /* the body is an object or a part, of any size */
+    COPIES = 4,      /* fits only with the header x-amz-copy-source */
+    JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
+    TAKES_LONG = 16, /* the client gets blanks until the document is ready */
+    IS_QUICK = 32    /* the HTTP thread tries first, without a session */
+};
+
+/* A bucket and its directory. */
+struct bucket_root {
+    char *name, *uri;
+    bool is_mapped; /* the directory belongs to OpenViking, and names are not escaped */
+};
+
+struct reply {
+    int status;
+    struct bytes headers; /* "Name\0value\0..." */
+    struct bytes body;    /* XML, or content */
+    char *type;           /* of content; NULL: the body is XML */
+    char *uri;            /* not NULL: the content is in this file, not in `body` */
+    int fd;               /* the open file, or -1 */
+    struct reader part;   /* the bytes of the file */
+    /* The receipt of the change that the fewest backups have. */
+    uint64_t seq, acked;
+    struct bytes copies;
+};
+
+struct call {
+    struct request *request;
+    struct s3_service *service;
+    const struct operation *requested; /* known before the signature is checked; or NULL */
+    const struct operation *operation; /* the same, from dispatch() on */
+    struct head head;
+    struct signature signature;
+    struct payload payload;
+    const struct conf_s3_key *access; /* the verified key */
+    struct bucket_root bucket;        /* .name is NULL at the level SERVICE */
+    const char *key;                  /* "" above the level OBJECT */
+    struct upload *body;
+    struct object_source *source;       /* of PutObject, on the heap */
+    struct knarr_write_options options; /* the backups to wait for */
+    uint64_t began_ns;                  /* since the epoch */
+    /* gateway/s3/objects/settings.h */
+    json_t *settings;          /* of the bucket; NULL: not loaded */
+    uint64_t settings_version; /* 0: no file */
+    struct conf_s3_key anyone; /* the `access` of a call without a signature */
+    int rights;                /* of such a call: MAY_READ, ... */
+    struct bytes cors;         /* headers for every answer */
+    struct form *form;         /* or NULL */
+
+    struct knarr *knarr;
+    struct reply reply;
+    struct refusal refusal;
+    bool is_checked, is_received;
+    bool is_probe;   /* a health check, and no S3 request */
+    bool is_waiting; /* counts in the gateway's `waits` */
+};
+
+struct operation {
+    const char *names; /* the valid values of the parameter x-id, with blanks between */
+    const char *method;
+    enum level level;
+    const char *resource; /* the parameter that selects the operation, or NULL */
+    bool (*run)(struct call *);
+    int flags;
+};
+
+#define OPERATION(names, method, level, resource, function, flags) bool function(struct call *);
+#include "gateway/s3/operations/operations.def"
+
+/* Run the checks of put_object() or upload_part() that need no body. */
+bool object_destination(struct call *, struct destination *);
+bool part_destination(struct call *, struct destination *);
+
+static inline bool
+call_find_destination(struct call *call, struct destination *to)
+{
+    return call->operation->resource ? part_destination(call, to) : object_destination(call, to);
+}
+
+/* ---- call.c: the request ------------------------------------------------------------------- */
+
+static inline const char *
+call_header(const struct call *call, const char *name)
+{
+    return head_header(&call->head, name);
+}
+
+/*
+ * Return true if the change is conditional.  An add-only key has the condition that the object does
+ * not exist.
+ */
+static inline bool
+call_has_condition(const struct call *call)
+{
+    return call->access->is_add_only || call_header(call, "if-match") ||
+        call_header(call, "if-none-match") || call_header(call, "if-unmodified-since");
+}
+
+bool call_refuse_add_only(struct call *); /* returns false */
+
+/* Return a parameter of the query, or "". */
+const char *call_query(const struct call *, const char *name);
+/* Read a number from the query, and cap it at `max`.  Without the parameter, *number stays. */
+bool call_number(struct call *, const char *name, uint64_t max, uint64_t *number);
+/* Call `element` as xml_read() does, for the body. */
+bool call_read_xml(struct call *, void (*element)(void *context, const char *path, char *text),
+    void *context);
+
+/*
+ * Check the name and the right of the key, but not the existence.  Call bucket_root_fini() in any
+ * case.
+ */
+bool bucket_root_init(struct call *, struct bucket_root *, struct view name);
+void bucket_root_fini(struct bucket_root *);
+bool bucket_exists(struct call *, const struct bucket_root *); /* false: a refusal */
+
+/* ---- call.c: the reply --------------------------------------------------------------------- */
+
+void replace_controls(char *text); /* with spaces */
+void reply_header(struct call *, const char *name, struct view value);
+void reply_number(struct call *, const char *name, uint64_t);
+void reply_etag(struct call *, const char *etag);
+void reply_append(struct reply *, const struct reply *more); /* the body and the receipt */
+void reply_clear(struct reply *); /* also removes the content and the receipt */
+
+static inline bool
+result_is(const struct knarr_result *result, enum cause cause)
+{
+    return strcmp(result->cause, cause_name(cause)) == 0;
+}
+
+/*
+ * Return true if the client has only a link or a form, or no signature.  Such a client learns
+ * nothing about the backups.
+ */
+bool call_is_guest(const struct call *);
+/* Refuse the call with the server's message, or for a guest only with the cause. */
+void call_fail(struct call *, enum cause, const char *message);
+/* Return true after KNARR_DONE, else set a refusal.  Clear the result. */
+bool call_succeeded(struct call *, struct knarr_result *);
+/* The same for the change that the client asked for.  The reply gets the receipt. */
+bool call_changed(struct call *, struct knarr_result *);
+
+/* ---- reply.c ------------------------------------------------------------------------------- */
+
+/* Turn the reply or the refusal into the answer of the request. */
+void call_answer(struct call *);
+/* Run an operation with TAKES_LONG in another job, and answer. */
+void call_run_long(struct call *);
+
+#endif

@@ -1,0 +1,33 @@
+#ifndef GATEWAY_S3_OBJECTS_COPIER_H
+#define GATEWAY_S3_OBJECTS_COPIER_H
+
+/*
+ * copier - a range of an object as the content of a new file, with a new ETag and a new checksum.
+ *
+ * The bytes come straight from a local primary (gateway/server/direct.h).  Otherwise a second
+ * session reads while the session of the call writes.  If the new file has the sums of the object,
+ * the server makes the copy by itself.
+ */
+
+#include "gateway/request/request.h"
+#include "gateway/s3/objects/objects.h"
+
+struct copier {
+    const struct object *object;
+    uint64_t offset, length;
+    const struct checksum_kind *sum_kind; /* or NULL */
+    const char *etag;                     /* the MD5 that the content must have, or NULL */
+
+    struct call *call;
+    struct reader reader;
+    struct request own_request; /* for direct.h: another job may use the request of the call */
+    int fd;                     /* of the object, or -1 */
+    size_t given;               /* length of the attributes without the sums */
+    struct checksum md5, sum;
+};
+
+/* Make `source` deliver the range, and keep its attributes.  Call copier_end() in any case. */
+bool copier_begin(struct copier *, struct call *, struct object_source *);
+void copier_end(struct copier *);
+
+#endif

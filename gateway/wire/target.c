@@ -1,0 +1,144 @@
+#include "gateway/wire/target.h"
+
+#include "base/memory.h"
+#include "base/names/path.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int
+digit_of(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    if (c >= 'a' && c <= 'f')
+        return c - 'a' + 10;
+    if (c >= 'A' && c <= 'F')
+        return c - 'A' + 10;
+    return -1;
+}
+
+/* Decode in place.  False: a broken escape, or a NUL. */
+static bool
+decode(char *text, bool plus_is_space)
+{
+    const char *from = text;
+
+    while (*from) {
+        if (*from == '%') {
+            const int high = digit_of(from[1]), low = high < 0 ? -1 : digit_of(from[2]);
+
+            if (low < 0 || high * 16 + low == 0)
+                return false;
+            *text++ = (char) (high * 16 + low);
+            from += 3;
+        } else {
+            *text++ = plus_is_space && *from == '+' ? ' ' : *from;
+            from++;
+        }
+    }
+    *text = '\0';
+    return true;
+}
+
+bool
+target_decode(char *text)
+{
+    return decode(text, false);
+}
+
+static const char *
+path_problem(const char *path)
+{
+    const bool names_file = view_begins(view_of(path), "/webdav/"); /* macOS writes "Icon\r" */
+    const char *part = path;
+
+    for (const char *at = path; *at && !names_file; at++)
+        if ((unsigned char) *at < 0x20 || *at == 0x7f)
+            return "the path has a control character";
+    while (*part == '/') {
+        const size_t length = strcspn(++part, "/");
+
+        if ((length == 1 || length == 2) && strncmp(part, "..", length) == 0)
+            return "the path has a part '.' or '..'";
+        part += length;
+    }
+    return NULL;
+}
+
+static const char *
+parse_query(struct target *self, char *query, bool plus_is_space)
+{
+    char *rest = query, *part;
+
+    while ((part = strsep(&rest, "&"))) {
+        char *value = strchr(part, '=');
+
+        if (!*part)
+            continue;
+        if (self->count == PARAMETERS_MAX)
+            return "the query has too many parameters";
+        if (value)
+            *value++ = '\0';
+        if (!decode(part, plus_is_space) || (value && !decode(value, plus_is_space)))
+            return "the query has a broken escape";
+        self->parameters[self->count++] = (struct parameter){ part, value ? value : "" };
+    }
+    return NULL;
+}
+
+/*
+ * Skip the scheme and the host.  "http://host:port/path" is valid, too, and proxies use this form.
+ */
+static char *
+without_host(char *text)
+{
+    char *host = strncmp(text, "http://", 7) == 0 ? text + 7 : NULL;
+
+    return host && strchr(host, '/') ? strchr(host, '/') : text;
+}
+
+/* Split and decode the target.  The text has the target twice: decoded, and then as sent. */
+static const char *
+parse(struct target *self, const char *raw, bool is_literal)
+{
+    const size_t bytes = strlen(raw) + 1;
+    char *path, *query;
+
+    *self = (struct target){ .text = memory_resize(NULL, 2 * bytes), .path = "" };
+    memcpy(self->text, raw, bytes);
+    memcpy(self->text + bytes, raw, bytes);
+    path = without_host(self->text);
+    query = strchr(path, '?');
+    if (query)
+        *query++ = '\0';
+    self->sent_path = (struct view){ path + bytes, strlen(path) };
+    if (!decode(path, false))
+        return "the path has a broken escape";
+    self->path = path;
+    if (*path != '/')
+        return "the path does not begin with a slash";
+    if (!is_literal && path_problem(path))
+        return path_problem(path);
+    return query ? parse_query(self, query, !is_literal) : NULL;
+}
+
+const char *
+target_parse(struct target *self, const char *raw)
+{
+    return parse(self, raw, false);
+}
+
+const char *
+target_parse_literal(struct target *self, const char *raw)
+{
+    return parse(self, raw, true);
+}
+
+void
+target_fini(struct target *self)
+{
+    free(self->text);
+    self->text = NULL;
+}
