@@ -6,10 +6,13 @@
 #include "gateway/core/sandbox.h"
 #include "gateway/files/staging.h"
 #include "gateway/http/loop.h"
+#include "gateway/metrics/traffic.h"
+#include "gateway/monitor/monitor.h"
 #include "gateway/ovpack/temp_files.h"
-#include "gateway/request/protocol.h"
+#include "gateway/routes/routes.h"
 #include "gateway/s3/call/service.h"
 #include "gateway/server/direct.h"
+#include "gateway/server/sessions.h"
 #include "gateway/users/peer.h"
 
 #include <errno.h>
@@ -24,10 +27,7 @@ enum {
     HASH_THREADS_MAX = 4, /* a hash of OpenViking takes 64 MiB */
     CONNECTIONS_MAX = 12000,
     OTHER_DESCRIPTORS = 64 + 2 * JOB_THREADS, /* for sessions and files */
-    BUFFER_BYTES = 1 << 20,
-    BUFFER_BYTES_MIN = 64 << 10,
-    BUFFERED_BYTES = 256 << 20, /* of all requests; above, each request gets less */
-    STUCK_MS = 3000,            /* a loop that has not noticed the drain by then never will */
+    STUCK_MS = 3000, /* a loop that has not noticed the drain by then never will */
 };
 
 static char *
@@ -79,6 +79,7 @@ static void
 api_start(struct gateway *self, const struct knarr_identity *identity)
 {
     self->protocol = &api_protocol;
+    traffic_start(routes, route_count);
     self->temp_files = temp_files_new();
     self->monitor = monitor_start(self->conf, identity, self->jobs);
     peer_start(self->conf, self->listener);
@@ -126,14 +127,6 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
             return report_errno(report, errno, "cannot serve HTTP at %s", self->url);
     }
     return DONE;
-}
-
-size_t
-gateway_buffer_bytes(const struct gateway *self, const struct budget *budget)
-{
-    const bool is_tight = self->buffered >= BUFFERED_BYTES || budget_is_tight(budget);
-
-    return is_tight ? BUFFER_BYTES_MIN : BUFFER_BYTES;
 }
 
 void

@@ -19,6 +19,7 @@
 #include "gateway/gateway.h"
 #include "gateway/http/loop.h"
 #include "gateway/metrics/s3_requests.h"
+#include "gateway/s3/dispatch.h"
 
 #include <czmq.h>
 #include <popt.h>
@@ -128,7 +129,7 @@ serve(const struct options *options)
     }
     log_setup((enum log_level) conf->log_level, conf->log_json);
     if (options->counters)
-        s3_requests_open(options->counters);
+        s3_requests_open(options->counters, operation_names, OPERATIONS);
     if (!listener)
         listener = open_listener(conf, options->is_s3, &report);
     if (listener < 0 ||

@@ -7,14 +7,14 @@
 
 #include "base/memory.h"
 #include "base/names/base64.h"
+#include "gateway/api/api.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
-#include "gateway/ovpack/manifest.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/wait.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/sha256.h"
 #include "gateway/wire/text.h"
 
 #include <openssl/evp.h>

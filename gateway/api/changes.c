@@ -3,11 +3,12 @@
 #include "base/clock.h"
 #include "base/mtime.h"
 #include "client/list.h"
-#include "gateway/gateway.h"
+#include "gateway/api/api.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/wait.h"
 #include "gateway/users/access.h"
+#include "gateway/users/credential.h"
 #include "gateway/wire/text.h"
 
 #include <stdio.h>

@@ -3,12 +3,12 @@
  */
 
 #include "base/memory.h"
+#include "gateway/api/api.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
 #include "gateway/files/copy.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/wait.h"
 #include "gateway/users/access.h"
@@ -385,7 +385,8 @@ merge_entry(void *context, const struct knarr_entry *entry)
 {
     struct transfer *above = context;
     struct transfer self = { above->request, memory_print("%s", entry->uri),
-        copy_target(above->to, strrchr(entry->uri, '/')), above->moves, .depth = above->depth + 1 };
+        writable_uri(above->to, strrchr(entry->uri, '/')), above->moves,
+        .depth = above->depth + 1 };
 
     above->has_failed = !transfer_run(&self, entry->is_directory);
     above->files += self.files;

@@ -3,11 +3,11 @@
  */
 
 #include "base/memory.h"
+#include "gateway/api/api.h"
 #include "gateway/api/content.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/tags.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 

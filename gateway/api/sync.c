@@ -6,9 +6,11 @@
 #include "base/names/uri.h"
 #include "client/backups/lag.h"
 #include "client/backups/operate.h"
-#include "gateway/gateway.h"
+#include "gateway/api/api.h"
+#include "gateway/core/context.h"
+#include "gateway/monitor/monitor.h"
+#include "gateway/monitor/page_scan.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/wire/text.h"
 
 #include <string.h>
@@ -212,4 +214,17 @@ sync_retry_of_path(struct request *request)
 {
     if (has_backups(request, request->rest))
         retry(request, request->rest);
+}
+
+void
+sync_scan(struct request *request)
+{
+    struct knarr_result result;
+    bool content = false;
+
+    if (!request_flag(request, "content", &content))
+        return;
+    page_scan_begin(request->knarr, content, &result);
+    monitor_wake(request->gateway->monitor);
+    answer_outcome(request, &result, "viking://", page_scan_json());
 }

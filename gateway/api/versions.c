@@ -11,9 +11,11 @@
 #include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
-#include "gateway/gateway.h"
+#include "gateway/api/api.h"
+#include "gateway/core/context.h"
+#include "gateway/http/stream.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
+#include "gateway/server/sessions.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 

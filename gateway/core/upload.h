@@ -52,7 +52,7 @@ ssize_t upload_more(void *upload, void *into, size_t capacity);
  */
 enum outcome upload_spool(struct upload *, const char *directory, struct report *);
 
-/* ---- for gateway/http/steps.c ----------------------------------------------------------- */
+/* ---- for gateway/http/steps.c -------------------------------------------------------------- */
 
 /*
  * Move a full buffer to the file; may block.  Some space stays free, because the server's journal

@@ -2,10 +2,11 @@
 
 #include "base/memory.h"
 #include "client/put.h"
+#include "gateway/core/context.h"
 #include "gateway/files/staging.h"
-#include "gateway/gateway.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/reader.h"
+#include "gateway/server/sessions.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 
@@ -88,18 +89,6 @@ copy_overlaps(const char *from, const char *to)
 }
 
 char *
-copy_target(const char *directory, const char *below)
-{
-    char *names = uri_unescape(view_of(below)),
-         *escaped = uri_escape(view_of(names), ESCAPE_TO_WRITE);
-    char *uri = memory_print("%s%s", directory, escaped);
-
-    free(names);
-    free(escaped);
-    return uri;
-}
-
-char *
 copy_writable(const struct request *request, const char *uri)
 {
     char *canonical = request_canonical(request, uri), *escaped;
@@ -109,7 +98,7 @@ copy_writable(const struct request *request, const char *uri)
 
     if ((!strchr(canonical, '?') && !needs_percent) || strchr(uri, '?'))
         return canonical;
-    escaped = copy_target("", canonical);
+    escaped = writable_uri("", canonical);
     free(canonical);
     return escaped;
 }
@@ -121,7 +110,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
     const struct knarr_write_options options = { .acks = KNARR_ACKS_NONE, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
-    char *to = copy_target(self->into, below);
+    char *to = writable_uri(self->into, below);
 
     knarr_result_clear(self->result);
     if (entry->is_directory)

@@ -25,8 +25,6 @@ enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_resul
 /* Return true if two canonical URIs are equal, or if either URI is below the other URI. */
 bool copy_overlaps(const char *from, const char *to);
 
-/* Join a URI and a part of a listed URI, with the escapes that a write needs. free() the result. */
-char *copy_target(const char *directory, const char *below);
 /* Like request_canonical(), but a "%3F" or "%25" that a write needs stays. */
 char *copy_writable(const struct request *, const char *uri);
 

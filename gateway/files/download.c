@@ -1,11 +1,13 @@
 /*
- * file - answers with a file.  The headers let a client ask for a part of the file, or for the file
- * only after a change.
+ * download - answers with a file.  The headers let a client ask for a part of the file, or for the
+ * file only after a change.
  */
 
+#include "gateway/files/download.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "gateway/http/stream.h"
 #include "gateway/request/conditions.h"
 #include "gateway/request/exchange.h"
 #include "gateway/server/cache.h"

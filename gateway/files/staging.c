@@ -13,7 +13,8 @@
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
 #include "conf/gateway/key_list.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
+#include "gateway/server/sessions.h"
 
 #include <errno.h>
 #include <fcntl.h>

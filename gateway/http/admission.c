@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/users/peer.h"
 
 #include <errno.h>

@@ -8,8 +8,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/system/log_budget.h"
-#include "gateway/gateway.h"
-#include "gateway/request/exchange.h"
+#include "gateway/core/context.h"
+#include "gateway/http/steps.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

@@ -4,8 +4,10 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "client/put.h"
+#include "gateway/http/admission.h"
 #include "gateway/http/quick.h"
-#include "gateway/request/exchange.h"
+#include "gateway/http/steps.h"
+#include "gateway/server/sessions.h"
 
 #include <limits.h>
 #include <poll.h>

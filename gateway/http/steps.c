@@ -1,10 +1,17 @@
-#include "gateway/request/exchange.h"
+#include "gateway/http/steps.h"
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "gateway/http/admission.h"
+#include "gateway/http/loop.h"
+#include "gateway/http/stream.h"
+#include "gateway/monitor/monitor.h"
 #include "gateway/server/relay.h"
+#include "gateway/server/sessions.h"
 #include "gateway/users/access.h"
+#include "gateway/users/credential.h"
 #include "gateway/users/identity.h"
+#include "gateway/wire/framing.h"
 #include "gateway/wire/json_weight.h"
 
 #include <sys/param.h>
@@ -21,46 +28,6 @@ enum {
 
 /* ---- the budget of readers ----------------------------------------------------------------- */
 
-/* A link for an upload has a guest's connection, but is served like the key that signed it. */
-struct budget *
-exchange_budget(const struct exchange *self)
-{
-    struct gateway *gateway = self->request.gateway;
-
-    if (!self->is_read_only)
-        return NULL;
-    return self->is_guest ? &gateway->guests : &gateway->readers;
-}
-
-static size_t
-cost_of(size_t held)
-{
-    return held > SMALL_BYTES ? held : 0;
-}
-
-bool
-request_hold(struct request *request, size_t bytes)
-{
-    struct exchange *self = request->exchange;
-    const size_t cost = cost_of(self->held + bytes) - cost_of(self->held);
-
-    if (cost == 0 || budget_take(exchange_budget(self), ANSWER_BYTES, cost)) {
-        self->held += bytes;
-        return true;
-    }
-    answer_error(request, CAUSE_BUSY, NULL,
-        "links and read-only keys have no memory left for this answer; try again later, or ask "
-        "for less");
-    return false;
-}
-
-static void
-hold_only(struct exchange *self, size_t bytes)
-{
-    budget_return(exchange_budget(self), ANSWER_BYTES, cost_of(self->held) - cost_of(bytes));
-    self->held = bytes;
-}
-
 /*
  * After the handler, hold what stays until the client has read the answer.  A stream keeps what its
  * handler has announced.  If the budget is too small, an error replaces the answer.
@@ -73,7 +40,7 @@ hold_answer(struct exchange *self)
         answer->streamer ? self->held + streamer_bytes(answer->streamer) : answer->bytes.length;
 
     if (bytes <= self->held)
-        hold_only(self, bytes);
+        exchange_hold_only(self, bytes);
     else if (strcmp(self->method, "HEAD") != 0 || !answer->streamer)
         request_hold(&self->request, bytes - self->held);
 }
@@ -117,6 +84,7 @@ exchange_begin(void *context, const char *target, struct MHD_Connection *connect
     self->protocol = gateway->protocol;
     self->connection = connection;
     self->client = http_client_of(connection);
+    self->local_user = self->client->user;
     http_client_begin_request(self->client);
     self->loop = loop_current();
     self->users = 1;
@@ -141,7 +109,7 @@ exchange_drop(struct exchange *self)
     relay_free(&self->request);
     self->protocol->end(&self->request);
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
-    hold_only(self, 0);
+    exchange_hold_only(self, 0);
     upload_fini(&self->request.upload);
     identity_fini(&self->request.identity);
     credential_drop(&self->request.credential);
@@ -396,6 +364,49 @@ run_store(struct job *job)
 
 /* ---- callbacks of the library ------------------------------------------------------------ */
 
+static struct MHD_Response *
+content_of(struct answer *self)
+{
+    struct MHD_Response *response;
+
+    if (self->streamer) {
+        response = streamer_response(self->streamer);
+        self->streamer = NULL;
+    } else if (self->fd >= 0) {
+        response = MHD_create_response_from_fd_at_offset64(self->length, self->fd, self->offset);
+        self->fd = -1;
+    } else if (self->bytes.at) {
+        response = MHD_create_response_from_buffer(self->bytes.length, self->bytes.at,
+            MHD_RESPMEM_MUST_FREE);
+        self->bytes.at = NULL;
+    } else {
+        response = MHD_create_response_from_buffer(self->text.length,
+            (void *) (uintptr_t) self->text.at, MHD_RESPMEM_PERSISTENT);
+    }
+    return response;
+}
+
+/* Move the answer into a response of the library. */
+static struct MHD_Response *
+response_of(struct answer *self)
+{
+    struct MHD_Response *response = content_of(self);
+    const char *at = self->headers.at, *end = at + self->headers.length;
+
+    if (!response)
+        memory_exhausted();
+    if (self->type)
+        MHD_add_response_header(response, "Content-Type", self->type);
+    while (at < end) {
+        const char *value = at + strlen(at) + 1;
+
+        MHD_add_response_header(response, at, value);
+        at = value + strlen(value) + 1;
+    }
+    self->headers.length = 0;
+    return response;
+}
+
 static enum MHD_Result
 respond(struct exchange *self)
 {
@@ -406,7 +417,7 @@ respond(struct exchange *self)
     self->protocol->finish(&self->request);
     if (framing_is_chunked(self->connection) || self->request.gateway->is_draining)
         answer_header(&self->request, "Connection", "close");
-    response = answer_response(&self->answer);
+    response = response_of(&self->answer);
     MHD_add_response_header(response, "Server", "knarr/" KNARR_VERSION);
     result = MHD_queue_response(self->connection, status, response);
 

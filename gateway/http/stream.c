@@ -10,8 +10,11 @@
  * only if the stream would have to wait.
  */
 
+#include "gateway/http/stream.h"
 #include "base/memory.h"
-#include "gateway/request/exchange.h"
+#include "gateway/http/loop.h"
+#include "gateway/http/steps.h"
+#include "gateway/users/credential.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -41,22 +44,6 @@ struct streamer {
 
 #define STREAMER_OF(job_) ((struct streamer *) ((char *) (job_) -offsetof(struct streamer, job)))
 
-void
-answer_stream(struct request *request, int status, const char *type, const struct stream *stream)
-{
-    struct streamer *streamer = memory_new(sizeof *streamer);
-
-    answer_empty(request, status);
-    streamer->exchange = request->exchange;
-    streamer->stream = *stream;
-    streamer->capacity = gateway_buffer_bytes(request->gateway, exchange_budget(request->exchange));
-    atomic_fetch_add(&request->gateway->buffered, 2 * streamer->capacity);
-    pthread_mutex_init(&streamer->mutex, NULL);
-    atomic_fetch_add(&streamer->exchange->users, 1);
-    request->exchange->answer.type = type ? type : "application/octet-stream";
-    request->exchange->answer.streamer = streamer;
-}
-
 size_t
 streamer_bytes(const struct streamer *self)
 {
@@ -79,19 +66,34 @@ destroy(struct streamer *self)
     exchange_drop(exchange);
 }
 
-void
+static void
 streamer_free(struct streamer *self)
 {
     bool is_filling;
 
-    if (!self)
-        return;
     pthread_mutex_lock(&self->mutex);
     is_filling = self->is_filling;
     self->is_abandoned = true;
     pthread_mutex_unlock(&self->mutex);
     if (!is_filling)
         destroy(self);
+}
+
+void
+answer_stream(struct request *request, int status, const char *type, const struct stream *stream)
+{
+    struct streamer *streamer = memory_new(sizeof *streamer);
+
+    answer_empty(request, status);
+    streamer->exchange = request->exchange;
+    streamer->stream = *stream;
+    streamer->capacity = gateway_buffer_bytes(request->gateway, exchange_budget(request->exchange));
+    atomic_fetch_add(&request->gateway->buffered, 2 * streamer->capacity);
+    pthread_mutex_init(&streamer->mutex, NULL);
+    atomic_fetch_add(&streamer->exchange->users, 1);
+    request->exchange->answer.type = type ? type : "application/octet-stream";
+    request->exchange->answer.streamer = streamer;
+    request->exchange->answer.free_streamer = streamer_free;
 }
 
 /* ---- filling, in a job ------------------------------------------------------------------- */

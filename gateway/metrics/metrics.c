@@ -5,15 +5,16 @@
  * 0.
  */
 
+#include "gateway/metrics/metrics.h"
 #include "base/health/assess.h"
 #include "client/backups/numbers.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/metrics/exposition.h"
 #include "gateway/metrics/process.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/metrics/traffic.h"
+#include "gateway/monitor/monitor.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 
 #include <math.h>
 #include <stdio.h>

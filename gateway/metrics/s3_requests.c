@@ -3,7 +3,6 @@
 #include "conf/gateway/excerpt.h"
 #include "gateway/metrics/exposition.h"
 #include "gateway/metrics/traffic.h"
-#include "gateway/s3/dispatch.h"
 
 #include <assert.h>
 #include <stdatomic.h>
@@ -11,25 +10,27 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The last row is for unknown operations. */
-static _Atomic uint64_t (*counts)[STATUS_COUNT];
-static_assert((OPERATIONS + 1) * sizeof *counts <= GATEWAY_COUNTERS_BYTES, "the counters fit");
+static const char *const *operations;
+static size_t operation_count;
+static _Atomic uint64_t (*counts)[STATUS_COUNT]; /* the last row is for unknown operations */
 
 void
-s3_requests_open(int fd)
+s3_requests_open(int fd, const char *const *names, size_t count)
 {
     void *memory = mmap(NULL, GATEWAY_COUNTERS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
+    assert((count + 1) * sizeof *counts <= GATEWAY_COUNTERS_BYTES);
+    operations = names;
+    operation_count = count;
     counts = memory != MAP_FAILED ? memory : NULL;
     close(fd);
 }
 
 void
-s3_requests_count(const struct operation *operation, int status)
+s3_requests_count(size_t operation, int status)
 {
     if (counts)
-        counts[operation ? operation - operations : OPERATIONS]
-              [(status ? status : CLIENT_LEFT) - STATUS_FIRST]++;
+        counts[operation][(status ? status : CLIENT_LEFT) - STATUS_FIRST]++;
 }
 
 void
@@ -40,8 +41,8 @@ s3_requests_print(struct bytes *out)
 
     exposition_metric(out, name, "counter",
         "S3 requests that have ended. Status 499: the client left before the answer.");
-    for (size_t i = 0; counts && i <= OPERATIONS; i++) {
-        const char *names = i < OPERATIONS ? operations[i].names : "Other";
+    for (size_t i = 0; counts && i <= operation_count; i++) {
+        const char *names = i < operation_count ? operations[i] : "Other";
 
         snprintf(operation, sizeof operation, "%.*s", (int) strcspn(names, " "), names);
         for (int s = 0; s < STATUS_COUNT; s++)

@@ -11,12 +11,16 @@
 
 #include "base/bytes.h"
 
-struct operation;
-
-/* Map the counters, and close `fd`. Without this call, the functions below do nothing. */
-void s3_requests_open(int fd);
-/* Any thread may count. NULL: an unknown operation. Status 0: the client left before the answer. */
-void s3_requests_count(const struct operation *, int status);
+/*
+ * Map the counters of so many operations, and close `fd`. An operation may have several names, with
+ * blanks between; the first one is printed. Without this call, the functions below do nothing.
+ */
+void s3_requests_open(int fd, const char *const *names, size_t count);
+/*
+ * Any thread may count. `operation` is an index of `names`, or `count` for an unknown operation.
+ * Status 0: the client left before the answer.
+ */
+void s3_requests_count(size_t operation, int status);
 void s3_requests_print(struct bytes *); /* for Prometheus */
 
 #endif

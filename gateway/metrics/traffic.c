@@ -1,29 +1,34 @@
 #include "gateway/metrics/traffic.h"
 
+#include "base/memory.h"
 #include "gateway/metrics/exposition.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 
-#define ROUTE(...) +1
-enum {
-    ROUTE_COUNT = 0
-#include "gateway/routes/routes.def"
-};
-
 static const double bounds_s[] = { 0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60 };
 enum { BOUND_COUNT = sizeof bounds_s / sizeof *bounds_s };
 
+static const struct route *routes;
+static size_t route_count;
 static struct traffic {
     atomic_uint_fast64_t ended[STATUS_COUNT]; /* by status */
     atomic_uint_fast64_t took[BOUND_COUNT + 1], took_ns;
     atomic_uint_fast64_t begun, done;
-} traffic[ROUTE_COUNT + 1]; /* the last element: requests without a route */
+} * traffic; /* for each route, and then for the requests without a route */
+
+void
+traffic_start(const struct route *table, size_t count)
+{
+    routes = table;
+    route_count = count;
+    traffic = memory_new((count + 1) * sizeof *traffic);
+}
 
 static struct traffic *
 traffic_of(const struct route *route)
 {
-    return &traffic[route ? route - route_at(0) : ROUTE_COUNT];
+    return &traffic[route ? (size_t) (route - routes) : route_count];
 }
 
 void
@@ -51,13 +56,13 @@ traffic_end(const struct route *route, int status, uint64_t took_ns)
 static const char *
 method_of(size_t i)
 {
-    return i < ROUTE_COUNT ? route_at(i)->method : "";
+    return i < route_count ? routes[i].method : "";
 }
 
 static const char *
 pattern_of(size_t i)
 {
-    return i < ROUTE_COUNT ? route_at(i)->pattern : "";
+    return i < route_count ? routes[i].pattern : "";
 }
 
 static void
@@ -68,7 +73,7 @@ print_requests(struct bytes *out)
 
     exposition_metric(out, name, "counter",
         "HTTP requests that have ended. Status 499: the client left before the answer.");
-    for (size_t i = 0; i <= ROUTE_COUNT; i++)
+    for (size_t i = 0; i <= route_count; i++)
         for (int s = 0; s < STATUS_COUNT; s++)
             if (traffic[i].ended[s] > 0) {
                 snprintf(status, sizeof status, "%d", STATUS_FIRST + s);
@@ -103,11 +108,11 @@ traffic_print(struct bytes *out)
     print_requests(out);
     exposition_metric(out, "openviking_http_request_duration_seconds", "histogram",
         "From the headers of the request to the last byte of the answer.");
-    for (size_t i = 0; i <= ROUTE_COUNT; i++)
+    for (size_t i = 0; i <= route_count; i++)
         if (traffic[i].done > 0)
             print_duration(out, i);
     exposition_metric(out, inflight, "gauge", "HTTP requests that have not ended.");
-    for (size_t i = 0; i <= ROUTE_COUNT; i++)
+    for (size_t i = 0; i <= route_count; i++)
         if (traffic[i].begun > 0)
             exposition_sample(out, inflight, (double) (traffic[i].begun - traffic[i].done),
                 "method", method_of(i), "route", pattern_of(i), NULL);

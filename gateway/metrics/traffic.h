@@ -9,9 +9,12 @@
  */
 
 #include "base/bytes.h"
-#include "gateway/routes/routes.h"
+#include "gateway/request/route.h"
 
 enum { STATUS_FIRST = 100, STATUS_COUNT = 500, CLIENT_LEFT = 499 };
+
+/* Call once, before the first request.  Only the routes of this table can be counted. */
+void traffic_start(const struct route *table, size_t count);
 
 /* Count the start of a request.  Call after the headers have arrived.  The route may be NULL. */
 void traffic_begin(const struct route *);

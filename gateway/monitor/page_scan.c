@@ -2,9 +2,6 @@
 
 #include "base/clock.h"
 #include "client/backups/operate.h"
-#include "gateway/gateway.h"
-#include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/wire/text.h"
 
 #include <pthread.h>
@@ -44,6 +41,12 @@ send_step(struct knarr *knarr, enum scan_step step, struct knarr_result *result)
     pthread_mutex_unlock(&request_mutex);
 }
 
+void
+page_scan_begin(struct knarr *knarr, bool reads_content, struct knarr_result *result)
+{
+    send_step(knarr, reads_content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, result);
+}
+
 bool
 page_scan_poll(struct knarr *knarr)
 {
@@ -65,17 +68,4 @@ page_scan_json(void)
     copy = last_report ? json_deep_copy(last_report) : json_null();
     pthread_mutex_unlock(&mutex);
     return copy;
-}
-
-void
-page_scan_begin(struct request *request)
-{
-    struct knarr_result result;
-    bool content = false;
-
-    if (!request_flag(request, "content", &content))
-        return;
-    send_step(request->knarr, content ? SCAN_BEGIN_FULL : SCAN_BEGIN_QUICK, &result);
-    monitor_wake(request->gateway->monitor);
-    answer_outcome(request, &result, "viking://", page_scan_json());
 }

@@ -12,6 +12,9 @@
 
 #include <jansson.h>
 
+/* Begin a scan.  Then wake the monitor. */
+void page_scan_begin(struct knarr *, bool reads_content, struct knarr_result *);
+
 /* Return true while the scan runs. */
 bool page_scan_poll(struct knarr *);
 

@@ -7,9 +7,9 @@
  * directory for which the bucket stands.
  */
 
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
+#include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 

@@ -13,9 +13,10 @@
 
 #include "base/memory.h"
 #include "client/backups/lag.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
+#include "gateway/monitor/monitor.h"
+#include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/wire/text.h"
 
 #include <inttypes.h>

@@ -10,11 +10,10 @@
  * new version.
  */
 
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/ovpack/manifest.h"
 #include "gateway/ovpack/zip_writer.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/reader.h"
 #include "gateway/users/access.h"
@@ -23,6 +22,8 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/uri.h"
+#include "gateway/http/stream.h"
+#include "gateway/ovpack/ovpack.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,12 +6,11 @@
  * the files to existing directories, one by one, because a scope cannot be replaced.
  */
 
+#include "gateway/core/context.h"
 #include "gateway/files/staging.h"
-#include "gateway/gateway.h"
 #include "gateway/ovpack/package.h"
 #include "gateway/ovpack/temp_files.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/presence.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/multipart.h"
@@ -21,6 +20,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "gateway/ovpack/ovpack.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/outcome.h"
+#include "gateway/wire/sha256.h"
 
 #include <openssl/evp.h>
 #include <stdint.h>
@@ -31,7 +32,6 @@
 #define OVPACK_MANIFEST "_ovpack/manifest.json"
 
 enum {
-    SHA256_TEXT = 65, /* in hex, and a NUL */
     OVPACK_FILE_MODE = 0644,
     OVPACK_DIRECTORY_MODE = 0755,
     OVPACK_MANIFEST_BYTES_MAX = 128 << 20, /* some 500,000 files */
@@ -65,10 +65,6 @@ void ovpack_manifest_fini(struct ovpack_manifest *);
 
 /* Add a JSON string with as few escapes as possible. */
 void ovpack_add_text(struct bytes *, const char *text);
-
-EVP_MD_CTX *sha256_new(void);
-void sha256_finish(EVP_MD_CTX *take_context, char text[SHA256_TEXT]);
-bool sha256_is_text(const char *); /* as sha256_finish() writes a hash */
 
 /* Compute content_sha256: begin with sha256_new(), end with ovpack_content_finish(). */
 void ovpack_content_add(EVP_MD_CTX *, const struct ovpack_entry *file, bool is_first);

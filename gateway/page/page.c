@@ -5,9 +5,9 @@
  * builds page.c again.
  */
 
+#include "gateway/page/page.h"
 #include "base/system/embed.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
 
 #include <string.h>
 

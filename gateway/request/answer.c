@@ -2,7 +2,6 @@
 #include "base/memory.h"
 #include "base/names/percent.h"
 #include "gateway/request/exchange.h"
-#include "gateway/wire/json_weight.h"
 #include "gateway/wire/text.h"
 
 #include <inttypes.h>
@@ -27,7 +26,8 @@ drop_content(struct answer *self)
     bytes_free(&self->bytes);
     if (self->fd >= 0)
         close(self->fd);
-    streamer_free(self->streamer);
+    if (self->streamer)
+        self->free_streamer(self->streamer);
     self->fd = -1;
     self->streamer = NULL;
     self->text = (struct view){ "", 0 };
@@ -113,13 +113,6 @@ void
 answer_result(struct request *request, json_t *take_result)
 {
     answer_json(request, MHD_HTTP_OK, envelope_of("ok", take_result, json_null()));
-}
-
-bool
-answer_add_item(struct request *request, json_t *list, json_t *take_item)
-{
-    json_array_append_new(list, take_item);
-    return !request->exchange->is_read_only || request_hold(request, json_weight_of(take_item));
 }
 
 void
@@ -217,6 +210,15 @@ answer_error_code(struct request *request, int status, const char *code, json_t 
     answer_failed(request, status, code, take_details, remedy_plain(message));
 }
 
+void
+answer_unauthenticated(struct request *request, const char *why)
+{
+    answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
+    request->exchange->is_challenged = view_begins(view_of(request->path), "/webdav");
+    if (request->exchange->is_challenged)
+        answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
+}
+
 char *
 answer_message(const struct knarr_result *result)
 {
@@ -267,7 +269,7 @@ answer_failure(struct request *request, struct knarr_result *result, const char 
     enum cause cause = CAUSE_INTERNAL;
 
     cause_find(result->cause, &cause);
-    if (cause == CAUSE_NOT_A_DIRECTORY && request->exchange->protocol == &api_protocol &&
+    if (cause == CAUSE_NOT_A_DIRECTORY && !request->gateway->s3 &&
         view_begins(view_of(request->path), "/api/"))
         cause = CAUSE_INVALID_ARGUMENT; /* as in OpenViking */
     answer_cause(request, cause, result, uri);
@@ -296,48 +298,4 @@ answer_late(struct request *request, struct knarr_result *result, const char *ur
         uri, (double) waited_ms / 1000);
     memcpy(result->reason, reason, sizeof reason);
     answer_cause(request, CAUSE_TIMEOUT, result, uri);
-}
-
-/* ---- the library's form -------------------------------------------------------------------- */
-
-static struct MHD_Response *
-content_of(struct answer *self)
-{
-    struct MHD_Response *response;
-
-    if (self->streamer) {
-        response = streamer_response(self->streamer);
-        self->streamer = NULL;
-    } else if (self->fd >= 0) {
-        response = MHD_create_response_from_fd_at_offset64(self->length, self->fd, self->offset);
-        self->fd = -1;
-    } else if (self->bytes.at) {
-        response = MHD_create_response_from_buffer(self->bytes.length, self->bytes.at,
-            MHD_RESPMEM_MUST_FREE);
-        self->bytes.at = NULL;
-    } else {
-        response = MHD_create_response_from_buffer(self->text.length,
-            (void *) (uintptr_t) self->text.at, MHD_RESPMEM_PERSISTENT);
-    }
-    return response;
-}
-
-struct MHD_Response *
-answer_response(struct answer *self)
-{
-    struct MHD_Response *response = content_of(self);
-    const char *at = self->headers.at, *end = at + self->headers.length;
-
-    if (!response)
-        memory_exhausted();
-    if (self->type)
-        MHD_add_response_header(response, "Content-Type", self->type);
-    while (at < end) {
-        const char *value = at + strlen(at) + 1;
-
-        MHD_add_response_header(response, at, value);
-        at = value + strlen(value) + 1;
-    }
-    self->headers.length = 0;
-    return response;
 }

@@ -5,13 +5,13 @@
  * answer - the functions by which a handler gives its only answer.
  *
  * `take_...`: the answer owns the argument afterwards.  A second answer replaces the first, so a
- * late error needs no special care.
+ * late error needs no special care.  Large content has its own functions, in
+ * gateway/files/download.h and gateway/http/stream.h.
  */
 
 #include "base/bytes.h"
 #include "base/outcome.h"
 #include "gateway/request/request.h"
-#include "gateway/server/reader.h"
 
 /*
  * Answer with 200 and {"status":"ok","result":RESULT,"error":null,"telemetry":null,"profile":null}
@@ -50,6 +50,8 @@ void answer_error(struct request *, enum cause, json_t *take_details, const char
 /* Answer with an error whose code and status belong to no cause. */
 void answer_error_code(struct request *, int status, const char *code, json_t *take_details,
     const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Answer with 401.  A WebDAV client is asked for a password. */
+void answer_unauthenticated(struct request *, const char *why);
 /* Answer with the error of a call to libknarr about `uri`, and clear the result. */
 void answer_failure(struct request *, struct knarr_result *, const char *uri);
 /* Add an item to a list of the answer, after request_hold().  False: the error is answered. */
@@ -65,37 +67,5 @@ char *answer_message(const struct knarr_result *);
 
 /* Answer 504: the backups still lack a change, which stays on the primary.  Clear the result. */
 void answer_late(struct request *, struct knarr_result *, const char *uri, uint64_t waited_ms);
-
-/* ---- content ------------------------------------------------------------------------ */
-
-/*
- * Answer with the file at `uri`, or the requested ranges of the file, with ETag, Last-Modified and
- * the conditions for them.  The gateway reads plain files of a local primary itself.  Other files
- * come from the server in pieces.  `type` NULL: application/octet-stream.
- */
-void answer_file(struct request *, const char *uri, const char *type);
-
-/*
- * Answer with the bytes that `reader` names: from `take_fd` of direct_open(), or from the server if
- * that is -1.  Without a session, there may be no answer, and a job must try again.
- */
-void answer_content(struct request *, int status, const char *type, int take_fd,
-    const struct reader *);
-
-/*
- * Content that is created while it is sent.  `more` runs in a job thread, with a session in
- * request->knarr.  The function fills up to `capacity` bytes and returns their number, 0 at the
- * end, or -1 to abort the answer.  The next call comes when the client has taken most of the
- * content.  `end`, if not NULL, frees the context in any case.  `size` KNARR_SIZE_UNKNOWN: chunked.
- */
-struct stream {
-    ssize_t (*more)(struct request *, void *context, char *into, size_t capacity);
-    void (*end)(void *context);
-    void *context;
-    uint64_t size;
-    bool is_urgent; /* send the bytes of each call at once */
-    bool is_quick;  /* `more` is first called without a session, must not block, and may fail */
-};
-void answer_stream(struct request *, int status, const char *type, const struct stream *);
 
 #endif

@@ -38,6 +38,4 @@ struct protocol {
     void (*count_end)(struct request *);
 };
 
-extern const struct protocol api_protocol, s3_protocol;
-
 #endif

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "gateway/request/exchange.h"
+#include "gateway/wire/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -137,21 +138,6 @@ request_text(struct request *request, const char *name, const char **value)
 }
 
 bool
-is_among(const char *name, const char *names)
-{
-    const size_t length = strlen(name);
-
-    for (const char *at = names; *at; at += strspn(at, " ")) {
-        const size_t word = strcspn(at, " ");
-
-        if (word == length && memcmp(at, name, length) == 0)
-            return true;
-        at += word;
-    }
-    return false;
-}
-
-bool
 request_choice(struct request *request, const char *name, const char *choices, const char **value)
 {
     char why[128];
@@ -223,15 +209,6 @@ request_seconds(struct request *request, const char *name, double *value)
 
 /* ---- members that must not be ignored -------------------------------------------------------- */
 
-const char *
-unknown_member(json_t *object, const char *names)
-{
-    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
-        if (!is_among(json_object_iter_key(at), names))
-            return json_object_iter_key(at);
-    return NULL;
-}
-
 bool
 request_has_only(struct request *request, const char *names)
 {
@@ -271,6 +248,32 @@ request_canonical(const struct request *request, const char *uri)
         !path_to_uri(view_of(path), canonical))
         return view_dup(view_of(uri));
     return view_dup(view_of(canonical));
+}
+
+char *
+writable_uri(const char *directory, const char *below)
+{
+    char *names = uri_unescape(view_of(below)),
+         *escaped = uri_escape(view_of(names), ESCAPE_TO_WRITE);
+    char *uri = memory_print("%s%s", directory, escaped);
+
+    free(names);
+    free(escaped);
+    return uri;
+}
+
+char *
+request_webdav_uri(const struct request *request, const char *path)
+{
+    const char *rest = path + strlen(WEBDAV_ROOT);
+    char *names = uri_escape(view_of(rest + (*rest == '/')), ESCAPE_TO_WRITE);
+    char *uri = memory_print("viking://%s", names);
+    char *canonical = request_canonical(request, uri), *writable = writable_uri("", canonical);
+
+    free(uri);
+    free(names);
+    free(canonical);
+    return writable;
 }
 
 enum outcome

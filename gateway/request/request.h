@@ -23,12 +23,12 @@
 #include "base/sums/sums.h"
 #include "base/view.h"
 #include "client/knarr.h"
+#include "conf/gateway/key_list.h"
 #include "gateway/core/upload.h"
-#include "gateway/users/credential.h"
 
 #include <jansson.h>
 
-struct gateway; /* gateway/gateway.h: the configuration, and the state that requests share */
+struct gateway; /* gateway/core/context.h: the configuration, and the state that requests share */
 
 /* Each role has the rights of those before it.  A reader is a user with a read-only key. */
 enum role { ROLE_ANYONE, ROLE_READER, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
@@ -36,6 +36,13 @@ enum role { ROLE_ANYONE, ROLE_READER, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
 struct identity {
     char *account, *user;
     enum role role;
+};
+
+/* The key on which a request depends: gateway/users/credential.h. */
+struct credential {
+    char *name;            /* of the entry; NULL: the request needs no entry */
+    struct listed_key key; /* key.record NULL: the list must lack the entry */
+    bool wants_list, has_asked;
 };
 
 struct request {
@@ -93,9 +100,6 @@ bool request_choice(struct request *, const char *name, const char *choices, con
  */
 bool request_has_only(struct request *, const char *names);
 bool request_has_no_acl(struct request *, const json_t *object);
-/* Return the first member that is not among the names, or NULL. */
-const char *unknown_member(json_t *object, const char *names);
-bool is_among(const char *name, const char *names);
 
 /*
  * Announce that the answer needs so many more bytes, in memory or in a spool.  A handler for readers
@@ -109,6 +113,15 @@ bool request_hold(struct request *, size_t bytes);
  * result.
  */
 char *request_canonical(const struct request *, const char *uri);
+
+/* Join a URI and a part of a listed URI, with the escapes that a write needs. free() the result. */
+char *writable_uri(const char *directory, const char *below);
+
+#define WEBDAV_ROOT "/webdav"
+/*
+ * Return the one URI of a decoded path below /webdav, with the escapes for a write; free() the URI.
+ */
+char *request_webdav_uri(const struct request *, const char *path);
 
 /*
  * Run the server's checks of a name, for a handler that must know the result before its first

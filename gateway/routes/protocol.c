@@ -6,6 +6,7 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/request/conditions.h"
 #include "gateway/request/exchange.h"
+#include "gateway/routes/routes.h"
 #include "gateway/users/identity.h"
 #include "gateway/users/origin.h"
 #include "gateway/webdav/webdav.h"

@@ -1,21 +1,23 @@
 #include "gateway/routes/routes.h"
 
 #include "base/memory.h"
+#include "gateway/api/api.h"
+#include "gateway/metrics/metrics.h"
+#include "gateway/observer/observer.h"
+#include "gateway/ovpack/ovpack.h"
+#include "gateway/page/page.h"
+#include "gateway/users/link.h"
+#include "gateway/webdav/webdav.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static const struct route routes[] = {
+const struct route routes[] = {
 #define ROUTE(method, pattern, handler, min_role, flags, text) \
     { method, pattern, handler, min_role, flags, text },
 #include "gateway/routes/routes.def"
 };
-
-const struct route *
-route_at(size_t row)
-{
-    return &routes[row];
-}
+const size_t route_count = sizeof routes / sizeof *routes;
 
 /*
  * Return true if the path matches.  A pattern has at most one star, so there is only one way to
@@ -61,7 +63,7 @@ route_find(const char *method, const char *path, char **rest, char methods[128])
 
     *methods = '\0';
     *rest = NULL;
-    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
+    for (size_t i = 0; i < route_count; i++) {
         if (!matches(routes[i].pattern, path, &part))
             continue;
         if (has_method(&routes[i], method)) {

@@ -5,39 +5,11 @@
  * routes - finds the handler of a request in gateway/routes/routes.def.
  */
 
-#include "gateway/request/request.h"
+#include "gateway/request/protocol.h"
+#include "gateway/request/route.h"
 
-enum {              /* flags of a row */
-    JSON_BODY = 1,  /* request->json: a JSON object, empty without a body */
-    FILE_BODY = 2,  /* bytes of any length: request->upload */
-    INLINE = 4,     /* the HTTP thread answers: the handler must not block, and has no session */
-    NO_SESSION = 8, /* a job that may block, but needs no server */
-    /*
-     * If the body is small, the HTTP thread calls the handler first, without a session.  The
-     * handler must not block then.  Without an answer or a quick_write(), a job calls the handler
-     * again.
-     */
-    QUICK = 16,
-    BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
-    /* The handler reads the monitor.  Like INLINE, but after a rest of the monitor like NO_SESSION. */
-    MONITORED = 64,
-    HEAVY = 128, /* keeps one of the server's threads busy for long: see gateway/core/budget.h */
-};
-
-struct route {
-    const char *method, *pattern;
-    void (*handle)(struct request *);
-    enum role min_role;
-    int flags;
-    const char *text; /* request->text, for a handler with several rows */
-};
-
-/* Several rows may have the same handler. */
-#define ROUTE(method, pattern, handler, min_role, flags, text) void handler(struct request *);
-#include "gateway/routes/routes.def"
-
-/* Return a row of gateway/routes/routes.def. */
-const struct route *route_at(size_t row);
+extern const struct route routes[];
+extern const size_t route_count;
 
 /*
  * Return the first row that fits, or NULL.  Then `methods` lists the methods of the path, as in
@@ -45,5 +17,8 @@ const struct route *route_at(size_t row);
  */
 const struct route *route_find(const char *method, const char *path, char **rest,
     char methods[128]);
+
+/* protocol.c: OpenViking's API, WebDAV and the page. */
+extern const struct protocol api_protocol;
 
 #endif

@@ -1,12 +1,17 @@
 #include "gateway/s3/dispatch.h"
 
-#include "gateway/request/request.h"
+#include "gateway/wire/text.h"
 
 #include <strings.h>
 
 const struct operation operations[] = {
 #define OPERATION(names, method, level, resource, function, flags) \
     { names, method, level, resource, function, flags },
+#include "gateway/s3/operations/operations.def"
+};
+
+const char *const operation_names[] = {
+#define OPERATION(names, ...) names,
 #include "gateway/s3/operations/operations.def"
 };
 

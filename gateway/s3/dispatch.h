@@ -17,6 +17,7 @@ enum {
 #include "gateway/s3/operations/operations.def"
 };
 extern const struct operation operations[OPERATIONS];
+extern const char *const operation_names[OPERATIONS]; /* for gateway/metrics/s3_requests.h */
 
 /* Return the row that the request asks for, without any check; or NULL. */
 const struct operation *dispatch_find(const struct call *, bool has_bucket);

@@ -6,12 +6,16 @@
 #include "base/clock.h"
 #include "base/names/object.h"
 #include "base/names/url.h"
+#include "gateway/http/steps.h"
 #include "gateway/metrics/s3_requests.h"
-#include "gateway/request/exchange.h"
+#include "gateway/observer/observer.h"
 #include "gateway/s3/dispatch.h"
 #include "gateway/s3/objects/settings.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/s3/wire/rules.h"
+#include "gateway/users/credential.h"
+#include "gateway/wire/framing.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <strings.h>
@@ -502,7 +506,8 @@ count_end(struct request *request)
     const struct call *self = call_of(request);
 
     if (!self->is_probe)
-        s3_requests_count(self->requested, request->exchange->status);
+        s3_requests_count(self->requested ? (size_t) (self->requested - operations) : OPERATIONS,
+            request->exchange->status);
 }
 
 const struct protocol s3_protocol = {

@@ -8,6 +8,7 @@
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/settings.h"
 #include "gateway/s3/wire/rules.h"
+#include "gateway/wire/framing.h"
 
 #include <strings.h>
 

@@ -10,7 +10,7 @@
 #include "base/sums/packed.h"
 #include "base/system/nofollow.h"
 #include "conf/gateway/excerpt.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 
 #include <errno.h>
 #include <fcntl.h>

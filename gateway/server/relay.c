@@ -2,7 +2,8 @@
 
 #include "base/memory.h"
 #include "client/put.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
+#include "gateway/server/sessions.h"
 
 enum { RELAYS_MAX = 128 };
 

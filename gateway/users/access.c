@@ -4,7 +4,6 @@
 #include "base/names/uri.h"
 #include "client/confine.h"
 #include "gateway/request/exchange.h"
-#include "gateway/webdav/webdav.h"
 #include "gateway/wire/text.h"
 
 #include <stdlib.h>
@@ -55,7 +54,7 @@ access_allows(struct request *request, const char *uri)
 static bool
 admits_path(struct request *request)
 {
-    char *uri = webdav_uri(request, request->path);
+    char *uri = request_webdav_uri(request, request->path);
     const bool is_allowed = access_allows(request, uri);
 
     free(uri);

@@ -1,10 +1,9 @@
 #include "gateway/users/credential.h"
 
 #include "base/clock.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/sessions.h"
-#include "gateway/users/identity.h"
 
 #include <pthread.h>
 
@@ -185,7 +184,7 @@ credential_admits(struct request *request)
 
     request->credential.wants_list = false;
     if (outcome == REFUSED && !request->gateway->s3)
-        identity_refuse(request, report.text);
+        answer_unauthenticated(request, report.text);
     else if (outcome != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
     return outcome == DONE;

@@ -10,15 +10,7 @@
  * list, and need no such check.
  */
 
-#include "conf/gateway/key_list.h"
-
-struct request;
-
-struct credential {
-    char *name;            /* of the entry; NULL: the request needs no entry */
-    struct listed_key key; /* key.record NULL: the list must lack the entry */
-    bool wants_list, has_asked;
-};
+#include "gateway/request/request.h"
 
 /*
  * Make the request depend on a listed key, and return the key.  NULL: the copy has no such key, or

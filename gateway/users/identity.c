@@ -4,6 +4,7 @@
 #include "base/names/base64.h"
 #include "gateway/request/answer.h"
 #include "gateway/request/exchange.h"
+#include "gateway/users/credential.h"
 #include "gateway/users/link.h"
 #include "gateway/users/origin.h"
 #include "gateway/users/peer.h"
@@ -96,15 +97,6 @@ find_in_dev(struct request *request)
             header_or(request, "X-OpenViking-User", conf->default_user), ROLE_ROOT);
 }
 
-void
-identity_refuse(struct request *request, const char *why)
-{
-    answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
-    request->exchange->is_challenged = view_begins(view_of(request->path), "/webdav");
-    if (request->exchange->is_challenged)
-        answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
-}
-
 static bool
 differs(const char *value, const char *first)
 {
@@ -135,7 +127,7 @@ find_in_trusted(struct request *request)
     if (!role || !request->gateway->conf->http.trusts_role_header)
         role = "user";
     if (root_key && (!read_key(request, key) || !keys_are_equal(root_key, key)))
-        identity_refuse(request, *key ? "Invalid API Key" : "Missing API Key");
+        answer_unauthenticated(request, *key ? "Invalid API Key" : "Missing API Key");
     else if (!account || !user)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL,
             "Trusted mode requests must include X-OpenViking-Account and X-OpenViking-User, once.");
@@ -179,7 +171,7 @@ find_user(struct request *request, const char *key, const struct user_key *parse
     else if (credential_asks_for_list(request))
         return false;
     else
-        identity_refuse(request, "Invalid API Key: unknown, revoked or expired");
+        answer_unauthenticated(request, "Invalid API Key: unknown, revoked or expired");
     return true;
 }
 
@@ -196,11 +188,11 @@ find_by_key(struct request *request)
     bool is_known = true;
 
     if (!read_key(request, key)) {
-        identity_refuse(request, "Missing API Key");
+        answer_unauthenticated(request, "Missing API Key");
     } else if (keys_are_equal(conf->http.root_key, key)) {
         set_identity(request, conf->default_account, conf->default_user, ROLE_ROOT);
     } else if (!user_key_parse(key, &parsed)) {
-        identity_refuse(request, "Invalid API Key");
+        answer_unauthenticated(request, "Invalid API Key");
     } else {
         is_known = find_user(request, key, &parsed);
     }
@@ -230,7 +222,7 @@ identity_lookup(struct request *request)
     else if (answer == USERS_UNAVAILABLE)
         answer_error(request, CAUSE_IO, NULL, "the server cannot check the key now");
     else if (!*needs_hash)
-        identity_refuse(request, "Invalid API Key");
+        answer_unauthenticated(request, "Invalid API Key");
     OPENSSL_cleanse(key, sizeof key);
 }
 
@@ -302,7 +294,7 @@ find_by_link(struct request *request)
     else if (credential_asks_for_list(request))
         return false;
     else
-        identity_refuse(request, "This link is wrong, or has expired. Ask for a new link");
+        answer_unauthenticated(request, "This link is wrong, or has expired. Ask for a new link");
     return true;
 }
 

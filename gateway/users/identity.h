@@ -21,7 +21,6 @@
  */
 bool identity_find(struct request *, enum role min_role);
 void identity_lookup(struct request *);
-void identity_refuse(struct request *, const char *why); /* answers 401 */
 
 void identity_fini(struct identity *);
 

@@ -3,9 +3,9 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/names/percent.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
-#include "gateway/routes/routes.h"
+#include "gateway/users/credential.h"
 #include "gateway/users/user_key.h"
 #include "gateway/wire/text.h"
 

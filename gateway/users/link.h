@@ -17,4 +17,7 @@
  */
 bool link_is_valid(struct request *);
 
+/* The handler that makes a link. */
+void fs_share(struct request *);
+
 #endif

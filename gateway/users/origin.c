@@ -1,7 +1,7 @@
 #include "gateway/users/origin.h"
 
 #include "base/names/host.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 
 #include <arpa/inet.h>

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 #include "gateway/request/exchange.h"
 
@@ -167,7 +167,7 @@ cached_permission(uid_t user)
 enum peer
 peer_find(const struct request *request)
 {
-    const uid_t user = request->exchange->client->user;
+    const uid_t user = request->exchange->local_user;
     struct stat socket;
 
     if (user == 0 || user == geteuid() || !has_sock_diag ||
@@ -197,7 +197,7 @@ is_member(uid_t user, gid_t group)
 void
 peer_lookup(const struct request *request)
 {
-    const uid_t user = request->exchange->client->user;
+    const uid_t user = request->exchange->local_user;
     struct stat socket;
     bool is_allowed;
 

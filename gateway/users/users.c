@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/log_budget.h"
+#include "gateway/server/sessions.h"
 
 #include <argon2.h>
 #include <openssl/sha.h>

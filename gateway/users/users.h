@@ -11,7 +11,7 @@
  * hash again.
  */
 
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/users/user_key.h"
 
 enum users_answer {

@@ -5,12 +5,12 @@
 #include "gateway/files/copy.h"
 #include "gateway/files/staging.h"
 #include "gateway/request/conditions.h"
-#include "gateway/routes/routes.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 #include "gateway/wire/text.h"
 
 #include "base/memory.h"
+#include "gateway/files/download.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -50,7 +50,7 @@ webdav_not_allowed(struct request *request, const char *reason)
 char *
 webdav_changeable(struct request *request)
 {
-    char *uri = webdav_uri(request, request->path);
+    char *uri = request_webdav_uri(request, request->path);
 
     if (strchr(uri + strlen("viking://"), '/'))
         return uri;
@@ -196,7 +196,7 @@ void
 webdav_get(struct request *request)
 {
     const size_t length = strlen(request->path);
-    char *uri = webdav_uri(request, request->path);
+    char *uri = request_webdav_uri(request, request->path);
 
     if (request->path[length - 1] == '/')
         webdav_not_allowed(request, "a directory is listed with PROPFIND");
@@ -294,7 +294,7 @@ transfer(struct request *request, const char *from, enum presence source, const 
     return result->outcome;
 }
 
-/* Check and do a COPY or a MOVE.  Both URIs are from webdav_uri(). */
+/* Check and do a COPY or a MOVE.  Both URIs are from request_webdav_uri(). */
 static void
 copy_or_move(struct request *request, const char *from, const char *to)
 {
@@ -393,7 +393,7 @@ webdav_lock(struct request *request)
 
     if (!webdav_body_read(request, &body))
         return;
-    uri = webdav_uri(request, request->path);
+    uri = request_webdav_uri(request, request->path);
     presence = webdav_lookup(request, uri);
     if (presence != IS_UNKNOWN && !webdav_permits(request, uri, presence, NULL))
         presence = IS_UNKNOWN; /* the error is answered */

@@ -7,14 +7,14 @@
  */
 
 #include "base/names/uri.h"
-#include "gateway/gateway.h"
-#include "gateway/routes/routes.h"
+#include "gateway/core/context.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 #include "gateway/wire/text.h"
 
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "gateway/http/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -306,7 +306,7 @@ webdav_propfind(struct request *request)
     listing.spool = memory_new(sizeof *listing.spool);
     upload_init(listing.spool);
     bytes_add_text(&listing.spool->buffer, XML_BEGIN);
-    uri = webdav_uri(request, request->path);
+    uri = request_webdav_uri(request, request->path);
     if (fill(&listing, uri, !depth || strcmp(depth, "0") != 0)) {
         bytes_add_text(&listing.spool->buffer, XML_END);
         answer_listing(request, listing.spool);
@@ -383,7 +383,7 @@ answer_patch(struct request *request, const char *uri, const struct webdav_body 
 void
 webdav_proppatch(struct request *request)
 {
-    char *uri = webdav_uri(request, request->path);
+    char *uri = request_webdav_uri(request, request->path);
     const enum presence presence = webdav_lookup(request, uri);
     struct knarr_write_options options = { 0 };
     struct webdav_body body;

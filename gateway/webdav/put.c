@@ -7,7 +7,6 @@
 
 #include "gateway/http/quick.h"
 #include "gateway/request/conditions.h"
-#include "gateway/routes/routes.h"
 #include "gateway/server/direct.h"
 #include "gateway/server/relay.h"
 #include "gateway/users/access.h"
@@ -286,7 +285,7 @@ webdav_put_take(struct request *request)
         EVP_DigestUpdate(hash, body->buffer.at, body->buffer.length);
     if (relay_take(request, size, choose_file, &result) || result.outcome == KNARR_DONE)
         return;
-    uri = webdav_uri(request, request->path);
+    uri = request_webdav_uri(request, request->path);
     webdav_succeeded(request, result.outcome, &result, uri);
     free(uri);
 }

@@ -10,8 +10,7 @@
 #include "base/names/percent.h"
 #include "base/names/uri.h"
 #include "base/names/url.h"
-#include "gateway/files/copy.h"
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/users/origin.h"
 #include "gateway/wire/text.h"
 
@@ -21,20 +20,6 @@
 #define SCHEME "viking://"
 
 enum { PREFIX_BYTES = 256 }; /* each entry of a listing repeats the prefix */
-
-char *
-webdav_uri(const struct request *request, const char *path)
-{
-    const char *rest = path + strlen(WEBDAV_ROOT);
-    char *names = uri_escape(view_of(rest + (*rest == '/')), ESCAPE_TO_WRITE);
-    char *uri = memory_print(SCHEME "%s", names);
-    char *canonical = request_canonical(request, uri), *writable = copy_target("", canonical);
-
-    free(uri);
-    free(names);
-    free(canonical);
-    return writable;
-}
 
 /* Return the path of "https://host/path", or the text itself. */
 static const char *
@@ -106,7 +91,7 @@ webdav_uri_at(const struct request *request, const char *address)
 
     if (!target_parse(&target, without_prefix(request, path_of(address))) &&
         strncmp(target.path, WEBDAV_ROOT "/", strlen(WEBDAV_ROOT "/")) == 0)
-        uri = webdav_uri(request, target.path);
+        uri = request_webdav_uri(request, target.path);
     target_fini(&target);
     return uri;
 }

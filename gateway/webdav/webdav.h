@@ -17,15 +17,25 @@
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 
-#define WEBDAV_ROOT "/webdav"
+/* ---- the handlers ------------------------------------------------------------------------ */
+
+void webdav_options(struct request *);
+void webdav_get(struct request *);
+void webdav_delete(struct request *);
+void webdav_mkcol(struct request *);
+void webdav_copy_move(struct request *);
+void webdav_lock(struct request *);
+void webdav_unlock(struct request *);
+void webdav_propfind(struct request *);
+void webdav_proppatch(struct request *);
+void webdav_put(struct request *);
 
 /* ---- webdav/uri.c ------------------------------------------------------------------------- */
 
 /*
- * Return the one URI of a decoded path below /webdav, with the escapes for a write; free() the URI.
+ * Like request_webdav_uri(), for a URL or an encoded path, with or without the prefix.  NULL: not
+ * below /webdav/.
  */
-char *webdav_uri(const struct request *, const char *path);
-/* The same for a URL or an encoded path, with or without the prefix.  NULL: not below /webdav/. */
 char *webdav_uri_at(const struct request *, const char *address);
 /* Return the URI in the header Destination.  NULL: the error is answered. */
 char *webdav_destination(struct request *);

@@ -16,9 +16,10 @@
  * request with chunks, and no part of such a body can become a request.
  */
 
-#include "gateway/request/exchange.h"
+#include "gateway/wire/framing.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

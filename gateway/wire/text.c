@@ -81,3 +81,27 @@ text_in(const json_t *value)
 {
     return json_is_string(value) ? json_string_value(value) : "";
 }
+
+bool
+is_among(const char *name, const char *names)
+{
+    const size_t length = strlen(name);
+
+    for (const char *at = names; *at; at += strspn(at, " ")) {
+        const size_t word = strcspn(at, " ");
+
+        if (word == length && memcmp(at, name, length) == 0)
+            return true;
+        at += word;
+    }
+    return false;
+}
+
+const char *
+unknown_member(json_t *object, const char *names)
+{
+    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
+        if (!is_among(json_object_iter_key(at), names))
+            return json_object_iter_key(at);
+    return NULL;
+}

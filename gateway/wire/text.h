@@ -2,7 +2,7 @@
 #define GATEWAY_WIRE_TEXT_H
 
 /*
- * text - how the answers write names, times and versions of files.
+ * text - how the answers write names, times and versions of files; and lists of words.
  */
 
 #include "base/view.h"
@@ -22,5 +22,10 @@ void text_date(char text[TEXT_BYTES], uint64_t mtime_ns);
 void text_tag(char text[TEXT_BYTES], uint64_t mtime_ns, uint64_t size);
 
 bool text_ends_with_slash(const char *); /* the text may be empty */
+
+/* Return true if the name is one of `names`, which are separated by blanks. */
+bool is_among(const char *name, const char *names);
+/* Return the first member that is not among the names, or NULL. */
+const char *unknown_member(json_t *object, const char *names);
 
 #endif

@@ -6,9 +6,12 @@
  * blanks follow until the document is ready.  Clients look for an Error element in that document.
  */
 
-#include "gateway/request/exchange.h"
+#include "gateway/files/download.h"
+#include "gateway/http/steps.h"
+#include "gateway/http/stream.h"
 #include "gateway/s3/call/call.h"
 #include "gateway/s3/objects/settings.h"
+#include "gateway/server/sessions.h"
 
 #include <inttypes.h>
 #include <stdio.h>

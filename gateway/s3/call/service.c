@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "gateway/request/protocol.h"
 #include "gateway/s3/operations/uploads.h"
+#include "gateway/server/sessions.h"
 
 #include <unistd.h>
 #include <utlist.h>

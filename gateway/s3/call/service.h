@@ -14,7 +14,7 @@
  *     other files    the operations
  */
 
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 
 #include <pthread.h>
 
@@ -55,5 +55,7 @@ void key_unlock(struct s3_service *, struct key_lock *);
  */
 struct call;
 bool service_run(struct call *);
+
+extern const struct protocol s3_protocol;
 
 #endif

@@ -5,6 +5,7 @@
 #include "gateway/request/request.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/server/direct.h"
+#include "gateway/server/sessions.h"
 
 /*
  * Add the ETag and the checksum to the attributes.  False: the content is not the content that its

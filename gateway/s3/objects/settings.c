@@ -8,6 +8,7 @@
 #include "conf/gateway/key_list.h"
 #include "gateway/s3/wire/rules.h"
 #include "gateway/server/cache.h"
+#include "gateway/server/sessions.h"
 #include "gateway/wire/text.h"
 
 #define SETTINGS_URI URI_S3 "settings/%.*s"

@@ -4,7 +4,6 @@
 
 #include "base/attributes.h"
 #include "base/bucket/xml.h"
-#include "gateway/request/request.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/settings.h"
 #include "gateway/wire/text.h"

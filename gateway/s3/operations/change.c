@@ -10,6 +10,7 @@
 #include "gateway/s3/objects/settings.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/server/direct.h"
+#include "gateway/server/sessions.h"
 #include "gateway/wire/text.h"
 
 #include <sys/param.h>

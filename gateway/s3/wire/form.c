@@ -1,7 +1,6 @@
 #include "gateway/s3/wire/form.h"
 
 #include "base/names/base64.h"
-#include "gateway/request/request.h"
 #include "gateway/wire/text.h"
 
 #include <ctype.h>

@@ -1,7 +1,6 @@
 #include "gateway/s3/wire/rules.h"
 
 #include "base/bucket/xml.h"
-#include "gateway/request/request.h"
 #include "gateway/wire/text.h"
 
 #include <strings.h>

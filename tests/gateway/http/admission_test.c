@@ -1,4 +1,4 @@
-#include "gateway/gateway.h"
+#include "gateway/core/context.h"
 #include "gateway/http/admission.h"
 #include "tests/check.h"
 

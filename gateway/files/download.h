@@ -1,0 +1,25 @@
+#ifndef GATEWAY_FILES_DOWNLOAD_H
+#define GATEWAY_FILES_DOWNLOAD_H
+
+/*
+ * download - answers with the content of a file, from the primary's disk or from the server.
+ */
+
+#include "gateway/request/answer.h"
+#include "gateway/server/reader.h"
+
+/*
+ * Answer with the file at `uri`, or the requested ranges of the file, with ETag, Last-Modified and
+ * the conditions for them.  The gateway reads plain files of a local primary itself.  Other files
+ * come from the server in pieces.  `type` NULL: application/octet-stream.
+ */
+void answer_file(struct request *, const char *uri, const char *type);
+
+/*
+ * Answer with the bytes that `reader` names: from `take_fd` of direct_open(), or from the server if
+ * that is -1.  Without a session, there may be no answer, and a job must try again.
+ */
+void answer_content(struct request *, int status, const char *type, int take_fd,
+    const struct reader *);
+
+#endif
