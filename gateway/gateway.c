@@ -10,7 +10,7 @@
 #include "gateway/monitor/monitor.h"
 #include "gateway/ovpack/temp_files.h"
 #include "gateway/routes/routes.h"
-#include "gateway/s3/call/service.h"
+#include "gateway/s3/s3.h"
 #include "gateway/server/direct.h"
 #include "gateway/server/sessions.h"
 #include "gateway/users/peer.h"
@@ -78,7 +78,6 @@ confine(const struct gateway *self)
 static void
 api_start(struct gateway *self, const struct knarr_identity *identity)
 {
-    self->protocol = &api_protocol;
     traffic_start(routes, route_count);
     self->temp_files = temp_files_new();
     self->monitor = monitor_start(self->conf, identity, self->jobs);
@@ -113,6 +112,7 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     self->sessions = sessions_new(conf->endpoint, &identity);
     self->uploads = make_uploads(conf);
     self->root = direct_root(conf);
+    self->protocol = is_s3 ? &s3_protocol : &api_protocol;
     if (is_s3)
         s3_start(self);
     confine(self);

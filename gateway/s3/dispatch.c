@@ -1,5 +1,6 @@
 #include "gateway/s3/dispatch.h"
 
+#include "gateway/s3/operations/operations.h"
 #include "gateway/wire/text.h"
 
 #include <strings.h>

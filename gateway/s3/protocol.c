@@ -11,6 +11,9 @@
 #include "gateway/observer/observer.h"
 #include "gateway/s3/dispatch.h"
 #include "gateway/s3/objects/settings.h"
+#include "gateway/s3/operations/uploads.h"
+#include "gateway/s3/public.h"
+#include "gateway/s3/s3.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/s3/wire/rules.h"
 #include "gateway/users/credential.h"
@@ -210,13 +213,20 @@ take_buffer(struct call *self)
     return payload_take(&self->payload, &self->body->buffer, &self->refusal);
 }
 
+/* Run the checks of PutObject or UploadPart that need no body. */
+static bool
+find_destination(struct call *call, struct destination *to)
+{
+    return call->operation->resource ? part_destination(call, to) : object_destination(call, to);
+}
+
 static bool
 choose_file(struct request *request, struct destination *to)
 {
     struct call *self = request->state;
 
     self->knarr = request->knarr;
-    return call_find_destination(self, to);
+    return find_destination(self, to);
 }
 
 static void
@@ -464,7 +474,7 @@ check_early(void *context)
     struct destination to;
 
     self->knarr = self->request->knarr;
-    if (!call_find_destination(self, &to))
+    if (!find_destination(self, &to))
         call_answer(self);
     free(to.uri);
 }

@@ -5,7 +5,7 @@
  */
 
 #include "base/attributes.h"
-#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/s3/wire/rules.h"
 
@@ -82,7 +82,7 @@ try_rules_and_tags(const char *text)
     head_add(&call.head, "Origin", "https://app.example");
     head_add(&call.head, "Access-Control-Request-Headers", strlen(text) % 2 ? text : "range");
     head_add(&call.head, *text == '<' ? "tagging" : "x-amz-tagging", text);
-    tags_add(&call, attributes);
+    metadata_add_tags(&call, attributes);
     if (attributes_validate(view_of(attributes), &report) != DONE ||
         attributes_get(attributes, "s3-acl").at)
         abort();

@@ -9,11 +9,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+const struct knarr_write_options without_waiting = { .acks = KNARR_ACKS_NONE };
+
 bool
 call_refuse_add_only(struct call *self)
 {
     return refuse(&self->refusal, S3_ACCESS_DENIED,
         "The key '%s' may add, but neither replace nor remove.", self->access->access_key);
+}
+
+bool
+call_refuse_anonymous(struct call *call)
+{
+    return refuse(&call->refusal, S3_ACCESS_DENIED,
+        "The request has no signature, and is not a plain read of public data. Use an access key.");
 }
 
 const char *

@@ -28,6 +28,9 @@ enum {               /* flags of an operation */
     IS_QUICK = 32    /* the HTTP thread tries first, without a session */
 };
 
+/* For a change that the client has not asked for. */
+extern const struct knarr_write_options without_waiting;
+
 /* A bucket and its directory. */
 struct bucket_root {
     char *name, *uri;
@@ -62,7 +65,7 @@ struct call {
     struct object_source *source;       /* of PutObject, on the heap */
     struct knarr_write_options options; /* the backups to wait for */
     uint64_t began_ns;                  /* since the epoch */
-    /* gateway/s3/objects/settings.h */
+    /* gateway/s3/objects/settings.h, gateway/s3/public.h */
     json_t *settings;          /* of the bucket; NULL: not loaded */
     uint64_t settings_version; /* 0: no file */
     struct conf_s3_key anyone; /* the `access` of a call without a signature */
@@ -87,19 +90,6 @@ struct operation {
     int flags;
 };
 
-#define OPERATION(names, method, level, resource, function, flags) bool function(struct call *);
-#include "gateway/s3/operations/operations.def"
-
-/* Run the checks of put_object() or upload_part() that need no body. */
-bool object_destination(struct call *, struct destination *);
-bool part_destination(struct call *, struct destination *);
-
-static inline bool
-call_find_destination(struct call *call, struct destination *to)
-{
-    return call->operation->resource ? part_destination(call, to) : object_destination(call, to);
-}
-
 /* ---- call.c: the request ------------------------------------------------------------------- */
 
 static inline const char *
@@ -120,6 +110,8 @@ call_has_condition(const struct call *call)
 }
 
 bool call_refuse_add_only(struct call *); /* returns false */
+/* The same for a call without a key.  All reasons have one text, so the client learns no names. */
+bool call_refuse_anonymous(struct call *);
 
 /* Return a parameter of the query, or "". */
 const char *call_query(const struct call *, const char *name);

@@ -10,7 +10,7 @@
 #include "gateway/http/steps.h"
 #include "gateway/http/stream.h"
 #include "gateway/s3/call/call.h"
-#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/wire/rules.h"
 #include "gateway/server/sessions.h"
 
 #include <inttypes.h>
@@ -61,10 +61,21 @@ add_receipt(struct call *self)
         reply_header(self, "x-knarr-copies", bytes_view(&reply->copies));
 }
 
+/* Return the error of the call.  Without a key, a missing object looks like a private object. */
+static enum s3_error
+shown_error(struct call *call)
+{
+    const int status = s3_error_status(call->refusal.error);
+
+    if (call->access == &call->anyone && status == 404 && !(call->rights & (MAY_READ | MAY_LIST)))
+        call_refuse_anonymous(call);
+    return call->refusal.error;
+}
+
 void
 call_answer(struct call *self)
 {
-    const enum s3_error error = public_hide(self);
+    const enum s3_error error = shown_error(self);
     struct request *request = self->request;
     struct reply *reply = &self->reply;
     struct bytes document = { NULL, 0, 0 };

@@ -2,16 +2,7 @@
 #define GATEWAY_S3_CALL_SERVICE_H
 
 /*
- * service - the S3 API: the state that its requests share. docs/reference/s3.md describes the
- * behaviour.
- *
- *     protocol.c     address, signature, rights, the answer
- *     dispatch/      the table of operations, and the row for a request
- *     wire/          signatures, bodies, checksums and XML; no server
- *     web/           readers without a key, CORS, forms and tags
- *     objects.c      finds, stores and removes the file of a key
- *     listing.c      walks directories in the order of keys
- *     other files    the operations
+ * service - the state that all S3 requests share, and the locks of keys.
  */
 
 #include "gateway/core/context.h"
@@ -34,9 +25,6 @@ struct s3_service {
     struct key_lock *locks;
 };
 
-/* Make the gateway speak S3. */
-void s3_start(struct gateway *);
-
 /*
  * Lock a key.  Allow one change of a key at a time, because the file of a key has two possible
  * names.  The holder of a lock may only take the lock of a shorter key.  Conditions do not depend
@@ -55,7 +43,5 @@ void key_unlock(struct s3_service *, struct key_lock *);
  */
 struct call;
 bool service_run(struct call *);
-
-extern const struct protocol s3_protocol;
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/attributes.h"
 #include "base/names/type.h"
 #include "gateway/s3/objects/settings.h"
+#include "gateway/s3/objects/tags.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -84,6 +85,33 @@ metadata_set(struct call *call, char *attributes, const char *name, struct view 
         refuse_size(call);
 }
 
+bool
+metadata_add_tags(struct call *call, char *attributes)
+{
+    char *tags = tags_of_headers(call);
+
+    if (tags)
+        metadata_set(call, attributes, TAGS_ATTRIBUTE, view_of(tags));
+    free(tags);
+    return !call->refusal.error;
+}
+
+bool
+acl_is_public(const struct call *call)
+{
+    const char *acl = call_header(call, "x-amz-acl");
+
+    return acl && strcasecmp(acl, PUBLIC_ACL) == 0;
+}
+
+bool
+metadata_add_acl(struct call *call, char *attributes)
+{
+    return metadata_set(call, attributes, ACL_ATTRIBUTE,
+               view_of(acl_is_public(call) ? PUBLIC_ACL : "")) &&
+        (!acl_is_public(call) || settings_claim_name(call));
+}
+
 /* Add the encodings except "aws-chunked", which describes the request and not the object. */
 static void
 add_encodings(struct bytes *into, const char *list)
@@ -142,7 +170,7 @@ metadata_add_headers(struct call *call, char *attributes)
         metadata_add(attributes, "content-type", view_of("binary/octet-stream"));
     if (user_bytes > USER_BYTES_MAX || all_bytes > HEADERS_BYTES_MAX)
         return refuse_size(call);
-    return tags_add(call, attributes) && acl_add(call, attributes);
+    return metadata_add_tags(call, attributes) && metadata_add_acl(call, attributes);
 }
 
 static void

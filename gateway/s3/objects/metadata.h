@@ -5,7 +5,7 @@
  * metadata - the headers of an object as the attributes of its file (base/attributes.h).
  *
  *     content-type, cache-control, ..., x-amz-meta-*     the client's headers
- *     s3-tags, s3-acl                                    count as headers; see gateway/s3/web/
+ *     s3-tags, s3-acl                                    count as headers; see tags.h
  *     etag                                               without quotes
  *     x-amz-checksum-crc32, ...                          in base64; "-N" follows for N parts
  *     parts, upload                                      see gateway/s3/operations/uploads.h
@@ -18,12 +18,17 @@
 
 #define TAGS_ATTRIBUTE "s3-tags"
 #define ACL_ATTRIBUTE "s3-acl"
+#define PUBLIC_ACL "public-read"
 
 void metadata_add(char *attributes, const char *name, struct view value);
 /* Replace a header; an empty value removes the header.  False: the headers are too large. */
 bool metadata_set(struct call *, char *attributes, const char *name, struct view value);
-/* Add the headers of the call.  False: the headers are too large. */
+/* Add the headers of the call, with its tags and its ACL.  False: a refusal. */
 bool metadata_add_headers(struct call *, char *attributes);
+/* Add only the tags, or only the ACL.  For a public object, the account claims the bucket's name. */
+bool metadata_add_tags(struct call *, char *attributes);
+bool metadata_add_acl(struct call *, char *attributes);
+bool acl_is_public(const struct call *); /* by the header x-amz-acl */
 /* Add the client's headers from other attributes. */
 void metadata_copy_headers(char *attributes, const char *from);
 /* Add the ETag, and the checksum if `sum` has a kind.  Both must have ended. */

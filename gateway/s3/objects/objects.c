@@ -14,8 +14,6 @@
 
 enum { ATTEMPTS = 16 }; /* of a change, while other writers change the same names */
 
-const struct knarr_write_options without_waiting = { .acks = KNARR_ACKS_NONE };
-
 /* ---- names ---------------------------------------------------------------------------------- */
 
 static bool

@@ -17,9 +17,6 @@
 
 enum { ETAG_BYTES = 48 };
 
-/* For a change that the client has not asked for. */
-extern const struct knarr_write_options without_waiting;
-
 struct object {
     bool exists;
     bool is_directory; /* only in a mapped bucket */
@@ -91,6 +88,8 @@ void source_of_body(struct object_source *, struct call *);
 /* Add the ETag and the checksum, as headers of the reply. */
 void source_reply(struct call *, const struct object_source *);
 
+/* Run the checks of PutObject that need no body. */
+bool object_destination(struct call *, struct destination *);
 /* Store the key of the call, if the conditions of the call hold. */
 bool object_store(struct call *, struct object_source *);
 

@@ -2,9 +2,9 @@
 #define GATEWAY_S3_OBJECTS_SETTINGS_H
 
 /*
- * web - the parts of S3 for web applications: readers without a key, CORS, forms and tags.
+ * settings - the ACL, the policy and the CORS rules of a bucket.
  *
- * The settings of a bucket are the file s3://settings/BUCKET of the gateways' account:
+ * They are the file s3://settings/BUCKET of the gateways' account:
  *
  *     { "owner": "default", "uri": "s3://photos", "acl": "public-read", "policy": TEXT, "cors": XML }
  *
@@ -14,9 +14,9 @@
  * The functions return false after a refusal.
  */
 
-#include "gateway/s3/objects/objects.h"
+#include "gateway/s3/call/call.h"
 
-/* ---- settings.c ---- */
+enum { SETTING_BYTES_MAX = 20 << 10 };
 
 /* Set call->settings, whichever account owns them.  Never blocks.  False: use settings_load(). */
 bool settings_load_quickly(struct call *, struct view bucket);
@@ -27,24 +27,10 @@ bool settings_load_own(struct call *);
 /* Change a setting.  Without a value, remove the setting.  Without a name, remove all settings. */
 bool settings_change(struct call *, const char *name, const char *value);
 
-/* ---- public.c ---- */
-
-/* Give a call without a signature a read-only key of the owner, if the settings allow the call. */
-bool public_admit(struct call *, struct view bucket);
 /*
- * Check that the call may read the object.  Call before an answer tells anything about the object.
+ * Record the account as the owner of the bucket's name.  Only then can a client without a key find
+ * a public object.
  */
-bool public_may_read(struct call *, const struct object *);
-/* Return the error of the call.  Without a key, a missing object looks like a private object. */
-enum s3_error public_hide(struct call *);
-
-bool acl_is_public(const struct call *); /* by the header x-amz-acl */
-bool acl_add(struct call *, char *attributes);
-bool acl_of_created_bucket(struct call *, bool is_new);
-
-/* ---- tags.c ---- */
-
-bool tags_add(struct call *, char *attributes); /* from the header or from the form */
-void tags_reply_count(struct call *, struct view tags);
+bool settings_claim_name(struct call *);
 
 #endif

@@ -1,11 +1,6 @@
-/*
- * tags - the tags of an object.  One attribute has all tags, as a JSON object with sorted names.
- */
+#include "gateway/s3/objects/tags.h"
 
-#include "base/attributes.h"
 #include "base/bucket/xml.h"
-#include "gateway/s3/objects/metadata.h"
-#include "gateway/s3/objects/settings.h"
 #include "gateway/wire/text.h"
 
 #define TAG "Tagging/TagSet/Tag"
@@ -71,31 +66,29 @@ read_query(struct tags *self, const char *query)
     free(text);
 }
 
-/* Put the tags into `attributes`, or with NULL into the stored object.  Free the tags. */
-static bool
-store(struct call *call, struct tags *self, char *attributes)
+/* Return the tags as the value of their attribute, or refuse them.  Free the tags. */
+static char *
+finish(struct call *call, struct tags *self)
 {
-    char *text = json_dumps(self->all, JSON_COMPACT | JSON_SORT_KEYS);
-    const struct view value = view_of(json_object_size(self->all) > 0 ? text : "");
+    char *text = NULL;
 
     if (self->is_wrong)
         refuse(&call->refusal, S3_INVALID_TAG,
             "An object may have %d tags with different keys. A key has 1 to %d characters, and a "
             "value at most %d.",
             TAGS_MAX, KEY_CHARACTERS_MAX, VALUE_CHARACTERS_MAX);
-    else if (attributes)
-        metadata_set(call, attributes, TAGS_ATTRIBUTE, value);
-    else if (!call->refusal.error)
-        object_set_attribute(call, TAGS_ATTRIBUTE, value);
+    else if (json_object_size(self->all) > 0)
+        text = json_dumps(self->all, JSON_COMPACT | JSON_SORT_KEYS);
+    else
+        text = view_dup(view_of(""));
     json_decref(self->all);
     bytes_free(&self->key);
     bytes_free(&self->value);
-    free(text);
-    return !call->refusal.error;
+    return text;
 }
 
-bool
-tags_add(struct call *call, char *attributes)
+char *
+tags_of_headers(struct call *call)
 {
     const char *query = call_header(call, "x-amz-tagging");
     const char *xml = call->form ? call_header(call, "tagging") : NULL;
@@ -105,7 +98,16 @@ tags_add(struct call *call, char *attributes)
         read_query(&tags, query);
     if (xml && *xml && !xml_read(view_of(xml), on_element, &tags))
         tags.is_wrong = true;
-    return store(call, &tags, attributes);
+    return finish(call, &tags);
+}
+
+char *
+tags_of_body(struct call *call)
+{
+    struct tags tags = { .all = json_object() };
+
+    call_read_xml(call, on_element, &tags);
+    return finish(call, &tags);
 }
 
 void
@@ -115,43 +117,4 @@ tags_reply_count(struct call *call, struct view tags)
 
     reply_number(call, "x-amz-tagging-count", json_object_size(all));
     json_decref(all);
-}
-
-bool
-put_tags(struct call *call)
-{
-    struct tags tags = { .all = json_object() };
-
-    call_read_xml(call, on_element, &tags);
-    return store(call, &tags, NULL);
-}
-
-bool
-delete_tags(struct call *call)
-{
-    call->reply.status = 204;
-    return object_set_attribute(call, TAGS_ATTRIBUTE, view_of(""));
-}
-
-bool
-get_tags(struct call *call)
-{
-    struct bytes *document = &call->reply.body;
-    struct object object;
-    const bool exists = object_require(call, &call->bucket, call->key, &object);
-    const struct view text = attributes_get(object.attributes, TAGS_ATTRIBUTE);
-    json_t *all = json_loadb(text.at, text.length, 0, NULL);
-
-    document_begin(document, "Tagging");
-    document_open(document, "TagSet");
-    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at)) {
-        document_open(document, "Tag");
-        document_text(document, "Key", json_object_iter_key(at));
-        document_text(document, "Value", text_in(json_object_iter_value(at)));
-        document_close(document, "Tag");
-    }
-    bytes_add_text(document, "</TagSet></Tagging>");
-    json_decref(all);
-    object_fini(&object);
-    return exists;
 }

@@ -4,7 +4,9 @@
 
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/settings.h"
+#include "gateway/s3/operations/operations.h"
 #include "gateway/s3/operations/uploads.h"
 
 enum { BUCKETS_MAX = 10000 }; /* on a page */
@@ -98,6 +100,17 @@ list_buckets(struct call *call)
 }
 
 /* ---- a bucket --------------------------------------------------------------------------------- */
+
+static bool
+acl_of_created_bucket(struct call *call, bool is_new)
+{
+    if (is_new || !call_header(call, "x-amz-acl"))
+        return !acl_is_public(call) || settings_change(call, "acl", PUBLIC_ACL);
+    return settings_load_own(call) &&
+        (acl_is_public(call) == (*settings_get(call, "acl") != '\0') ||
+            refuse(&call->refusal, S3_BUCKET_OWNED,
+                "The bucket exists with another ACL. Use PutBucketAcl."));
+}
 
 /*
  * Create the bucket, or accept an existing bucket.  The body may name a region, which has no

@@ -7,7 +7,7 @@
 #include "gateway/http/quick.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/objects.h"
-#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/operations/operations.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/server/direct.h"
 #include "gateway/server/sessions.h"

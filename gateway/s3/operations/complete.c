@@ -7,6 +7,7 @@
 #include "client/put.h"
 #include "gateway/request/request.h"
 #include "gateway/s3/objects/metadata.h"
+#include "gateway/s3/operations/operations.h"
 #include "gateway/s3/operations/uploads.h"
 
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 #include "gateway/s3/objects/copier.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/objects.h"
-#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/operations/operations.h"
 #include "gateway/s3/operations/uploads.h"
 #include "gateway/wire/range.h"
 
@@ -102,9 +102,9 @@ add_tags_and_acl(struct call *call, const struct original *original, char *attri
     const struct view old = attributes_get(original->object.attributes, TAGS_ATTRIBUTE);
 
     return (directive && strcasecmp(directive, "REPLACE") == 0
-                   ? tags_add(call, attributes)
+                   ? metadata_add_tags(call, attributes)
                    : metadata_set(call, attributes, TAGS_ATTRIBUTE, old)) &&
-        acl_add(call, attributes);
+        metadata_add_acl(call, attributes);
 }
 
 /*

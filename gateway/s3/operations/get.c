@@ -5,12 +5,14 @@
  * For other files, the server reads only the described version.
  */
 
+#include "base/attributes.h"
 #include "base/disk.h"
 #include "base/mtime.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/objects.h"
-#include "gateway/s3/objects/settings.h"
+#include "gateway/s3/operations/operations.h"
 #include "gateway/s3/operations/uploads.h"
+#include "gateway/s3/wire/rules.h"
 #include "gateway/server/cache.h"
 #include "gateway/server/direct.h"
 #include "gateway/wire/range.h"
@@ -129,6 +131,15 @@ choose_range(struct call *call, const struct object *object)
             "The range is outside of the object, which has %" PRIu64 " bytes.", object->size);
 }
 
+/* Check that the call may read the object, before an answer tells anything about the object. */
+static bool
+may_read(struct call *call, const struct object *object)
+{
+    return call->access != &call->anyone || call->rights & MAY_READ ||
+        view_is(attributes_get(object->attributes, ACL_ATTRIBUTE), PUBLIC_ACL) ||
+        call_refuse_anonymous(call);
+}
+
 /* Set the status and the headers. */
 static bool
 describe(struct call *call, const struct object *object)
@@ -136,7 +147,7 @@ describe(struct call *call, const struct object *object)
     const char *mode = call_header(call, "x-amz-checksum-mode");
     char date[TEXT_BYTES];
 
-    if (!public_may_read(call, object))
+    if (!may_read(call, object))
         return false;
     call->reply.status = object_read_status(call, "if-", object);
     if (call->reply.status == 412)

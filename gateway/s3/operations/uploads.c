@@ -6,6 +6,7 @@
 #include "base/names/uri.h"
 #include "gateway/s3/objects/listing.h"
 #include "gateway/s3/objects/metadata.h"
+#include "gateway/s3/operations/operations.h"
 
 #include <inttypes.h>
 #include <stdio.h>

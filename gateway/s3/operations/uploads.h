@@ -35,6 +35,8 @@ void multipart_remove(struct knarr *, const char *uri, struct knarr_result *);
 
 bool part_number(struct call *, uint64_t *number);                 /* the parameter partNumber */
 void part_note_start(const struct call *, struct object_source *); /* adds the attribute `began` */
+bool part_destination(struct call *,
+    struct destination *); /* UploadPart's checks before the body */
 bool part_store(struct call *, const struct multipart *, struct object_source *);
 
 /*

@@ -1,0 +1,27 @@
+#ifndef GATEWAY_S3_S3_H
+#define GATEWAY_S3_S3_H
+
+/*
+ * s3 - the S3 API.  docs/reference/s3.md describes the behaviour.
+ *
+ * Each part calls only the parts below it:
+ *
+ *     s3.c          the start, and the removal of expired uploads
+ *     protocol.c    address, signature and rights: the steps of an exchange
+ *     public.c      admits clients without a key
+ *     dispatch.c    finds the operation for a request
+ *     operations/   what each operation does; operations.def lists them
+ *     objects/      the file of a key, its metadata, listings, and the settings of a bucket
+ *     call/         one request as an operation sees it, its reply, and the shared state
+ *     wire/         signatures, bodies, checksums, forms, policies and XML; no server
+ */
+
+#include "gateway/request/protocol.h"
+#include "gateway/s3/call/service.h"
+
+extern const struct protocol s3_protocol;
+
+/* Set gateway->s3.  Starts no thread: the caller adds the job `sweeper`. */
+void s3_start(struct gateway *);
+
+#endif
