@@ -51,8 +51,7 @@ admit_connection(struct exchange *self)
 {
     struct request *request = &self->request;
 
-    if (http_client_admit(self->client,
-            self->is_guest ? &request->gateway->guests : exchange_budget(self)))
+    if (http_client_admit(self->client, exchange_share(self)))
         return;
     answer_error(request, CAUSE_BUSY, NULL,
         "links and read-only keys use their whole share of the connections; try again later");

@@ -75,6 +75,8 @@ void answer_fini(struct answer *);
 
 /* Return the budget that pays for the request's jobs and its answer, or NULL. */
 struct budget *exchange_budget(const struct exchange *);
+/* The same for its connection and its waits.  Here a guest counts even if it uploads. */
+struct budget *exchange_share(const struct exchange *);
 /* Give back what request_hold() has taken beyond so many bytes. */
 void exchange_hold_only(struct exchange *, size_t bytes);
 

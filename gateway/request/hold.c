@@ -16,6 +16,12 @@ exchange_budget(const struct exchange *self)
     return self->is_guest ? &gateway->guests : &gateway->readers;
 }
 
+struct budget *
+exchange_share(const struct exchange *self)
+{
+    return self->is_guest ? &self->request.gateway->guests : exchange_budget(self);
+}
+
 static size_t
 cost_of(size_t held)
 {

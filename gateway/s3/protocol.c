@@ -16,6 +16,7 @@
 #include "gateway/s3/s3.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/s3/wire/rules.h"
+#include "gateway/server/wait.h"
 #include "gateway/users/credential.h"
 #include "gateway/wire/framing.h"
 #include "gateway/wire/text.h"
@@ -46,14 +47,6 @@ call_of(struct request *request)
     return self;
 }
 
-static atomic_size_t *
-waits_of(const struct call *self)
-{
-    struct gateway *gateway = self->request->gateway;
-
-    return call_is_guest(self) ? &gateway->guests.waits : &gateway->waits;
-}
-
 static void
 end(struct request *request)
 {
@@ -61,7 +54,8 @@ end(struct request *request)
 
     if (!self)
         return;
-    atomic_fetch_sub(waits_of(self), self->is_waiting);
+    if (self->is_waiting)
+        wait_end(request);
     head_fini(&self->head);
     payload_fini(&self->payload);
     bucket_root_fini(&self->bucket);
@@ -180,8 +174,6 @@ read_write_options(struct call *self)
 {
     const char *acks = call_header(self, "x-knarr-acks");
     const char *timeout = call_header(self, "x-knarr-timeout-ms");
-    const size_t waits_max =
-        call_is_guest(self) ? self->service->gateway->guests.waits_max : WAITS_MAX;
     struct knarr_write_options *options = &self->options;
 
     *options = (struct knarr_write_options){ .wait = acks && strcmp(acks, "all") == 0,
@@ -196,11 +188,12 @@ read_write_options(struct call *self)
             options->timeout_ms > WAIT_MS_MAX))
         return refuse(&self->refusal, S3_INVALID_ARGUMENT,
             "x-knarr-timeout-ms must be between 1 and %d.", WAIT_MS_MAX);
-    self->is_waiting = acks || timeout;
-    if (self->is_waiting && atomic_fetch_add(waits_of(self), 1) >= waits_max)
-        return refuse(&self->refusal, S3_SLOW_DOWN, "%zu requests wait for backups already.",
-            waits_max);
-    return true;
+    if (!acks && !timeout)
+        return true;
+    self->is_waiting = wait_begin(self->request);
+    return self->is_waiting ||
+        refuse(&self->refusal, S3_SLOW_DOWN, "%zu requests wait for backups already.",
+            wait_limit(self->request));
 }
 
 /* ---- the steps ------------------------------------------------------------------------------- */
@@ -385,6 +378,7 @@ admit_form(struct call *self)
         !form_obeys(form, &self->head, self->bucket.name, refusal))
         return false;
     head_add(&self->head, "transfer-encoding", "form"); /* the size is unknown */
+    self->request->exchange->is_guest = true; /* so its wait counts among those of the guests */
     if (!read_write_options(self) ||
         !payload_init(&self->payload, &self->head, &self->signature, FOR_OBJECT, refusal))
         return false;

@@ -44,7 +44,7 @@ wait_has_hung_up(const struct request *request, int pause_ms)
 static atomic_size_t *
 waits_of(const struct request *request)
 {
-    struct budget *budget = exchange_budget(request->exchange);
+    struct budget *budget = exchange_share(request->exchange);
 
     return budget ? &budget->waits : &request->gateway->waits;
 }
@@ -52,7 +52,7 @@ waits_of(const struct request *request)
 size_t
 wait_limit(const struct request *request)
 {
-    const struct budget *budget = exchange_budget(request->exchange);
+    const struct budget *budget = exchange_share(request->exchange);
 
     return budget ? budget->waits_max : WAITS_MAX;
 }

@@ -12,8 +12,9 @@
 enum { WAIT_SLICE_MS = 1000 }; /* the longest wait at the server, between two looks at the client */
 
 /*
- * Every wait occupies a job thread, so only wait_limit() of them are allowed, and read-only keys have
- * their own share.  False: there are too many.  Otherwise call wait_end() afterwards.
+ * Every wait occupies a job thread, so only wait_limit() of them are allowed, and guests and
+ * read-only keys have their own shares.  False: there are too many.  Otherwise call wait_end()
+ * afterwards.
  */
 bool wait_begin(struct request *);
 void wait_end(struct request *);

@@ -78,7 +78,7 @@ struct call {
     struct refusal refusal;
     bool is_checked, is_received;
     bool is_probe;   /* a health check, and no S3 request */
-    bool is_waiting; /* counts in the gateway's `waits` */
+    bool is_waiting; /* after wait_begin() */
 };
 
 struct operation {
