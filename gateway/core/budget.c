@@ -2,6 +2,7 @@
 
 #include "gateway/core/jobs.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 enum {
@@ -44,8 +45,11 @@ budget_take(struct budget *self, enum resource resource, size_t amount)
 void
 budget_return(struct budget *self, enum resource resource, size_t amount)
 {
-    for (; self; self = self->parent)
-        self->used[resource] -= amount;
+    for (; self; self = self->parent) {
+        const size_t used = atomic_fetch_sub(&self->used[resource], amount);
+
+        assert(used >= amount);
+    }
 }
 
 bool

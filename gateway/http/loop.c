@@ -9,6 +9,7 @@
 #include "gateway/http/steps.h"
 #include "gateway/server/sessions.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
@@ -64,6 +65,7 @@ quick_write(struct request *request, const char *uri, struct view content,
     struct sessions *sessions = request->gateway->sessions;
     struct quick quick = { .end = end, .may_have_answer = true };
 
+    assert(current_loop && !request->knarr);
     if (current_loop->writes < WRITES_MAX)
         quick.session = session_take_idle(sessions, who->account, who->user);
     if (!quick.session)

@@ -14,6 +14,7 @@
 #include "gateway/wire/framing.h"
 #include "gateway/wire/json_weight.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 enum {
@@ -211,6 +212,7 @@ exchange_with_session(struct exchange *self, void (*act)(void *), void *context)
     struct sessions *sessions = request->gateway->sessions;
     struct knarr_result result;
 
+    assert(!loop_current() && !request->knarr);
     if (self->route->flags & MONITORED)
         monitor_await(request->gateway->monitor, true);
     if (self->route->flags & (NO_SESSION | MONITORED)) {
@@ -283,12 +285,19 @@ has_parameters(struct exchange *self)
 }
 
 static void
+call_handler(struct exchange *self)
+{
+    assert(self->request.identity.role >= self->route->min_role);
+    if (access_admits(&self->request))
+        self->route->handle(&self->request);
+}
+
+static void
 handle(void *context)
 {
     struct exchange *self = context;
 
-    if (access_admits(&self->request))
-        self->route->handle(&self->request);
+    call_handler(self);
     hold_answer(self);
     if (self->answer.streamer)
         streamer_begin(self);
@@ -304,6 +313,7 @@ run_handler(struct job *job)
 
     if (credential_admits(&self->request) && has_parameters(self))
         exchange_with_session(self, handle, self);
+    assert(self->answer.status != 0);
     self->is_answered = true;
     loop_resume(self->loop, self->connection);
 }
@@ -348,6 +358,7 @@ run_store(struct job *job)
     struct upload *upload = &self->request.upload;
     struct report report;
 
+    assert(!is_unauthenticated(self));
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
     self->buffered = 0;
     if (credential_admits(&self->request))
@@ -570,8 +581,8 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
         return respond(self);
     }
     if (is_quick(self) && credential_is_current(&self->request)) {
-        if (has_parameters(self) && access_admits(&self->request))
-            self->route->handle(&self->request);
+        if (has_parameters(self))
+            call_handler(self);
         hold_answer(self);
         if (self->answer.status != 0)
             return respond(self);

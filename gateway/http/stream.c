@@ -16,6 +16,7 @@
 #include "gateway/http/steps.h"
 #include "gateway/users/credential.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -57,6 +58,7 @@ destroy(struct streamer *self)
 {
     struct exchange *exchange = self->exchange;
 
+    assert(!self->is_filling);
     atomic_fetch_sub(&exchange->request.gateway->buffered, 2 * self->capacity);
     if (self->stream.end)
         self->stream.end(self->stream.context);

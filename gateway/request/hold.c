@@ -5,6 +5,8 @@
 #include "gateway/request/exchange.h"
 #include "gateway/wire/json_weight.h"
 
+#include <assert.h>
+
 /* A link for an upload has a guest's connection, but is served like the key that signed it. */
 struct budget *
 exchange_budget(const struct exchange *self)
@@ -47,6 +49,7 @@ request_hold(struct request *request, size_t bytes)
 void
 exchange_hold_only(struct exchange *self, size_t bytes)
 {
+    assert(bytes <= self->held);
     budget_return(exchange_budget(self), ANSWER_BYTES, cost_of(self->held) - cost_of(bytes));
     self->held = bytes;
 }

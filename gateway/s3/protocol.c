@@ -21,6 +21,7 @@
 #include "gateway/wire/framing.h"
 #include "gateway/wire/text.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <strings.h>
 
@@ -246,6 +247,7 @@ handle(struct request *request)
 {
     struct call *self = request->state;
 
+    assert(self->access && !(self->operation->flags & WRITES && self->access->is_read_only));
     if (!self->is_received && !(take_buffer(self) && payload_end(&self->payload, &self->refusal))) {
         call_answer(self);
         return;

@@ -4,6 +4,7 @@
 #include "gateway/request/answer.h"
 #include "gateway/request/exchange.h"
 
+#include <assert.h>
 #include <math.h>
 #include <poll.h>
 #include <string.h>
@@ -69,7 +70,9 @@ wait_begin(struct request *request)
 void
 wait_end(struct request *request)
 {
-    atomic_fetch_sub(waits_of(request), 1);
+    const size_t waits = atomic_fetch_sub(waits_of(request), 1);
+
+    assert(waits > 0);
 }
 
 static bool
