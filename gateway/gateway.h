@@ -34,9 +34,9 @@
  *
  *     main.c, gateway.c        the options, the start and the end of the process
  *     routes/  s3/             the two protocols: the table of routes; the S3 API (s3/s3.h)
- *     api/  webdav/  ovpack/   the handlers for files,
- *     observer/  metrics/      for the state of the server,
- *     page/                    and for the web page
+ *     api/  webdav/  ovpack/   the handlers for files: OpenViking's API, WebDAV, packages
+ *     observer/  metrics/      the handlers for the state of the server
+ *     page/                    the web page
  *     files/                   downloads a file, copies a tree, replaces a directory
  *     http/                    the HTTP threads: connections, the steps of a request, streams
  *     users/                   finds out who asks, and what that user may see

@@ -9,13 +9,15 @@
 static const double bounds_s[] = { 0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 60 };
 enum { BOUND_COUNT = sizeof bounds_s / sizeof *bounds_s };
 
-static const struct route *routes;
-static size_t route_count;
-static struct traffic {
+struct traffic {
     atomic_uint_fast64_t ended[STATUS_COUNT]; /* by status */
     atomic_uint_fast64_t took[BOUND_COUNT + 1], took_ns;
     atomic_uint_fast64_t begun, done;
-} * traffic; /* for each route, and then for the requests without a route */
+};
+
+static const struct route *routes;
+static size_t route_count;
+static struct traffic *traffic; /* for each route, and then for the requests without a route */
 
 void
 traffic_start(const struct route *table, size_t count)

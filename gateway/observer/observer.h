@@ -3,7 +3,7 @@
 
 /*
  * observer - the handlers that report the state of the server and its backups: for `ov status`,
- * the web page and load balancers.  Most read the monitor's last answer (gateway/monitor/monitor.h).
+ * the web page and load balancers.  Most read the last answer of gateway/monitor/monitor.h.
  */
 
 #include "gateway/request/request.h"

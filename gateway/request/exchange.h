@@ -71,6 +71,7 @@ struct exchange {
 
 void answer_init(struct answer *);
 void answer_fini(struct answer *);
+
 /* ---- hold.c -------------------------------------------------------------------------------- */
 
 /* Return the budget that pays for the request's jobs and its answer, or NULL. */

@@ -11,8 +11,8 @@
  *         answer_result(request, object);
  *     }
  *
- * A handler is a row of gateway/routes/routes.def.  It runs in a job thread, where it may block on the
- * server, and gives exactly one answer (gateway/request/answer.h).  It never waits for the client: the body
+ * A handler is a row of gateway/routes/routes.def.  It runs in a job thread, where it may block on
+ * the server, and gives exactly one answer (answer.h).  It never waits for the client: the body
  * arrives before the handler begins, and the answer leaves after the handler returns.
  *
  * Texts stay valid until the end of the request, after the last byte of the answer.

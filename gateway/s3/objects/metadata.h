@@ -25,7 +25,7 @@ void metadata_add(char *attributes, const char *name, struct view value);
 bool metadata_set(struct call *, char *attributes, const char *name, struct view value);
 /* Add the headers of the call, with its tags and its ACL.  False: a refusal. */
 bool metadata_add_headers(struct call *, char *attributes);
-/* Add only the tags, or only the ACL.  For a public object, the account claims the bucket's name. */
+/* Add only the tags, or only the ACL.  A public ACL also calls settings_claim_name(). */
 bool metadata_add_tags(struct call *, char *attributes);
 bool metadata_add_acl(struct call *, char *attributes);
 bool acl_is_public(const struct call *); /* by the header x-amz-acl */
