@@ -22,7 +22,7 @@ const struct status_number status_numbers[] = {
     { FIELD(promised), NUMBER_COUNTER, NULL, NULL },
     { FIELD(older), NUMBER_GAUGE, NULL, NULL },
     { FIELD(unknown), NUMBER_GAUGE, "knarr_backup_unknown_files",
-        "Files that the primary never had: knarr backup prune lists them." },
+        "Files that the primary never had; knarr backup prune lists them." },
     { FIELD(set_aside), NUMBER_GAUGE, NULL, NULL },
     { FIELD(missing), NUMBER_GAUGE, "knarr_backup_missing_files",
         "Files that are gone from the primary, though no client removed them." },
