@@ -6,6 +6,7 @@
  *
  *     assign.c     ASSIGN: the backup opens its place
  *     places.c     FOLLOW: which place follows, and from which cursor
+ *     disk_keys.c  which root keys the disks need, also those that are away
  *     offers.c     OFFER: rows in turn, and rows that may go first
  *     progress.c   PROGRESS: the cursor and the failed paths
  *     pending.c    is a path pending?
@@ -116,6 +117,8 @@ uint64_t feed_count_prunes(const struct journal *, unsigned backup);
 
 /* Record the root key whose recovery kit the present disk has. 0: no news. */
 void feed_note_kit(struct journal *, unsigned backup, uint64_t key);
+
+/* disk_keys.c */
 void on_drill_passing(void *, struct envelope *); /* adds the DISK_KEYs */
 /* Record that the present disk needs no retired key of this set of root keys. 0: the disk may. */
 void feed_note_audit(struct journal *, unsigned backup, uint64_t key_set);

@@ -102,6 +102,11 @@ void waits_note_moved(struct journal *, const char *path); /* a rename has repla
 void waits_free(struct journal *);
 
 /* places.c */
+#define RETIRED_INFIX " retired as " /* in the name of a disk that a backup no longer uses */
+struct place_record place_record_load(struct catalog *, uint32_t id);
+void place_record_save(struct journal *, unsigned backup);
+/* Return true if a disk has left so long ago that nobody should wait for it. */
+bool place_is_long_gone(const struct place_record *);
 bool feed_is_disk_of(const struct catalog_backup *, const char *backup);
 
 #endif

@@ -33,8 +33,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define RETIRED_INFIX " retired as " /* in the name of a disk that a backup no longer uses */
-
 enum {
     NAME_BYTES = 48,
     PASS_STEP_MAX = 256,      /* a random step keeps the series of two clones of a place apart */
@@ -67,8 +65,8 @@ lineage_name(uint32_t id, char name[NAME_BYTES])
     return name;
 }
 
-static struct place_record
-load_record(struct catalog *catalog, uint32_t id)
+struct place_record
+place_record_load(struct catalog *catalog, uint32_t id)
 {
     uint64_t numbers[RECORD_NUMBERS];
     struct place_record record;
@@ -85,11 +83,12 @@ journal_cursor(struct catalog *catalog, const char *backup)
 {
     struct catalog_backup row;
 
-    return catalog_backup_find(catalog, backup, &row) ? load_record(catalog, row.id).cursor : 0;
+    return catalog_backup_find(catalog, backup, &row) ? place_record_load(catalog, row.id).cursor
+                                                      : 0;
 }
 
-static void
-save_record(struct journal *self, unsigned b)
+void
+place_record_save(struct journal *self, unsigned b)
 {
     uint64_t numbers[RECORD_NUMBERS];
     char name[NAME_BYTES];
@@ -100,6 +99,18 @@ save_record(struct journal *self, unsigned b)
     memcpy(numbers, &self->feeds->at[b].record, sizeof numbers);
     for (size_t i = 0; i < RECORD_NUMBERS; i++)
         catalog_note_number(self->catalog, number_name(self->ids[b], i, name), numbers[i]);
+}
+
+void
+feed_note_kit(struct journal *self, unsigned b, uint64_t key)
+{
+    char name[NAME_BYTES];
+
+    if (key == 0 || key == self->feeds->at[b].record.kit_key)
+        return;
+    self->feeds->at[b].record.kit_key = key;
+    catalog_note_number(self->catalog, number_name(self->ids[b], KIT_KEY, name), key);
+    journal_touch(self);
 }
 
 /*
@@ -173,7 +184,7 @@ journal_is_pending(struct catalog *catalog, const char *name, const char *path,
         return false;
     if (catalog_failed_get(catalog, backup.id, path, &failed))
         return true;
-    record = load_record(catalog, backup.id);
+    record = place_record_load(catalog, backup.id);
     return row.position > record.cursor &&
         (row.position > record.since || (copy && mtime_is_before(copy->mtime_ns, row.changed_ns)));
 }
@@ -191,7 +202,7 @@ count_row(void *context, const struct catalog_row *row)
 uint64_t
 journal_count_pending(struct catalog *catalog, uint32_t backup)
 {
-    const struct place_record record = load_record(catalog, backup);
+    const struct place_record record = place_record_load(catalog, backup);
     uint64_t count = catalog_failed_keep(catalog, backup, EVERY_SESSION);
 
     catalog_outline_after(catalog, record.cursor, count_row, &count);
@@ -279,7 +290,7 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     bool is_new, may_lack_files;
 
     catalog_backup_find(self->catalog, backup->name, &row);
-    *record = load_record(self->catalog, self->ids[b]);
+    *record = place_record_load(self->catalog, self->ids[b]);
     is_new = row.retired || record->series == 0;
     if (row.retired)
         record->promoted_s = 0;
@@ -378,9 +389,8 @@ feed_is_disk_of(const struct catalog_backup *row, const char *backup)
     return row->retired && row->place_id[0] && strcmp(row->name, retired) == 0;
 }
 
-/* Return true if a disk has left so long ago that nobody should wait for it. */
-static bool
-is_long_gone(const struct place_record *record)
+bool
+place_is_long_gone(const struct place_record *record)
 {
     return clock_wall_ns() / 1000000000 >= record->seen_s + DISK_AWAY_S;
 }
@@ -408,157 +418,14 @@ feeds_note_promoted(struct catalog *catalog, uint32_t id)
 void
 feeds_note_demoted(struct catalog *catalog, uint32_t id)
 {
-    const struct place_record record = load_record(catalog, id);
+    const struct place_record record = place_record_load(catalog, id);
     char name[NAME_BYTES];
 
-    catalog_note_number(catalog, tombstones_name(id, name), !is_long_gone(&record));
+    catalog_note_number(catalog, tombstones_name(id, name), !place_is_long_gone(&record));
     catalog_note_number(catalog, number_name(id, RECOVERY_NS, name), 0);
 }
 
-/* ---- the keys of absent disks -------------------------------------------------------------- */
-
-struct disk_keys {
-    struct catalog *catalog;
-    const struct conf_backend *backup;
-    bool may_be_away; /* as far as a running server knows */
-    struct bytes *packed;
-    uint64_t recovery_seq; /* of the present disk, if the catalog may be out of date; else 0 */
-};
-
-static void
-pack_disk_key(void *context, const struct catalog_backup *row)
-{
-    const struct disk_keys *keys = context;
-    const struct place_record record = load_record(keys->catalog, row->id);
-    const bool is_other = feed_is_disk_of(row, keys->backup->name);
-    const bool is_filled = record.cursor >= record.since && record.older_files == 0;
-
-    if (is_other || strcmp(row->name, keys->backup->name) == 0)
-        message_append(&(struct message){ .tag = DISK_KEY,
-                           .disk_key = { view_of(keys->backup->name), record.kit_key, is_other,
-                               is_other && is_long_gone(&record),
-                               keys->may_be_away && !is_other && is_filled &&
-                                   away_is_in_time(keys->backup, &record),
-                               MAX(record.recovery_seq, is_other ? 0 : keys->recovery_seq) } },
-            keys->packed);
-}
-
-void
-feed_note_kit(struct journal *self, unsigned b, uint64_t key)
-{
-    char name[NAME_BYTES];
-
-    if (key == 0 || key == self->feeds->at[b].record.kit_key)
-        return;
-    self->feeds->at[b].record.kit_key = key;
-    catalog_note_number(self->catalog, number_name(self->ids[b], KIT_KEY, name), key);
-    journal_touch(self);
-}
-
-void
-journal_pack_disk_keys(struct catalog *catalog, const struct conf *conf, struct bytes *packed)
-{
-    for (size_t b = 0; b < conf->backup_count; b++)
-        catalog_backups(catalog, pack_disk_key,
-            &(struct disk_keys){ catalog, &conf->backups[b], true, packed, 0 });
-}
-
-void
-on_drill_passing(void *arg, struct envelope *envelope)
-{
-    const struct message *message = envelope_message(envelope);
-    struct journal *self = arg;
-    struct bytes packed = { NULL, 0, 0 };
-    struct body body;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        const bool is_excused = away_is_excused(self, b);
-
-        if (is_excused)
-            save_record(self, b); /* the disk may have left since the last checkpoint */
-        catalog_backups(self->catalog, pack_disk_key,
-            &(struct disk_keys){ self->catalog, &self->conf->backups[b], is_excused, &packed,
-                self->feeds->at[b].record.recovery_seq });
-    }
-    body_take(&body, &packed);
-    host_post(self->host, "supervisor", message, &body);
-}
-
-static const char *
-audit_name(uint32_t id, char name[NAME_BYTES])
-{
-    snprintf(name, NAME_BYTES, "audit/%" PRIu32, id);
-    return name;
-}
-
-void
-feed_note_audit(struct journal *self, unsigned b, uint64_t key_set)
-{
-    char name[NAME_BYTES];
-
-    catalog_note_number(self->catalog, audit_name(self->ids[b], name), key_set);
-}
-
-struct audit {
-    struct catalog *catalog;
-    const char *backup;
-    uint64_t key_set;
-    struct unaudited_disks disks;
-};
-
-static void
-count_unaudited(void *context, const struct catalog_backup *row)
-{
-    struct audit *audit = context;
-    const struct place_record record = load_record(audit->catalog, row->id);
-    char name[NAME_BYTES];
-
-    if (!feed_is_disk_of(row, audit->backup) ||
-        catalog_number(audit->catalog, audit_name(row->id, name)) == audit->key_set)
-        return;
-    if (is_long_gone(&record))
-        audit->disks.old++;
-    else
-        audit->disks.recent++;
-}
-
-struct unaudited_disks
-feed_unaudited_disks(struct journal *self, unsigned b, uint64_t key_set)
-{
-    struct audit audit = { self->catalog, self->backups[b].name, .key_set = key_set };
-
-    catalog_backups(self->catalog, count_unaudited, &audit);
-    return audit.disks;
-}
-
-struct removed {
-    struct catalog *catalog;
-    uint64_t before_s;
-    struct bytes *names;
-};
-
-static void
-name_plain_removed(void *context, const struct catalog_backup *row)
-{
-    const struct removed *removed = context;
-    const uint64_t seen_s = load_record(removed->catalog, row->id).seen_s;
-    char name[NAME_BYTES];
-
-    if (!row->retired || !row->place_id[0] || strstr(row->name, RETIRED_INFIX) ||
-        strcmp(row->name, PROMOTED_NAME) == 0 || seen_s > removed->before_s ||
-        catalog_number(removed->catalog, audit_name(row->id, name)) != 0)
-        return;
-    bytes_add_text(removed->names, removed->names->length > 0 ? ", '" : "'");
-    bytes_add_text(removed->names, row->name);
-    bytes_add_text(removed->names, "'");
-}
-
-void
-feeds_name_plain_removed(struct journal *self, uint64_t before_ns, struct bytes *names)
-{
-    catalog_backups(self->catalog, name_plain_removed,
-        &(struct removed){ self->catalog, before_ns / 1000000000, names });
-}
+/* ---- checkpoints --------------------------------------------------------------------------- */
 
 struct horizon {
     struct journal *journal;
@@ -579,9 +446,9 @@ needs_tombstones(struct journal *self, const struct catalog_backup *row,
         if (row->id == self->ids[b])
             return self->backups[b].receives;
         if (feed_is_disk_of(row, self->backups[b].name))
-            return self->backups[b].receives && !is_long_gone(record);
+            return self->backups[b].receives && !place_is_long_gone(record);
     }
-    return row->retired && !is_long_gone(record);
+    return row->retired && !place_is_long_gone(record);
 }
 
 /*
@@ -593,7 +460,7 @@ static void
 lower_horizon(void *context, const struct catalog_backup *row)
 {
     struct horizon *horizon = context;
-    const struct place_record record = load_record(horizon->journal->catalog, row->id);
+    const struct place_record record = place_record_load(horizon->journal->catalog, row->id);
 
     if (needs_tombstones(horizon->journal, row, &record))
         horizon->position = MIN(horizon->position, MIN(record.saved, record.complete));
@@ -613,7 +480,7 @@ feeds_save(struct journal *self)
     if (self->standby) /* the leader decides */
         return;
     for (unsigned b = 0; b < self->backup_count; b++)
-        save_record(self, b);
+        place_record_save(self, b);
     catalog_backups(self->catalog, lower_horizon, &horizon);
     catalog_forget_passed(self->catalog, horizon.position);
 }
@@ -632,7 +499,7 @@ change_disk(struct journal *self, unsigned b, struct catalog_backup *row,
     const uint64_t promoted_s = feed->record.promoted_s;
     struct report report;
 
-    save_record(self, b);
+    place_record_save(self, b);
     memcpy(other->name, row->name, sizeof other->name);
     other->retired = false;
     if (journal_retire_disk(self->catalog, row, &report) != DONE ||
