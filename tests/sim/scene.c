@@ -8,9 +8,11 @@
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
+#include "tests/sim/runtime/host.h"
 #include "tests/sim/world.h"
 
 #include <ctype.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -143,11 +145,46 @@ give_back(unsigned backup)
 }
 
 static void
+save_rules(void)
+{
+    world->has_other_conf = world->needs_config_apply = true;
+    world_write_conf();
+}
+
+static void
 add_exclude(unsigned backup)
 {
     world->settings.excludes |= 1U << backup;
-    world->has_other_conf = world->needs_config_apply = true;
-    world_write_conf();
+    save_rules();
+}
+
+static void
+add_target(unsigned backup)
+{
+    world->settings.redirects |= 1U << backup;
+    world->settings.has_redirected = true;
+    save_rules();
+}
+
+static void
+drop_target(unsigned backup)
+{
+    world->settings.redirects &= ~(1U << backup);
+    save_rules();
+}
+
+static void
+retire_backup(unsigned backup)
+{
+    world->settings.left_out |= 1U << backup;
+    save_rules();
+}
+
+static void
+reload(unsigned unused)
+{
+    (void) unused;
+    sim_signal(SIGHUP);
 }
 
 static void
@@ -181,6 +218,10 @@ static const struct {
     { "take_over", take_over, true },
     { "give_back", give_back, true },
     { "exclude", add_exclude, true },
+    { "redirect", add_target, true },
+    { "unredirect", drop_target, true },
+    { "retire", retire_backup, true },
+    { "reload", reload, false },
     { "expect", expect_version, true },
 };
 
@@ -343,8 +384,11 @@ read_setting(struct parser *r, const char *word)
         s->is_sync = true;
     else if (strcmp(word, "encryption") == 0)
         s->encrypts = true;
+    else if (strcmp(word, "redirect") == 0)
+        s->redirects |= 1U << read_backup(r);
     else
         return false;
+    s->has_redirected = s->redirects != 0;
     return true;
 }
 

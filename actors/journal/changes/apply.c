@@ -42,6 +42,8 @@ apply_to_released(struct journal *self, struct step *step, const struct op *op)
     if (outcome == DONE &&
         step_change(step, (struct change){ .kind = REMOVE_TREE, .path = path }, NULL) != DONE)
         remainder_remove(self, path, op->content_id);
+    if (op->kind == RELEASE)
+        fault_point("released");
     return outcome;
 }
 

@@ -16,6 +16,7 @@
 #include "backends/place/aside.h"
 #include "backends/place/verification.h"
 #include "backends/request.h"
+#include "base/fault/fault.h"
 #include "base/health/remedy.h"
 
 #include <stdlib.h>
@@ -298,9 +299,12 @@ step_set_unknown_aside(struct journal *self, struct step *step)
 enum outcome
 step_recall(struct journal *self, struct step *step)
 {
-    const enum outcome outcome = step_set_unknown_aside(self, step);
+    enum outcome outcome = step_set_unknown_aside(self, step);
 
-    return outcome == DONE ? write_again(self, step, false, NULL) : outcome;
+    if (outcome == DONE)
+        outcome = write_again(self, step, false, NULL);
+    fault_point("recalled");
+    return outcome;
 }
 
 /*
