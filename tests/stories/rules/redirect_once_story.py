@@ -1,7 +1,6 @@
 """A target stores redirected content once, and its manifest leads to that content. A second server is the bucket."""
 
 import glob
-import pathlib
 import shutil
 import signal
 
@@ -263,24 +262,3 @@ def test_a_disk_without_hard_links_has_each_file_once(site):
     assert (files_in(site.path("stick/b/default")), glob.glob(site.path("stick/b/.knarr-kept/0*"))) == ([], before)
     clients_see(site, **{"b.zip": "only"})
     await_healthy(site)
-
-
-def test_the_content_file_does_not_vouch_for_an_older_file_at_its_path(site):
-    """While the manifest knows no file at a path, a read of the path gets the content file. But the verifier must get the file that
-    really lies there, or its old bytes become the only copy of the next write."""
-    shown = pathlib.Path(site.path("store/default/resources/a.zip"))
-    begin(site, backup("store", site.path("store")), is_encrypted=True)
-    write(site, {"a.zip": "old"})
-    older = shown.read_bytes()
-    shown.unlink()
-    (shown / "obstacle").mkdir(parents=True)  # so "new" gets a content file, but no link at its path
-    site.write(ROOT + "a.zip", "new")
-    until(lambda: "is in the way" in site.run("status", ROOT + "a.zip").stdout.decode(), "the link has failed")
-    site.knarr("backup", "pause", "store")
-    site.write(ROOT + "a.zip", "new")
-    shutil.rmtree(shown)
-    shown.write_bytes(older)
-    shutil.copystat(site.path("data/viking/default/resources/a.zip"), shown)  # with this time, the backup has it verified
-    site.knarr("backup", "resume", "store")
-    await_released(site, "a.zip")
-    clients_see(site, **{"a.zip": "new"})

@@ -2,13 +2,14 @@
 
 import json
 import os
+import pathlib
 import shutil
 import signal
 import time
 
 import pytest
 
-from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, until
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, redirect_target, until
 from support.health import ends_ok, expect, follow, problems
 from support.marks import with_each_primary
 from support.redirects import (ZIP, await_both_hold, await_read_order, await_released, clients_see, configure, content_count,
@@ -315,6 +316,30 @@ def test_no_crash_leaves_a_file_in_two_places_or_in_none(site):
         site.start()
         clients_see(site, f=content)
     await_released(site, "f")
+
+
+# ---- the only copy -----------------------------------------------------------------------------
+
+
+def test_the_content_file_does_not_vouch_for_an_older_file_at_its_path(site):
+    """While the manifest knows no file at a path, a read of the path gets the content file. But the verifier must get the file that
+    really lies there, or its old bytes become the only copy of the next write."""
+    shown = pathlib.Path(site.path("store/default/resources/a.zip"))
+    redirect_target.begin(site, backup("store", site.path("store")), is_encrypted=True)
+    redirect_target.write(site, {"a.zip": "old"})
+    older = shown.read_bytes()
+    shown.unlink()
+    (shown / "obstacle").mkdir(parents=True)  # so "new" gets a content file, but no link at its path
+    site.write(ROOT + "a.zip", "new")
+    until(lambda: "is in the way" in site.run("status", ROOT + "a.zip").stdout.decode(), "the link has failed")
+    site.knarr("backup", "pause", "store")
+    site.write(ROOT + "a.zip", "new")
+    shutil.rmtree(shown)
+    shown.write_bytes(older)
+    shutil.copystat(site.path("data/viking/default/resources/a.zip"), shown)  # with this time, the backup has it verified
+    site.knarr("backup", "resume", "store")
+    await_released(site, "a.zip")
+    clients_see(site, **{"a.zip": "new"})
 
 
 # ---- other policies -----------------------------------------------------------------------------
