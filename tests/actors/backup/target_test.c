@@ -160,6 +160,21 @@ an_unflushed_content_file_becomes_no_version(void)
     end_backup();
 }
 
+/* A recovery has hidden the row, because it could not find the content. This place has it. */
+static void
+a_lost_row_keeps_its_content(void)
+{
+    struct message_item row;
+
+    begin(0);
+    row = row_at(++position, "/x", PUT);
+    row.seq = ID;
+    apply(row, "only", (struct message_offer){ .lost = true });
+    review();
+    check(holds("only"));
+    end_backup();
+}
+
 static void
 a_hostile_server_destroys_no_content(void)
 {
@@ -278,6 +293,7 @@ static const struct test tests[] = {
         content_below_a_directory_that_becomes_a_file_leaves_in_the_same_session },
     { "an unflushed content file becomes no version",
         an_unflushed_content_file_becomes_no_version },
+    { "a lost row keeps its content", a_lost_row_keeps_its_content },
     { "a hostile server destroys no content at a worker with keep_days",
         a_hostile_server_destroys_no_content },
 };

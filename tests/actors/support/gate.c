@@ -40,8 +40,7 @@ hold(struct fiber *fiber, const struct change *change, struct report *report)
         if (!pool_wait(&(struct waiter){ .pool = pool, .fiber = fiber }, 0))
             return RETRY;
     while (!call->is_answered && poll(NULL, 0, 1) == 0); /* the test's clock may stand still */
-    return report_set(report, call->cause == CAUSE_NONE ? DONE : REFUSED, call->cause,
-        "as the test wants");
+    return report_set(report, call->outcome, call->cause, "as the test wants");
 }
 
 static enum outcome
@@ -109,14 +108,21 @@ gate_flush(void)
 }
 
 void
-gate_refuse(struct gate_call *call, enum cause cause)
+gate_answer(struct gate_call *call, enum outcome outcome, enum cause cause)
 {
+    call->outcome = outcome;
     call->cause = cause;
     call->is_answered = true;
 }
 
 void
+gate_refuse(struct gate_call *call, enum cause cause)
+{
+    gate_answer(call, REFUSED, cause);
+}
+
+void
 gate_pass(struct gate_call *call)
 {
-    gate_refuse(call, CAUSE_NONE);
+    gate_answer(call, DONE, CAUSE_NONE);
 }

@@ -12,6 +12,7 @@ struct gate_call {
     enum change_kind kind;
     uint64_t seq;
     char path[64];
+    enum outcome outcome;
     enum cause cause;
     _Atomic bool is_answered;
 };
@@ -23,6 +24,7 @@ struct gate_call *gate_next(unsigned timeout_ms); /* or NULL */
 struct gate_call *gate_change(void);
 struct gate_call *gate_flush(void);
 
+void gate_answer(struct gate_call *, enum outcome, enum cause);
 void gate_pass(struct gate_call *);
 void gate_refuse(struct gate_call *, enum cause);
 

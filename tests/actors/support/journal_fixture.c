@@ -11,6 +11,7 @@ enum { TIMEOUT_MS = 60000, SOON_MS = 100 };
 
 char journal_directory[64];
 const char *journal_redirects = "", *journal_excludes = "";
+const struct backend_kind *journal_primary;
 static struct conf *conf;
 static struct catalog *catalog;
 struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
@@ -112,7 +113,7 @@ static void
 open_with(const struct journal_backup *backups, unsigned count, unsigned concurrency)
 {
     struct journal_args args = { .directory = journal_directory,
-        .primary_kind = gate_kind(),
+        .primary_kind = journal_primary ? journal_primary : gate_kind(),
         .primary = { .name = "primary", .place = journal_directory },
         .backup_count = count,
         .describe = describe };
@@ -137,8 +138,10 @@ open_with(const struct journal_backup *backups, unsigned count, unsigned concurr
 static void
 await_serving(void)
 {
-    gate_pass(gate_flush());  /* the checkpoint that ends the replay */
-    gate_pass(gate_change()); /* uncommitted stages are removed before new stages come */
+    if (!journal_primary) {
+        gate_pass(gate_flush());  /* the checkpoint that ends the replay */
+        gate_pass(gate_change()); /* uncommitted stages are removed before new stages come */
+    }
     check(journal_receive(to_supervisor)->tag == SERVING);
 }
 

@@ -15,6 +15,7 @@ enum { JOURNAL_CONCURRENCY = 3 };
 extern char journal_directory[64];
 /* Policies for the next journal, as in ov.conf. */
 extern const char *journal_redirects, *journal_excludes;
+extern const struct backend_kind *journal_primary; /* of the next journal; NULL: the gate */
 extern struct inbox *to_supervisor, *to_router, *to_reader, *to_backup;
 extern struct envelope *journal_received; /* the last received message */
 

@@ -254,6 +254,19 @@ def test_verify_finds_lost_and_wrong_attributes_in_every_place_and_repairs_them(
     site.knarr("verify", "--content")
 
 
+def test_a_replay_under_a_new_rule_redirects_a_file_whose_attributes_were_replaced(site):
+    """The second record gives the file a new time, by which the journal must recognize it."""
+    site.configure([backup("b", site.path("b"))], knarr={"checkpoint_interval_ms": 600000})
+    site.start()
+    write(site, "a.zip", LARGE, "etag: first\n")
+    assert replace(site, "a.zip", attributes_for("a")) == "none"
+    site.stop(signal.SIGKILL)
+    site.configure([backup("b", site.path("b"))], agfs={"redirects": [{**ZIP, "target": ["b"]}]})
+    site.start()
+    has_only(site, "primary")
+    all_have(site, "b", expected={"a.zip": attributes_for("a")})
+
+
 def test_a_redirected_file_keeps_its_attributes(site):
     def configure(*rules):
         site.configure([flaky("b", site.path("b"), site.steer("control", ""))], agfs={"redirects": list(rules)})

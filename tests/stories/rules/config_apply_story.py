@@ -226,6 +226,18 @@ def test_an_unreadable_directory_does_not_delay_other_files(site):
     assert apply(site, "--wait") == {"status": "done", "moved": 0}
 
 
+def test_a_truncated_file_is_repaired_and_a_foreign_directory_is_left_alone(site):
+    begin(site)
+    truncated, replaced = (site.path("data/viking/default/resources", name) for name in ("c.txt", "e.tmp"))
+    before = os.stat(truncated)
+    os.truncate(truncated, 1)
+    os.utime(truncated, ns=(before.st_atime_ns, before.st_mtime_ns))
+    os.remove(replaced)
+    os.mkdir(replaced)
+    until(lambda: site.run("config", "apply", "--wait").returncode == 0, "config apply succeeds")
+    assert content_of(truncated) == b"xxxxx" and os.path.isdir(replaced)
+
+
 def test_damaged_content_does_not_make_the_command_wait_for_ever(site):
     begin(site, rule(extensions("zip"), "one"))
     await_released(site, "a.zip", "d/b.zip")

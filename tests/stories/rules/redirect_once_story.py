@@ -129,6 +129,15 @@ def test_a_repair_takes_the_content_from_the_other_target_under_a_new_name(site,
 
 
 @in_bucket()
+def test_an_object_shows_the_end_of_a_long_name_in_whole_characters(site, bucket, _):
+    name = "é" * 100 + "a.zip"
+    begin(site, store(bucket))
+    write(site, {name: "x"})
+    assert [key.split("-")[-1] for key in kept(bucket)] == ["é" * 47 + "a.zip"]
+    clients_see(site, **{name: "x"})
+
+
+@in_bucket()
 def test_a_new_key_changes_no_content_id(site, bucket, _):
     begin(site, store(bucket), is_encrypted=True)
     write(site, {"a.zip": LARGE})

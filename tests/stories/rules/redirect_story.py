@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, redirect_target, until
+from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, redirect_target, replace, until
 from support.health import ends_ok, expect, follow, problems
 from support.marks import with_each_primary
 from support.redirects import (ZIP, await_both_hold, await_read_order, await_released, clients_see, configure, content_count,
@@ -318,6 +318,19 @@ def test_no_crash_leaves_a_file_in_two_places_or_in_none(site):
     await_released(site, "f")
 
 
+def test_a_start_clears_the_paths_of_more_released_files_than_one_batch(site):
+    names = ["%d.zip" % number for number in range(40)]
+    redirecting(site, rule(extensions("zip"), "one"))
+    for name in names:
+        put(site, name, 3)
+    await_released(site, *names)
+    assert site.stop() == 0
+    for name in names:
+        shutil.copy2(site.path("one/default/resources", name), site.path("data/viking/default/resources"))
+    site.start()
+    has_only(site, "primary")
+
+
 # ---- the only copy -----------------------------------------------------------------------------
 
 
@@ -340,6 +353,25 @@ def test_the_content_file_does_not_vouch_for_an_older_file_at_its_path(site):
     site.knarr("backup", "resume", "store")
     await_released(site, "a.zip")
     clients_see(site, **{"a.zip": "new"})
+
+
+@pytest.mark.parametrize("old, new", [("d", "e"), ("d/a.zip", "d/b.zip")])
+def test_an_imported_file_is_not_renamed_before_its_holder_confirms_it(site, old, new):
+    """OpenViking has left the only copy on a target that can be read, but cannot record anything yet."""
+    for name, content in (("one/default/resources/d/a.zip", "only"),
+                          ("data/viking/default/resources/d/.redirect.json", '{"version":1,"entries":{"a.zip":{"targets":["one"]}}}')):
+        os.makedirs(os.path.dirname(site.path(name)))
+        replace(site.path(name), content)
+    redirecting(site, rule(extensions("zip"), "one"), one="put down")
+    early = site.run("mv", ROOT + old, ROOT + new)
+    site.steer("one.control", "")
+    name, = files(site)
+    until(lambda: site.run("read", ROOT + name).stdout == b"only", "the file can be read")
+    site.in_sync()
+    has(early.stderr.decode(), "no backup has confirmed")
+    until(lambda: site.run("mv", ROOT + old, ROOT + new).returncode == 0, "the rename is allowed")
+    site.in_sync()
+    clients_see(site, **{name.replace(old, new): "only"})
 
 
 # ---- other policies -----------------------------------------------------------------------------
