@@ -192,6 +192,9 @@ is_being_verified(const struct backup *self, const char *path)
  *     2. A job asks the verifier about that file. The verifier reads the path, gets the content
  *        file instead, and says that it is right.
  *     3. The job stores the old bytes as the row's content, and the primary releases its good copy.
+ *
+ * This serves invariant 5 of target.h.
+ * Test: the_content_file_does_not_vouch_for_an_older_file_at_its_path, in redirect_story.py.
  */
 static uint64_t
 requested_id(struct backup *self, const char *path)

@@ -310,6 +310,9 @@ read_back(struct job *job, const struct copy *content, struct report *report)
  *        the bytes.
  *     2. The next session identifies the file, and copies it. Later, both are kept for an old row.
  *     3. After a power cut, a scan reports a damaged version, although the copy is intact.
+ *
+ * This serves invariant 5 of target.h.
+ * Test: an_unflushed_content_file_becomes_no_version, in target_test.c.
  */
 static void
 forget_unflushed(struct job *job, const struct item *source)

@@ -9,25 +9,30 @@
  * versions/retire.c gives up the content that no present row needs.
  *
  * The content lies once in /.knarr-kept/ID-SUFFIX, and has an item of its own. A disk with hard
- * links also shows the file at its path (apply.c). Four rules keep the content safe:
+ * links also shows the file at its path (apply.c). Five invariants keep the content safe:
  *
  *     1. A rename keeps the id, and so touches no content.
  *     2. A content file never changes, and its name is never used again.
  *     3. A row keeps content by its id, not by its hash, which a new key changes.
  *     4. Content goes only when we have read the catalog to its end.
+ *     5. We vouch only for bytes that we have read from that very file, and that a flush covers.
  *
- * Without rule 2:
+ * Without invariant 2:
  *
  *     1. We free a content file. The DELETE times out, but is still on its way.
  *     2. A row needs the content again. We store it under the same name, and the primary releases
  *        its own copy.
  *     3. The DELETE arrives, and removes the only copy.
  *
- * Without rule 4:
+ * Test: a_name_is_never_used_again, in target_test.c.
+ *
+ * Without invariant 4:
  *
  *     1. A client renames /a to /b, and changes the mode of /b. That puts /b behind the tombstone.
  *     2. We apply the tombstone, see no row with the id, and give the content up.
  *     3. The row of /b arrives, but the primary has no copy to send.
+ *
+ * Test: content_waits_for_the_end_of_the_catalog, in target_test.c.
  *
  * An object that OpenViking has redirected to a bucket stays at its path until its next change.
  */

@@ -71,7 +71,7 @@ note_all_ids(struct job *job)
 /*
  * Retire the content files that have lost their rows. We wait until the manifest knows, before the
  * expiry may remove them. Otherwise a crash could bring back the item of a removed file, and a
- * later row could use its name again, which redirect/target.h forbids.
+ * later row could use its name again (invariant 2 of redirect/target.h).
  */
 void
 retire_content(struct job *job)

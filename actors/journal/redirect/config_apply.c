@@ -135,6 +135,9 @@ reset_work(struct journal *self)
  *     1. We tell the client that the work has begun, and move some of the files.
  *     2. The server crashes.
  *     3. The next start knows of no request, and the other files stay where they are.
+ *
+ * This serves invariant 4.
+ * Test: the scene config_apply_after_a_kill.
  */
 static void
 begin(struct journal *self, uint64_t request)
@@ -274,9 +277,12 @@ on_config_apply_request(void *arg, struct envelope *envelope)
  * Clear the request if the work is complete. The same checkpoint makes the results durable, and
  * only then do we report success. If we reported it earlier:
  *
- *     1. We recall the last file from a former target. A recall is not logged.
- *     2. The operator sees that the work is done, and removes that backup.
- *     3. The server crashes. The file counts as released again, but its holder is gone.
+ *     1. We wrap the last file's key with the new root key. That is neither logged nor flushed.
+ *     2. The operator sees that the work is done, and deletes the old root key.
+ *     3. The power fails. The file has its old header again, and nobody can decrypt it.
+ *
+ * This serves invariant 4.
+ * Test: config_apply_is_busy_until_its_results_are_durable, in offload_test.c.
  */
 void
 config_apply_save(struct journal *self)
@@ -502,6 +508,9 @@ check_released(struct journal *self, struct catalog_redirected *file)
      *     1. After a recovery or a holder's removal, holders_search() asks each backup once.
      *     2. A client or renew_rows() gives the row a new position, so we ignore the answers.
      *     3. No rule names a target any more, so nobody asks again, and no pass is ever clean.
+     *
+     * This serves invariant 4.
+     * Test: the scene outdated_answer_of_a_new_holder.
      */
     for (unsigned b = 0; b < self->backup_count && holders == 0; b++)
         if (holders_may_ask(self, b))

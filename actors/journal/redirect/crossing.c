@@ -57,6 +57,9 @@ find_without_holder(void *context, const struct catalog_redirected *file)
  *        knows neither its content id nor its hash yet.
  *     2. A client renames /a to /b.
  *     3. The target gets a row for /b/x and a tombstone for /a/x, and nothing connects the two.
+ *
+ * This serves invariant 3.
+ * Test: an_imported_file_is_not_renamed_before_its_holder_confirms_it, in redirect_story.py.
  */
 enum outcome
 crossing_check(struct journal *self, const struct op *op, struct report *report)

@@ -314,6 +314,9 @@ clear_former_findings(struct journal *self, unsigned backup)
  *     2. The holder gets a row that no longer names it, and frees the content.
  *     3. The server crashes before the next checkpoint.
  *     4. The catalog says again that the file is released, and names a holder that has given it up.
+ *
+ * This serves invariant 3.
+ * Test: a_holder_keeps_the_content_until_the_recall_is_durable, in offload_test.c.
  */
 void
 holders_save(struct journal *self)

@@ -6,6 +6,9 @@
  *     1. A client's write reaches the primary, but we have not updated the row yet.
  *     2. The reader finds that the file does not match its row, and sends a LOCATE.
  *     3. We answer at once. The row is still the old one, so the reader takes the write for damage.
+ *
+ * This serves invariant 5.
+ * Test: a_locate_is_answered_after_the_change_in_progress, in journal_test.c.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"

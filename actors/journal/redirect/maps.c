@@ -241,6 +241,9 @@ store_map(struct journal *self, struct step *step)
      *     1. We have seen the directory, and wait for the pool to encrypt a large map.
      *     2. A client renames or removes the directory.
      *     3. Our PUT creates it again.
+     *
+     * This serves invariant 5.
+     * Test: a_slow_map_brings_no_removed_directory_back, in offload_test.c.
      */
     if (self->primary_kind->traits & HAS_NO_NETWORK)
         step->place.fiber = NULL;
@@ -286,6 +289,9 @@ takes_away(const struct op *op, const char *directory)
  *     1. The primary renames /a to /b, but the catalog still lists the files below /a.
  *     2. We write the map of /a, although that path is gone or is another directory by now.
  *     3. The map that has moved to /b stays out of date.
+ *
+ * This serves invariant 5.
+ * Test: a_map_follows_a_directory_that_is_being_renamed, in offload_test.c.
  */
 static bool
 is_taken_away(const struct journal *self, const char *directory)

@@ -43,9 +43,12 @@ enum {
  * Ask the router to lock a file's path for a release or a recall, unless we have just asked. If we
  * asked every time:
  *
- *     1. Three targets report their copies, and each report leads to a request.
- *     2. The first request releases the file. The others take the path's lock only to be refused.
+ *     1. A file has left its rule. Each of its holders, and each later check, leads to a request.
+ *     2. The first request recalls the file. The others take the path's lock for nothing.
  *     3. A client that wants to write the file has to wait behind all of them.
+ *
+ * This serves invariant 5.
+ * Test: a_second_holder_does_not_repeat_the_recall, in offload_test.c.
  */
 static void
 ask_router(struct journal *self, uint64_t content_id, const struct message *request)
@@ -79,6 +82,9 @@ ask_for_recall(struct journal *self, const char *path, uint64_t content_id)
  *     3. We release the file, and so destroy bytes that exist nowhere else.
  *
  * The check sets such bytes aside instead.
+ *
+ * This serves invariant 1.
+ * Test: the_primary_releases_a_file_only_after_both_copies_are_verified, in catalog_story.py.
  */
 static void
 release(struct journal *self, const struct catalog_redirected *redirected)
@@ -254,6 +260,9 @@ find_obstacle(struct journal *self, unsigned b, const char *path)
  *     1. A client locks the path to change the file, and waits for space on the full disk.
  *     2. The release that would free this space waits for the same lock.
  *     3. We keep telling the client that space is coming, and neither of them gets any further.
+ *
+ * This serves invariant 5.
+ * Test: a_write_does_not_wait_for_the_release_that_it_blocks, in offload_test.c.
  */
 static bool
 is_locked(struct journal *self, uint64_t content_id)

@@ -173,6 +173,9 @@ recalls_resume(struct journal *self)
  *     3. The file has left its rule, so we recall it. The checkpoint commits that and drops the
  *        holders, which free the content.
  *     4. The server crashes. The replay repeats change 11, and removes the primary's copy as well.
+ *
+ * This serves invariant 3.
+ * Test: a_recall_waits_for_a_checkpoint_that_began_before_the_release, in journal_test.c.
  */
 static bool
 checkpoint_misses_a_release(const struct journal *self)

@@ -4,6 +4,43 @@
 /*
  * redirect - files whose content is on backups instead of the primary.
  *
+ * A client writes such a file to the primary like any other. The backups that a rule in ov.conf
+ * names for it are its *targets*. They store the content under a number, the *content id*, and a
+ * backup that has confirmed its copy is a *holder*. The primary then removes its own copy, and the
+ * file is *released*. A *recall* brings the content back when a change needs it. The catalog's
+ * table `redirected` lists these files, and calls one *open* while some step remains to be done.
+ *
+ * There are five invariants, and each numbered example in this folder names the one that it serves:
+ *
+ *     1. The primary drops only bytes that a target has. The target has hashed its durable copy for
+ *        the file's present row, and we have hashed the primary's.
+ *     2. A release is in the log before the primary removes anything, and its record alone is
+ *        enough to find the content: it has the content id and the holders.
+ *     3. A holder keeps the content as long as any start could count on it. It does so while the
+ *        file's row names it. Unless a logged change replaces the file, we take that name out only
+ *        in a checkpoint, once another copy is durable.
+ *     4. Work that has begun is finished, even across a crash, and we report it as done only once
+ *        it is durable.
+ *     5. This work runs beside the clients' changes, and neither undoes, misjudges nor blocks one.
+ *
+ * A crash takes the catalog back to its last checkpoint, and the start replays the log from there.
+ * Only the clients' changes and the releases are logged. A crash forgets all other steps since the
+ * checkpoint, but those have only added copies. So wherever it strikes, the start looks for the
+ * content in a place that has it:
+ *
+ *     the crash follows              the start finds the file     and goes on to
+ *     ---------------------------    -------------------------    -----------------------------
+ *     the client's write             on the primary               send it to the targets
+ *     a target's confirmation        on the primary               ask the target again
+ *     the record of the release      on its holders (1, 2)        remove the primary's copy
+ *     a recall                       on its holders (3)           remove the recalled copy (4)
+ *     a recall and its checkpoint    on the primary               release it, if a rule wants
+ *     a new target's confirmation    on its former holders (3)    ask the new target again
+ *     the checkpoint that drops a    on the new targets, or on    tell the former holder, which
+ *       former holder                  the primary                  then frees its copy
+ *
+ * actors/backup/redirect/target.h tells how a holder keeps its side of this. The files here are:
+ *
  *     redirected.c    keeps the table of these files in step with each change
  *     crossing.c      a renamed directory brings its files under other rules
  *     offload.c       content leaves the primary
@@ -18,10 +55,6 @@
  *
  * In a cluster, only the leader moves content. A standby learns the result from the rows that it
  * receives (cluster/mirror.c).
- *
- * The backups that a rule names for a file are its *targets*, and those that store its content now
- * are its *holders*. A file is *released* once the primary has dropped its own copy, and *open* as
- * long as some step remains to be done.
  */
 
 #include "actors/backup/backup.h"

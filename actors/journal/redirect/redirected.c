@@ -75,6 +75,9 @@ note_content(struct journal *self, const char *path, const struct op *op)
  *
  * Outside a replay we prefer the table's holders, since more may have joined after the record was
  * written.
+ *
+ * This serves invariant 2.
+ * Test: the scene replayed_release.
  */
 static void
 note_released(struct journal *self, const struct op *op)
@@ -240,6 +243,9 @@ release_facts_of(struct journal *self, const struct op *op, struct catalog_redir
  *
  * The op describes the file as it lies on the primary. If that file differs from the table or is
  * gone, the primary has carried out a change that it had reported as failed.
+ *
+ * This serves invariant 1.
+ * Test: a_release_is_refused_after_a_reload_has_removed_the_holder, in journal_test.c.
  */
 enum outcome
 redirected_check(struct journal *self, struct op *op, struct report *report)

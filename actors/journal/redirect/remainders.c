@@ -9,6 +9,9 @@
  *
  * That is why we go through all released files after each start. A bucket can also leave a
  * remainder, if it fails to remove released content or carries out a failed write late.
+ *
+ * This serves invariant 4.
+ * Test: the scene remainder_of_a_recall.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -20,6 +23,9 @@
  *     1. The removal of a remainder fails, and we schedule another attempt.
  *     2. A recall or a client's write puts a real file at the path.
  *     3. The next attempt removes that file.
+ *
+ * This serves invariant 5.
+ * Test: the_removal_of_a_remainder_spares_a_new_file, in offload_test.c.
  */
 static bool
 is_still_released(struct journal *self, const struct step *step)
