@@ -131,11 +131,11 @@ note_repair(struct job *job, const struct verification *wrong)
 }
 
 static char *
-name_aside(const struct verification *wrong, enum disposal disposal)
+name_aside(const struct verification *wrong, enum file_action action)
 {
-    switch (disposal) {
-    case DISPOSAL_SET_ASIDE_NEWER: return aside_name_of_newer(wrong);
-    case DISPOSAL_SET_ASIDE_UNREPLICATED:
+    switch (action) {
+    case FILE_SET_ASIDE_NEWER: return aside_name_of_newer(wrong);
+    case FILE_SET_ASIDE_UNREPLICATED:
         return aside_name_of_unreplicated(wrong->path, wrong->entry.version);
     default: return aside_name_of(wrong);
     }
@@ -152,12 +152,12 @@ name_aside(const struct verification *wrong, enum disposal disposal)
  * backup_apply_test.c.
  */
 enum outcome
-content_set_aside(struct job *job, const struct verification *wrong, enum disposal disposal,
+content_set_aside(struct job *job, const struct verification *wrong, enum file_action action,
     struct report *report)
 {
     struct backup *self = job->backup;
-    const bool is_newer = disposal == DISPOSAL_SET_ASIDE_NEWER;
-    char *name = name_aside(wrong, disposal);
+    const bool is_newer = action == FILE_SET_ASIDE_NEWER;
+    char *name = name_aside(wrong, action);
     char *listed = memory_print("%s%s", is_newer ? NEWER_ITEMS : "", name);
     struct copy unknown = { .exists = true, .stored.size = wrong->entry.size };
     enum outcome outcome =

@@ -14,8 +14,8 @@ enum outcome content_verify(struct job *, struct verification *, const struct co
     struct copy *found, struct report *);
 /* Ask the server whether the encrypted file at the row's path is intact, whichever version it is. */
 enum outcome content_check_decrypts(struct job *, struct report *);
-/* Give a wrong file a second name, durably, so that its path may change. `disposal` says where. */
-enum outcome content_set_aside(struct job *, const struct verification *, enum disposal,
+/* Give a wrong file a second name, durably, so that its path may change. `action` says where. */
+enum outcome content_set_aside(struct job *, const struct verification *, enum file_action,
     struct report *);
 
 struct change content_change(struct job *, uint64_t stored_size); /* the PUT for the row */

@@ -296,15 +296,15 @@ static enum outcome
 rename_path(struct backend *self, const struct change *change, struct report *report)
 {
     struct store *store = self->store;
-    struct node *at = store_find(store, change->path), *occupant, *parent;
+    struct node *at = store_find(store, change->path), *existing, *parent;
 
     if (!at)
         return memory_not_found(self, change->path, report);
     if (strcmp(change->path, change->to) == 0)
         return DONE;
-    occupant = store_find(store, change->to);
-    if (occupant)
-        node_remove(store, occupant);
+    existing = store_find(store, change->to);
+    if (existing)
+        node_remove(store, existing);
     parent = store_make_parent(store, change->to);
     node_detach(at);
     free(at->name);

@@ -125,18 +125,18 @@ open_base(struct tree_file entry, const char *base, int parent)
 
 /* Move the entry into the .knarr of a directory above it. `rest` is its path from there. */
 static int
-move_below(struct tree_file entry, int parent, const char *rest, struct occupant *occupant)
+move_below(struct tree_file entry, int parent, const char *rest, struct existing_entry *existing)
 {
     const char *name = local_name(entry.below);
     const size_t length = (size_t) (rest - entry.below); /* with the slash */
     char *base = memory_copy(entry.below, length > 0 ? length - 1 : 0);
-    char *path = memory_print(REPLACED "/%s/%s", occupant->time, rest);
+    char *path = memory_print(REPLACED "/%s/%s", existing->time, rest);
     const int aside = make_parents(open_base(entry, base, parent), path);
     const bool has_moved = aside >= 0 && rename_to_free_name(parent, name, aside, name);
     const int error = has_moved && sync_directory(aside) ? 0 : errno;
 
     if (has_moved && (!error || !rename_to_free_name(aside, name, parent, name)))
-        occupant->moved_to = memory_print("%.*s%s", (int) length, entry.below, path);
+        existing->moved_to = memory_print("%.*s%s", (int) length, entry.below, path);
     if (aside >= 0)
         close(aside);
     free(path);
@@ -146,7 +146,7 @@ move_below(struct tree_file entry, int parent, const char *rest, struct occupant
 
 /* Take the highest directory that works. That is the top, unless the folder has mounts or many owners. */
 int
-swap_move_aside(struct tree_file entry, struct occupant *occupant)
+swap_move_aside(struct tree_file entry, struct existing_entry *existing)
 {
     const int parent = local_open_parent(entry);
     int error;
@@ -154,8 +154,8 @@ swap_move_aside(struct tree_file entry, struct occupant *occupant)
     if (parent < 0)
         return errno;
     for (const char *rest = entry.below;; rest = strchr(rest, '/') + 1) {
-        error = move_below(entry, parent, rest, occupant);
-        if (!error || occupant->moved_to || !strchr(rest, '/'))
+        error = move_below(entry, parent, rest, existing);
+        if (!error || existing->moved_to || !strchr(rest, '/'))
             break;
     }
     close(parent);
@@ -281,8 +281,9 @@ exchange(const struct swap *self)
 }
 
 /*
- * Replace the occupant in one step, if it is still as we saw it. We look before the exchange and after
- * it, because only the second look is final, but the exchange sets the time of the last change:
+ * Replace the existing entry in one step, if it is still as we saw it. We look before the exchange
+ * and after it, because only the second look is final, but the exchange sets the time of the last
+ * change:
  *
  *     1. We see that the file is unchanged.
  *     2. An editor renames its new text over the file.
@@ -308,15 +309,15 @@ replace_if_unchanged(struct swap *self, const struct stat *seen)
 }
 
 static bool
-publish(struct swap *self, struct occupant *occupant)
+publish(struct swap *self, struct existing_entry *existing)
 {
     const char *name = local_name(self->target.below);
 
-    if (occupant && occupant->is_safe && replace_if_unchanged(self, &occupant->found))
+    if (existing && existing->is_safe && replace_if_unchanged(self, &existing->found))
         return true;
     if (self->error || !give_temporary_name(self))
         return false;
-    self->error = occupant ? swap_move_aside(self->target, occupant) : 0;
+    self->error = existing ? swap_move_aside(self->target, existing) : 0;
     if (self->error ||
         !check(self, rename_to_free_name(self->directory, self->name, self->directory, name)))
         return false;
@@ -326,14 +327,14 @@ publish(struct swap *self, struct occupant *occupant)
 
 /* An interrupt removes the temporary name, so it must wait while that may be the old file's. */
 bool
-swap_publish(struct swap *self, struct occupant *occupant)
+swap_publish(struct swap *self, struct existing_entry *existing)
 {
     sigset_t all, before;
     bool is_published;
 
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
-    is_published = publish(self, occupant);
+    is_published = publish(self, existing);
     interrupt_remove(self->directory, self->has_name ? self->name : NULL);
     sigprocmask(SIG_SETMASK, &before, NULL);
     return is_published;

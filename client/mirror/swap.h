@@ -20,7 +20,7 @@
 #include "client/mirror/local.h"
 
 /* The entry that has the name, as it was before we read it. */
-struct occupant {
+struct existing_entry {
     struct stat found;
     bool is_safe;     /* a backup keeps its content */
     const char *time; /* the name of the directory below .knarr/replaced */
@@ -47,11 +47,11 @@ bool swap_open(struct swap *, struct tree_file target);
 bool swap_take(void *swap, const void *bytes, size_t length, uint64_t size); /* for knarr_get */
 /* Give the new file the entry's mode and time, or turn it into the link that the entry stands for. */
 bool swap_seal(struct swap *, const struct knarr_entry *);
-/* Give the new file its name. Without an occupant, the name must be free. */
-bool swap_publish(struct swap *, struct occupant *);
+/* Give the new file its name. Without an existing entry, the name must be free. */
+bool swap_publish(struct swap *, struct existing_entry *);
 void swap_close(struct swap *);
 
-/* Only move the occupant out of the way. Return 0 or an errno. */
-int swap_move_aside(struct tree_file, struct occupant *);
+/* Only move the existing entry out of the way. Return 0 or an errno. */
+int swap_move_aside(struct tree_file, struct existing_entry *);
 
 #endif

@@ -166,7 +166,7 @@ a_tree_whose_removal_fails_is_whole_or_gone(void)
 }
 
 static void
-a_failed_change_puts_the_occupant_back(void)
+a_failed_change_puts_the_old_file_back(void)
 {
     struct scene scene;
 
@@ -563,7 +563,7 @@ static const struct test tests[] = {
     { "a failed sync in a patch fails the next flush",
         a_failed_sync_in_a_patch_fails_the_next_flush },
     { "a tree whose removal fails is whole or gone", a_tree_whose_removal_fails_is_whole_or_gone },
-    { "a failed change puts the occupant back", a_failed_change_puts_the_occupant_back },
+    { "a failed change puts the old file back", a_failed_change_puts_the_old_file_back },
     { "leftover trash is deleted when the place is opened",
         leftover_trash_is_deleted_when_the_place_is_opened },
     { "with never_tears, only synced content replaces a file",

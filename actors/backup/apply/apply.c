@@ -1,7 +1,7 @@
 /*
  * apply - makes one path equal to its row.
  *
- *     look the path up ──▶ identify the file there ──▶ dispose of that file ──▶ write or remove
+ *     look the path up ──▶ identify the file there ──▶ keep or drop that file ──▶ write or remove
  *
  * inspect.c takes the first two steps. The table shows that the other two cover every case. Each
  * row wants one of six things, and apply_by_kind() picks that line. Each path has nothing, a file
@@ -118,14 +118,14 @@ awaits_children(const struct job *job)
 enum removal { ONLY_A_FILE, MAYBE_A_DIRECTORY };
 
 static enum removal
-removal_of(const struct job *job, const struct occupant *occupant)
+removal_of(const struct job *job, const struct existing_entry *existing)
 {
     /* The index may lack the directories that the place had before this series. */
     const bool index_knows_path =
         job->old.row.kind == PUT || job->old.copy.exists || !job->facts.head->compares;
 
-    if (occupant->kind != NOT_LOOKED_UP)
-        return occupant->kind == A_FILE ? ONLY_A_FILE : MAYBE_A_DIRECTORY;
+    if (existing->kind != NOT_LOOKED_UP)
+        return existing->kind == A_FILE ? ONLY_A_FILE : MAYBE_A_DIRECTORY;
     return index_knows_path && !job_may_have_directory(job) ? ONLY_A_FILE : MAYBE_A_DIRECTORY;
 }
 
@@ -182,9 +182,8 @@ set_leftover_aside(struct job *job, struct item *leftover, struct report *report
     if (outcome == DONE)
         outcome = blocking_lookup(job_place(job), &found, report);
     if (outcome == DONE && !found.entry.is_directory) {
-        outcome =
-            content_set_aside(job, &(struct verification){ .path = path, .entry = found.entry },
-                DISPOSAL_SET_ASIDE, report);
+        outcome = content_set_aside(job,
+            &(struct verification){ .path = path, .entry = found.entry }, FILE_SET_ASIDE, report);
         if (outcome == DONE)
             outcome = job_change(job, (struct change){ .kind = REMOVE, .path = path }, report);
     }
@@ -214,7 +213,7 @@ set_unreplicated_aside(struct job *job, struct report *report)
         if (!walk.entry.is_directory)
             outcome = content_set_aside(job,
                 &(struct verification){ .path = walk.path, .entry = walk.entry },
-                DISPOSAL_SET_ASIDE_UNREPLICATED, report);
+                FILE_SET_ASIDE_UNREPLICATED, report);
     if (outcome == DONE && walk.outcome != DONE) {
         outcome = walk.outcome;
         *report = walk.report;
@@ -250,14 +249,14 @@ give_up_directory(struct job *job, struct report *report)
 
 /* Return true if the file is the row's version, in the very form that the row asks for. */
 static bool
-is_copy_of_row(const struct job *job, const struct occupant *here)
+is_copy_of_row(const struct job *job, const struct existing_entry *here)
 {
     return here->is_right && copy_has(&here->copy, job->item.row.hash);
 }
 
 /* Return true if an earlier attempt has written the row's file, unknown to the manifest. */
 static bool
-has_replaced_recorded_copy(const struct job *job, const struct occupant *here)
+has_replaced_recorded_copy(const struct job *job, const struct existing_entry *here)
 {
     return is_copy_of_row(job, here) && !copy_has(&job->old.copy, job->item.row.hash) &&
         !copy_has_same_bytes(&here->copy, &job->old.copy);
@@ -267,13 +266,13 @@ has_replaced_recorded_copy(const struct job *job, const struct occupant *here)
 static enum outcome
 give_up_file(struct job *job, struct inspection *here, struct report *report)
 {
-    const enum disposal disposal = decide_disposal(&job->facts, &here->occupant);
+    const enum file_action action = decide_file_action(&job->facts, &here->existing);
     enum outcome outcome = DONE;
 
-    if (has_replaced_recorded_copy(job, &here->occupant)) /* so this file is not its prior */
+    if (has_replaced_recorded_copy(job, &here->existing)) /* so this file is not its prior */
         copy_forget(&job->item.copy);
-    if (disposal != DISPOSAL_DESTROY)
-        outcome = content_set_aside(job, &here->verification, disposal, report);
+    if (action != FILE_DESTROY)
+        outcome = content_set_aside(job, &here->verification, action, report);
     return outcome == DONE ? moved_protect(job, report) : outcome;
 }
 
@@ -288,7 +287,7 @@ static bool
 has_attributes(const struct job *job, const struct inspection *here)
 {
     const struct message_item *row = &job->item.row;
-    const bool has_label = job->old.copy.exists && here->occupant.copy.label == row->label;
+    const bool has_label = job->old.copy.exists && here->existing.copy.label == row->label;
     const bool may_differ_by_encryption = is_encrypting(&job->backup->args.backend.encrypted) &&
         here->attributes.length == row->attributes.length && !job->offer.checks;
 
@@ -307,36 +306,36 @@ keep_file(struct job *job, const struct inspection *here, struct report *report)
 {
     const struct message_item *row = &job->item.row;
     const bool relabels = !has_attributes(job, here) ||
-        !occupant_resembles(&here->occupant, here->occupant.entry.size, row->mtime_ns);
-    const bool may_be_unflushed = here->occupant.copy.label == LABEL_UNKNOWN ||
+        !existing_resembles(&here->existing, here->existing.entry.size, row->mtime_ns);
+    const bool may_be_unflushed = here->existing.copy.label == LABEL_UNKNOWN ||
         (job->old.row.state != ITEM_APPLIED && !copy_has(&job->old.copy, row->hash));
-    struct change change = content_change(job, here->occupant.entry.size);
+    struct change change = content_change(job, here->existing.entry.size);
 
     if (backup_has(job->backup, HAS_NO_NETWORK) &&
         (may_be_unflushed || (relabels && here->attributes.are_unsupported)))
-        return content_rewrite(job, job->item.path, &here->occupant.copy, report);
-    job->item.copy = here->occupant.copy;
-    job->written.etag = here->occupant.copy.etag;
-    job->written.version_id = here->occupant.copy.version_id;
+        return content_rewrite(job, job->item.path, &here->existing.copy, report);
+    job->item.copy = here->existing.copy;
+    job->written.etag = here->existing.copy.etag;
+    job->written.version_id = here->existing.copy.version_id;
     if (job->old.row.state != ITEM_APPLIED) /* an earlier attempt may have made a newer version */
         job->written.version_id.text[0] = '\0';
     change.kind = CHMOD;
     change.sets_attributes = relabels;
-    if (relabels || (here->occupant.entry.mode != row->mode && !here->occupant.entry.has_no_mode)) {
+    if (relabels || (here->existing.entry.mode != row->mode && !here->existing.entry.has_no_mode)) {
         const enum outcome outcome = job_change(job, change, report);
 
         if (outcome != DONE)
             return outcome;
     }
-    content_record(job, here->occupant.copy.stored);
-    if (here->occupant.copy.etag == 0) /* a copy of unverified bytes */
+    content_record(job, here->existing.copy.stored);
+    if (here->existing.copy.etag == 0) /* a copy of unverified bytes */
         copy_bind_object(&job->item.copy, 0, &job->written.version_id);
     return DONE;
 }
 
 /* Return true if we may append to the file, because it should still be the recorded copy. */
 static bool
-has_recorded_prefix(const struct job *job, const struct occupant *here)
+has_recorded_prefix(const struct job *job, const struct existing_entry *here)
 {
     const struct copy *copy = &job->old.copy;
     const bool has_mode = here->entry.has_no_mode || here->entry.mode == job->item.row.mode;
@@ -345,7 +344,7 @@ has_recorded_prefix(const struct job *job, const struct occupant *here)
 
     if (!was_interrupted)
         return row_has_applied_predecessor(&job->facts);
-    return copy->exists && has_mode && occupant_resembles(here, copy->stored.size, copy->mtime_ns);
+    return copy->exists && has_mode && existing_resembles(here, copy->stored.size, copy->mtime_ns);
 }
 
 /*
@@ -356,14 +355,14 @@ has_recorded_prefix(const struct job *job, const struct occupant *here)
 static enum outcome
 bring_content(struct job *job, const struct inspection *here, struct report *report)
 {
-    const bool may_extend = job->offer.appended && here->occupant.kind == A_FILE &&
-        has_recorded_prefix(job, &here->occupant) && !row_is_comparison(&job->facts);
+    const bool may_extend = job->offer.appended && here->existing.kind == A_FILE &&
+        has_recorded_prefix(job, &here->existing) && !row_is_comparison(&job->facts);
     enum outcome outcome;
 
-    assert(job->is_replacing || here->occupant.kind == A_DIRECTORY); /* rule 4 */
+    assert(job->is_replacing || here->existing.kind == A_DIRECTORY); /* rule 4 */
     if (job->offer.inlined)
         return content_write_inlined(job, report);
-    if (may_extend && content_extend(job, &here->occupant.entry, &outcome, report))
+    if (may_extend && content_extend(job, &here->existing.entry, &outcome, report))
         return outcome;
     outcome = job->offer.appended ? prior_keep_version(job, report) : DONE;
     if (outcome != DONE)
@@ -379,7 +378,7 @@ ask_primary(struct job *job, const struct inspection *here, enum pull_kind kind,
     const enum outcome outcome =
         pull_ask(&job->backup->pulls, job->fiber, &job->item, kind, report);
 
-    job->result.orphaned = here->occupant.kind == A_FILE && is_absent(outcome, report);
+    job->result.orphaned = here->existing.kind == A_FILE && is_absent(outcome, report);
     return outcome;
 }
 
@@ -396,7 +395,7 @@ fail_without_content(struct job *job, const struct inspection *here, struct repo
  * row's values. In an encrypted place, even the hash can change while the bytes stay.
  */
 static bool
-hides_old_version(const struct job *job, const struct occupant *here)
+hides_old_version(const struct job *job, const struct existing_entry *here)
 {
     const struct message_item *row = &job->item.row;
     const struct copy *copy = &job->old.copy;
@@ -415,10 +414,10 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
 
     if (job->item.row.hash.length == 0)
         return fail_without_content(job, here, report);
-    if (here->occupant.kind == A_FILE && row_is_comparison(&job->facts))
+    if (here->existing.kind == A_FILE && row_is_comparison(&job->facts))
         outcome = ask_primary(job, here, PULL_PRESENCE, report);
-    if (is_copy_of_row(job, &here->occupant)) {
-        const bool needs_prior = hides_old_version(job, &here->occupant);
+    if (is_copy_of_row(job, &here->existing)) {
+        const bool needs_prior = hides_old_version(job, &here->existing);
 
         outcome = needs_prior ? prior_keep_version(job, report) : DONE;
         if (outcome == DONE && needs_prior)
@@ -429,10 +428,10 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
             return outcome;
         outcome = DONE;
     }
-    if (here->occupant.is_right)
+    if (here->existing.is_right)
         prior_note_right(job);
     if (outcome == DONE)
-        outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
+        outcome = here->existing.kind == A_DIRECTORY ? give_up_directory(job, report)
                                                      : give_up_file(job, here, report);
     if (outcome == DONE)
         outcome = check_parents(job, report);
@@ -446,11 +445,11 @@ apply_file(struct job *job, struct inspection *here, struct report *report)
 }
 
 static bool
-may_be_occupied(const struct job *job, const struct occupant *occupant)
+may_be_occupied(const struct job *job, const struct existing_entry *existing)
 {
-    if (occupant->kind == NOT_LOOKED_UP)
+    if (existing->kind == NOT_LOOKED_UP)
         return job_may_have_directory(job);
-    return occupant->kind != NO_OCCUPANT;
+    return existing->kind != NOTHING_THERE;
 }
 
 /*
@@ -462,20 +461,20 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
 {
     enum outcome outcome = DONE;
 
-    if (decide_disposal(&job->facts, &here->occupant) == DISPOSAL_NONE) {
-        if (here->occupant.kind == A_FILE)
+    if (decide_file_action(&job->facts, &here->existing) == FILE_LEAVE) {
+        if (here->existing.kind == A_FILE)
             ask_primary(job, here, PULL_PRESENCE, report);
         return DONE;
     }
     if (!backup_is_volatile(job->backup) && job->result.content_id == 0 &&
-        (here->occupant.is_right || content_may_be_here(job)))
+        (here->existing.is_right || content_may_be_here(job)))
         outcome = ask_primary(job, here, PULL_VERIFICATION, report);
     if (outcome == DONE)
         outcome = give_up_file(job, here, report);
-    if (outcome != DONE || !may_be_occupied(job, &here->occupant))
+    if (outcome != DONE || !may_be_occupied(job, &here->existing))
         return outcome;
-    job->result.moved_copy = here->occupant.kind == A_FILE && row_is_comparison(&job->facts);
-    outcome = remove_path(job, removal_of(job, &here->occupant), report);
+    job->result.moved_copy = here->existing.kind == A_FILE && row_is_comparison(&job->facts);
+    outcome = remove_path(job, removal_of(job, &here->existing), report);
     if (outcome == DONE && row_repairs_excluded_copy(&job->facts))
         repair_old_copy(job);
     return outcome;
@@ -483,7 +482,7 @@ apply_excluded(struct job *job, struct inspection *here, struct report *report)
 
 /* Show redirected content at its path, if a hard link can do so. Otherwise clear the path. */
 static enum outcome
-show_content(struct job *job, const struct occupant *here, const struct copy *content,
+show_content(struct job *job, const struct existing_entry *here, const struct copy *content,
     struct report *report)
 {
     const bool has_file = here->kind == A_FILE || job->item.copy.exists;
@@ -513,7 +512,7 @@ apply_redirected(struct job *job, struct inspection *here, struct report *report
 {
     const struct message_item *row = &job->item.row;
     struct copy content;
-    enum outcome outcome = target_store(job, &here->occupant, &content, report);
+    enum outcome outcome = target_store(job, &here->existing, &content, report);
     const bool has_content = job->result.content_id != 0;
 
     if (outcome != DONE)
@@ -529,9 +528,9 @@ apply_redirected(struct job *job, struct inspection *here, struct report *report
         return DONE;
     if (!content.exists)
         return fail_without_content(job, here, report);
-    outcome = here->occupant.kind == A_DIRECTORY ? give_up_directory(job, report)
+    outcome = here->existing.kind == A_DIRECTORY ? give_up_directory(job, report)
                                                  : give_up_file(job, here, report);
-    return outcome == DONE ? show_content(job, &here->occupant, &content, report) : outcome;
+    return outcome == DONE ? show_content(job, &here->existing, &content, report) : outcome;
 }
 
 /* Create the directory. The owner keeps the right to enter, unless the process is root. */
@@ -561,7 +560,7 @@ make_directory(struct job *job, struct report *report)
  * Test: the scene directory_made_again.
  */
 static bool
-has_directory(const struct job *job, const struct occupant *here)
+has_directory(const struct job *job, const struct existing_entry *here)
 {
     const struct message_item *old = &job->old.row;
     const bool has_no_gap = old->seq == job->item.row.seq || old->seq == job->offer.previous_seq ||
@@ -578,10 +577,10 @@ has_directory(const struct job *job, const struct occupant *here)
 static enum outcome
 apply_directory(struct job *job, struct inspection *here, struct report *report)
 {
-    const bool has_file = here->occupant.kind == A_FILE || job->item.copy.exists;
+    const bool has_file = here->existing.kind == A_FILE || job->item.copy.exists;
     enum outcome outcome;
 
-    if (job->item.row.excluded || has_directory(job, &here->occupant))
+    if (job->item.row.excluded || has_directory(job, &here->existing))
         return DONE;
     outcome = give_up_file(job, here, report);
     if (outcome == DONE)
@@ -594,21 +593,21 @@ apply_directory(struct job *job, struct inspection *here, struct report *report)
 static enum outcome
 apply_tombstone(struct job *job, struct inspection *here, struct report *report)
 {
-    const enum disposal disposal = decide_disposal(&job->facts, &here->occupant);
+    const enum file_action action = decide_file_action(&job->facts, &here->existing);
     enum outcome outcome;
 
-    if (disposal == DISPOSAL_HOLD) {
+    if (action == FILE_HOLD) {
         job->result.orphaned = true;
-        job->result.size = here->occupant.entry.size;
+        job->result.size = here->existing.entry.size;
     }
-    if (job->item.row.kind == NO_ROW && here->occupant.kind == A_DIRECTORY)
+    if (job->item.row.kind == NO_ROW && here->existing.kind == A_DIRECTORY)
         return remove_path(job, MAYBE_A_DIRECTORY, report); /* only if it is empty */
-    if (disposal == DISPOSAL_HOLD || disposal == DISPOSAL_NONE)
+    if (action == FILE_HOLD || action == FILE_LEAVE)
         return DONE;
-    here->verification.entry = here->occupant.entry;
+    here->verification.entry = here->existing.entry;
     outcome = give_up_file(job, here, report);
     if (outcome == DONE)
-        outcome = remove_path(job, removal_of(job, &here->occupant), report);
+        outcome = remove_path(job, removal_of(job, &here->existing), report);
     /* During the first pass, a parent's row may still come. The scan after that pass tidies up. */
     if (outcome == DONE && job->item.row.kind == NO_ROW && job->backup->point.is_reached)
         task_remove_empty_parents(job);
@@ -636,7 +635,7 @@ apply_by_kind(struct job *job, struct inspection *here, struct report *report)
     if (row->kind == PUT && row->excluded)
         return apply_excluded(job, here, report);
     if (row->kind == PUT && job->offer.lost) { /* see record_keep_proof() */
-        job->result.orphaned = here->occupant.kind == A_FILE;
+        job->result.orphaned = here->existing.kind == A_FILE;
         return DONE;
     }
     if (row->kind == PUT)
@@ -677,8 +676,8 @@ inspect_and_apply(struct job *job, struct report *report)
 
     if (job->old.copy.exists && !job->item.copy.exists)
         expiry_note_vanished(job->backup);
-    job->assumes_no_file = here.occupant.kind == NOT_LOOKED_UP && !job->old.copy.exists;
-    if (outcome == DONE && here.occupant.kind == A_DIRECTORY &&
+    job->assumes_no_file = here.existing.kind == NOT_LOOKED_UP && !job->old.copy.exists;
+    if (outcome == DONE && here.existing.kind == A_DIRECTORY &&
         row_meets_former_primary(&job->facts))
         outcome = remove_primary_lists(job, report);
     if (outcome == DONE)
@@ -762,7 +761,7 @@ apply_is_simple(struct job *job)
     const bool is_ordinary = !row->excluded && row->kind != NO_ROW && !path_is_internal(row->path);
     const bool needs_transfer = row->kind == PUT && !job->offer.inlined;
     const bool may_change_point = row->seq <= job->backup->point.saved.recovery_seq;
-    struct inspection here = { .occupant.kind = NOT_LOOKED_UP };
+    struct inspection here = { .existing.kind = NOT_LOOKED_UP };
     struct report ignored;
 
     begin(job);
@@ -773,9 +772,9 @@ apply_is_simple(struct job *job)
         row_is_comparison(&job->facts))
         return false;
     if (row->kind != MKDIR &&
-        (inspect_look_up(job, &here, &ignored) != DONE || here.occupant.kind == A_DIRECTORY))
+        (inspect_look_up(job, &here, &ignored) != DONE || here.existing.kind == A_DIRECTORY))
         return false;
-    if (here.occupant.kind == A_FILE && !occupant_looks_like(&here.occupant, &job->old.copy))
+    if (here.existing.kind == A_FILE && !existing_looks_like(&here.existing, &job->old.copy))
         return false; /* the file must be identified, because it may be a version */
     return row->kind == REMOVE || check_parents(job, &ignored) == DONE;
 }

@@ -23,7 +23,7 @@ void task_remove_empty_parents(struct job *); /* unless they have a row */
 /* inspect.c */
 /* What a job has learned about its path. */
 struct inspection {
-    struct occupant occupant;
+    struct existing_entry existing;
     struct attributes attributes;
     struct verification verification;
 };

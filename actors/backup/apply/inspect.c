@@ -71,13 +71,13 @@ inspect_look_up(struct job *job, struct inspection *here, struct report *report)
         lookup.attributes = NULL;
         outcome = blocking_lookup(job_place(job), &lookup, report);
     }
-    here->occupant.entry = lookup.entry;
-    here->occupant.kind = outcome != DONE ? NO_OCCUPANT
+    here->existing.entry = lookup.entry;
+    here->existing.kind = outcome != DONE ? NOTHING_THERE
         : lookup.entry.is_directory       ? A_DIRECTORY
                                           : A_FILE;
     if (outcome != DONE && !cause_is_absent(report->cause) && report->cause != CAUSE_INVALID_PATH)
         return outcome;
-    if (here->occupant.kind != A_FILE)
+    if (here->existing.kind != A_FILE)
         copy_forget(&job->item.copy);
     return DONE;
 }
@@ -121,8 +121,8 @@ look_up_in_index(const struct job *job, struct inspection *here)
     const struct message_item *row = &job->item.row;
     const struct copy *copy = &job->old.copy;
 
-    here->occupant.kind = row->kind == MKDIR ? A_DIRECTORY : A_FILE;
-    here->occupant.entry = (struct entry){ .is_directory = row->kind == MKDIR,
+    here->existing.kind = row->kind == MKDIR ? A_DIRECTORY : A_FILE;
+    here->existing.entry = (struct entry){ .is_directory = row->kind == MKDIR,
         .mode = (uint32_t) row->mode,
         .size = copy->stored.size,
         .mtime_ns = copy_mtime_ns(copy->mtime_ns),
@@ -164,18 +164,18 @@ identify_by_hash(struct job *job, struct inspection *here, struct report *report
 {
     const struct copy *copy = &job->old.copy;
     const enum outcome outcome =
-        content_verify(job, &here->verification, copy, &here->occupant.copy, report);
+        content_verify(job, &here->verification, copy, &here->existing.copy, report);
 
-    here->occupant.is_right = outcome == DONE;
-    here->verification.entry = here->occupant.entry;
+    here->existing.is_right = outcome == DONE;
+    here->verification.entry = here->existing.entry;
     if (outcome != DONE && report->cause == CAUSE_PERMISSION_DENIED) {
-        if (copy->exists && occupant_resembles(&here->occupant, copy->stored.size, copy->mtime_ns))
-            here->occupant.copy = *copy;
-        here->occupant.is_right = copy_has(&here->occupant.copy, job->item.row.hash);
+        if (copy->exists && existing_resembles(&here->existing, copy->stored.size, copy->mtime_ns))
+            here->existing.copy = *copy;
+        here->existing.is_right = copy_has(&here->existing.copy, job->item.row.hash);
         return DONE;
     }
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED) {
-        here->occupant.is_right = decide_is_upload_of_row(&job->facts, &here->occupant);
+        here->existing.is_right = decide_is_upload_of_row(&job->facts, &here->existing);
         return DONE;
     }
     return is_wrong_copy(outcome, report) ? DONE : outcome;
@@ -194,24 +194,24 @@ identify_by_etag(struct job *job, struct inspection *here, struct report *report
     const bool may_have_other_form = job->backup->args.backend.encrypted.holder &&
         row->hash.length > 0 && copy->stored.size >= row->size;
 
-    here->occupant.is_right = copy_has(copy, row->hash);
-    if (!here->occupant.is_right && may_have_other_form) {
+    here->existing.is_right = copy_has(copy, row->hash);
+    if (!here->existing.is_right && may_have_other_form) {
         const enum outcome outcome =
             pull_ask(&job->backup->pulls, job->fiber, &job->item, PULL_SAME_CONTENT, report);
 
         if (outcome == RETRY && report->cause == CAUSE_BUSY)
             return RETRY; /* the primary's file is just getting its new key, so ask again later */
-        here->occupant.is_right = outcome == DONE;
-        if (!here->occupant.is_right && copy->seq >= row->seq)
+        here->existing.is_right = outcome == DONE;
+        if (!here->existing.is_right && copy->seq >= row->seq)
             return identify_by_hash(job, here, report);
     }
-    here->occupant.copy = *copy;
-    here->verification.entry = here->occupant.entry;
+    here->existing.copy = *copy;
+    here->verification.entry = here->existing.entry;
     return DONE;
 }
 
 static bool
-stays_as_it_is(const struct job *job, const struct occupant *here)
+stays_as_it_is(const struct job *job, const struct existing_entry *here)
 {
     const bool is_evicted = job->item.row.excluded && !job->item.row.holds;
 
@@ -236,13 +236,13 @@ stays_as_it_is(const struct job *job, const struct occupant *here)
  * Test: the scene unrecorded_version.
  */
 static bool
-is_unrecorded(const struct job *job, const struct occupant *here)
+is_unrecorded(const struct job *job, const struct existing_entry *here)
 {
     const bool was_unfinished = job->old.row.state != ITEM_APPLIED;
 
     if (here->kind != A_FILE || stays_as_it_is(job, here))
         return false;
-    if (occupant_looks_like(here, &job->old.copy))
+    if (existing_looks_like(here, &job->old.copy))
         return was_unfinished && record_has_lookalike(job, &here->entry);
     if (row_is_comparison(&job->facts))
         return was_unfinished && record_resembles_old_row(job, &here->entry);
@@ -260,7 +260,7 @@ is_unrecorded(const struct job *job, const struct occupant *here)
  * Test: an_unflushed_file_is_written_again_before_it_becomes_a_version, in backup_history_test.c.
  */
 static enum outcome
-recognize_file(struct job *job, struct occupant *here, struct report *report)
+recognize_file(struct job *job, struct existing_entry *here, struct report *report)
 {
     const bool may_be_unflushed = job->old.row.state != ITEM_APPLIED &&
         backup_has(job->backup, HAS_NO_NETWORK) && record_resembles_old_row(job, &here->entry);
@@ -293,12 +293,12 @@ forget_record(struct job *job)
  * Test: a_file_of_a_former_primary_is_not_taken_for_its_outdated_record, in backup_history_test.c.
  */
 static enum outcome
-correct_record(struct job *job, struct occupant *here, struct report *report)
+correct_record(struct job *job, struct existing_entry *here, struct report *report)
 {
     const struct copy record = job->old.copy;
     const bool is_recorded = copy_matches_object(&record, &here->entry) ||
         (here->copy.exists && copy_has_same_bytes(&here->copy, &record));
-    const bool may_be_recorded = occupant_looks_like(here, &record);
+    const bool may_be_recorded = existing_looks_like(here, &record);
     const bool is_change = row_follows_demotion(&job->facts) || !row_is_comparison(&job->facts);
     const bool ends_version = is_change && !stays_as_it_is(job, here);
     const bool needs_hash = ends_version || (may_be_recorded && !here->copy.exists);
@@ -360,10 +360,10 @@ renew_stored_hash(struct job *job, struct report *report)
 
 /* Return true if the file looks like the recorded copy, and the row removes or replaces it. */
 static bool
-ends_recorded_copy(const struct job *job, const struct occupant *here)
+ends_recorded_copy(const struct job *job, const struct existing_entry *here)
 {
     return here->kind == A_FILE && !copy_has(&job->old.copy, job->item.row.hash) &&
-        occupant_looks_like(here, &job->old.copy);
+        existing_looks_like(here, &job->old.copy);
 }
 
 enum outcome
@@ -375,20 +375,20 @@ inspect_path(struct job *job, struct inspection *here, struct report *report)
         look_up_in_index(job, here);
     else if (needs_lookup(job))
         outcome = inspect_look_up(job, here, report);
-    switch (decide_identification(&job->facts, &here->occupant)) {
+    switch (decide_identification(&job->facts, &here->existing)) {
     case IDENTIFY_NOT: break;
     case IDENTIFY_BY_MANIFEST:
-        here->occupant.is_right = true;
-        here->occupant.copy = job->old.copy;
+        here->existing.is_right = true;
+        here->existing.copy = job->old.copy;
         break;
     case IDENTIFY_BY_ETAG: outcome = identify_by_etag(job, here, report); break;
     case IDENTIFY_BY_HASH: outcome = identify_by_hash(job, here, report); break;
     }
-    if (outcome == DONE && here->occupant.kind == A_FILE && row_meets_former_primary(&job->facts))
-        outcome = correct_record(job, &here->occupant, report);
-    else if (outcome == DONE && is_unrecorded(job, &here->occupant))
-        outcome = recognize_file(job, &here->occupant, report);
-    else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->occupant))
+    if (outcome == DONE && here->existing.kind == A_FILE && row_meets_former_primary(&job->facts))
+        outcome = correct_record(job, &here->existing, report);
+    else if (outcome == DONE && is_unrecorded(job, &here->existing))
+        outcome = recognize_file(job, &here->existing, report);
+    else if (outcome == DONE && may_have_new_key(job) && ends_recorded_copy(job, &here->existing))
         outcome = renew_stored_hash(job, report);
     return outcome;
 }

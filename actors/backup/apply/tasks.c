@@ -137,8 +137,7 @@ set_aside(struct job *job, struct report *report)
     if (outcome != DONE || found.entry.is_directory)
         return outcome;
     return content_set_aside(job,
-        &(struct verification){ .path = found.path, .entry = found.entry }, DISPOSAL_SET_ASIDE,
-        report);
+        &(struct verification){ .path = found.path, .entry = found.entry }, FILE_SET_ASIDE, report);
 }
 
 /* Take the line `lost` out of the marker, which is written before the next segment. */

@@ -184,19 +184,19 @@ row_is_left_to_scan(const struct row_facts *f)
         (row->kind == MKDIR || (row->kind == PUT && has_same_copy));
 }
 
-/* ---- identifying the occupant -------------------------------------------------------------- */
+/* ---- identifying the existing entry -------------------------------------------------------- */
 
 bool
-occupant_resembles(const struct occupant *here, uint64_t size, uint64_t mtime_ns)
+existing_resembles(const struct existing_entry *here, uint64_t size, uint64_t mtime_ns)
 {
     return !entry_difference(&here->entry,
         &(struct entry){ .size = size, .mtime_ns = copy_mtime_ns(mtime_ns), .has_no_mode = true });
 }
 
 bool
-occupant_looks_like(const struct occupant *here, const struct copy *copy)
+existing_looks_like(const struct existing_entry *here, const struct copy *copy)
 {
-    return copy->exists && occupant_resembles(here, copy->stored.size, copy->mtime_ns) &&
+    return copy->exists && existing_resembles(here, copy->stored.size, copy->mtime_ns) &&
         (copy->etag == 0 || copy_matches_object(copy, &here->entry));
 }
 
@@ -206,7 +206,7 @@ occupant_looks_like(const struct occupant *here, const struct copy *copy)
  * the primary is about to release its own.
  */
 static bool
-trusts_manifest(const struct row_facts *f, const struct occupant *here)
+trusts_manifest(const struct row_facts *f, const struct existing_entry *here)
 {
     const struct copy *copy = &f->old->copy;
     const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
@@ -215,7 +215,7 @@ trusts_manifest(const struct row_facts *f, const struct occupant *here)
     const bool becomes_only_copy = f->row->holds && !f->old->row.holds;
 
     return record_is_reliable && record_fits_row && !is_new_write && !becomes_only_copy &&
-        occupant_looks_like(here, copy);
+        existing_looks_like(here, copy);
 }
 
 static bool
@@ -236,11 +236,11 @@ hash_may_save_transfer(const struct row_facts *f)
  * Test: a_file_is_hashed_if_the_hash_matters, in backup_decide_test.c.
  */
 static bool
-may_be_from_last_attempt(const struct row_facts *f, const struct occupant *here)
+may_be_from_last_attempt(const struct row_facts *f, const struct existing_entry *here)
 {
     return f->row->kind == PUT && f->old->row.state != ITEM_APPLIED &&
         here->entry.size >= f->row->size &&
-        occupant_resembles(here, here->entry.size, f->row->mtime_ns);
+        existing_resembles(here, here->entry.size, f->row->mtime_ns);
 }
 
 bool
@@ -251,7 +251,7 @@ row_repairs_excluded_copy(const struct row_facts *f)
 }
 
 enum identification
-decide_identification(const struct row_facts *f, const struct occupant *here)
+decide_identification(const struct row_facts *f, const struct existing_entry *here)
 {
     if (here->kind != A_FILE)
         return IDENTIFY_NOT;
@@ -274,7 +274,7 @@ decide_identification(const struct row_facts *f, const struct occupant *here)
  * Nor is it enough if the recorded copy has that time, but another hash.
  */
 bool
-decide_is_upload_of_row(const struct row_facts *f, const struct occupant *here)
+decide_is_upload_of_row(const struct row_facts *f, const struct existing_entry *here)
 {
     const struct copy *copy = &f->old->copy;
     const bool is_written_by_client = f->row->kind == PUT && f->row->seq > 0;
@@ -286,31 +286,31 @@ decide_is_upload_of_row(const struct row_facts *f, const struct occupant *here)
     return is_written_by_client && looks_like_row && !may_be_other_content;
 }
 
-/* ---- disposing of the occupant ------------------------------------------------------------- */
+/* ---- what happens to the existing entry ---------------------------------------------------- */
 
 /*
  * Return true if the file's time is later than the row's. A write of ours that a crash has torn can
  * have such a time, too, so the file of an interrupted row does not count.
  */
 static bool
-is_newer_than_row(const struct row_facts *f, const struct occupant *here)
+is_newer_than_row(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool may_be_torn =
         f->old->row.state == ITEM_ANNOUNCED && f->old->row.position <= f->row->position;
     const bool has_later_time = mtime_is_before(f->row->mtime_ns, here->entry.mtime_ns) &&
-        !occupant_resembles(here, here->entry.size, f->row->mtime_ns);
+        !existing_resembles(here, here->entry.size, f->row->mtime_ns);
 
     return f->row->kind == PUT && has_later_time && !may_be_torn;
 }
 
 /* Return true if the file is the recorded copy: by its hash, or by its looks if it is unread. */
 static bool
-is_recorded_copy(const struct row_facts *f, const struct occupant *here)
+is_recorded_copy(const struct row_facts *f, const struct existing_entry *here)
 {
     const struct copy *recorded = &f->old->copy;
 
     if (!here->copy.exists)
-        return f->row->kind == NO_ROW && occupant_looks_like(here, recorded);
+        return f->row->kind == NO_ROW && existing_looks_like(here, recorded);
     return recorded->exists && copy_has(&here->copy, content_hash_view(recorded->hash));
 }
 
@@ -319,7 +319,7 @@ is_recorded_copy(const struct row_facts *f, const struct occupant *here)
  * recovery, a higher seq alone does not show that.
  */
 static bool
-is_own_older_copy(const struct row_facts *f, const struct occupant *here)
+is_own_older_copy(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool order_is_certain =
         row_has_applied_predecessor(f) || row_follows_demotion(f) || !is_newer_than_row(f, here);
@@ -329,7 +329,7 @@ is_own_older_copy(const struct row_facts *f, const struct occupant *here)
 
 /* Return true if no client has asked for the loss of this file. A cache has nothing to lose. */
 static bool
-is_unexplained(const struct row_facts *f, const struct occupant *here)
+is_unexplained(const struct row_facts *f, const struct existing_entry *here)
 {
     return here->kind == A_FILE && row_is_comparison(f) && !f->is_volatile &&
         !is_own_older_copy(f, here);
@@ -346,14 +346,14 @@ is_unexplained(const struct row_facts *f, const struct occupant *here)
  * Test: no_change_explains_the_file_of_a_lost_primary, in backup_decide_test.c.
  */
 static bool
-may_be_unreplicated(const struct row_facts *f, const struct occupant *here)
+may_be_unreplicated(const struct row_facts *f, const struct existing_entry *here)
 {
     return may_meet_unreplicated(f) && is_unexplained(f, here);
 }
 
 /* Return true if the manifest alone shows that the path has no file. That saves a request. */
 static bool
-is_known_absent(const struct row_facts *f, const struct occupant *here)
+is_known_absent(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool had_no_file = f->old->row.kind == PUT && (f->old->row.excluded || f->old->row.holds);
 
@@ -365,7 +365,7 @@ is_known_absent(const struct row_facts *f, const struct occupant *here)
  * a repair finds it damaged.
  */
 static bool
-awaits_config_apply(const struct row_facts *f, const struct occupant *here)
+awaits_config_apply(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool is_excluded_file = f->row->kind == PUT && f->row->excluded;
 
@@ -378,7 +378,7 @@ awaits_config_apply(const struct row_facts *f, const struct occupant *here)
 
 /* Return true if the history would keep the file for a term. */
 static bool
-can_become_version(const struct row_facts *f, const struct occupant *here)
+can_become_version(const struct row_facts *f, const struct existing_entry *here)
 {
     return f->head->keep_days > 0 && is_recorded_copy(f, here);
 }
@@ -388,10 +388,10 @@ can_become_version(const struct row_facts *f, const struct occupant *here)
  * the tombstone, a damaged copy counts too: it has the right size and time, but other bytes.
  */
 static bool
-is_explained_file(const struct row_facts *f, const struct occupant *here)
+is_explained_file(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool may_be_upload = f->old->row.state != ITEM_APPLIED && f->old->row.kind != NO_ROW;
-    const bool may_be_damaged = f->row->kind == REMOVE && occupant_looks_like(here, &f->old->copy);
+    const bool may_be_damaged = f->row->kind == REMOVE && existing_looks_like(here, &f->old->copy);
 
     return item_is_explained(f->old, f->head) &&
         (is_recorded_copy(f, here) || may_be_upload || may_be_damaged);
@@ -408,37 +408,37 @@ is_rolled_back(const struct row_facts *f)
  * Decide for a tombstone, or for a path without a row. Only a client's own removal simply destroys
  * the file. After a recovery, an explained file is retired instead, and any other file is held.
  */
-static enum disposal
-decide_removal(const struct row_facts *f, const struct occupant *here)
+static enum file_action
+decide_removal(const struct row_facts *f, const struct existing_entry *here)
 {
     const bool has_tombstone = f->row->kind == REMOVE;
     const bool client_knew_file = has_tombstone && !is_unexplained(f, here);
 
     if (here->kind != A_FILE)
-        return has_tombstone && !is_known_absent(f, here) ? DISPOSAL_DESTROY : DISPOSAL_NONE;
+        return has_tombstone && !is_known_absent(f, here) ? FILE_DESTROY : FILE_LEAVE;
     if (client_knew_file && (!f->offer->lost || f->is_volatile))
-        return DISPOSAL_DESTROY;
+        return FILE_DESTROY;
     if (f->lost_seq > 0 && row_meets_former_primary(f))
-        return client_knew_file ? DISPOSAL_SET_ASIDE : DISPOSAL_HOLD;
+        return client_knew_file ? FILE_SET_ASIDE : FILE_HOLD;
     if (!client_knew_file && !is_explained_file(f, here))
-        return DISPOSAL_HOLD;
-    return can_become_version(f, here) ? DISPOSAL_DESTROY : DISPOSAL_SET_ASIDE;
+        return FILE_HOLD;
+    return can_become_version(f, here) ? FILE_DESTROY : FILE_SET_ASIDE;
 }
 
-enum disposal
-decide_disposal(const struct row_facts *f, const struct occupant *here)
+enum file_action
+decide_file_action(const struct row_facts *f, const struct existing_entry *here)
 {
     if (awaits_config_apply(f, here))
-        return DISPOSAL_NONE;
+        return FILE_LEAVE;
     if (has_lacking_copy(f) && is_recorded_copy(f, here) && !here->is_right)
-        return DISPOSAL_SET_ASIDE_UNREPLICATED;
+        return FILE_SET_ASIDE_UNREPLICATED;
     if (f->row->kind == REMOVE || f->row->kind == NO_ROW)
         return decide_removal(f, here);
     if (here->is_right || !is_unexplained(f, here) ||
         (is_rolled_back(f) && can_become_version(f, here)))
-        return DISPOSAL_DESTROY;
-    return is_newer_than_row(f, here) || may_be_unreplicated(f, here) ? DISPOSAL_SET_ASIDE_NEWER
-                                                                      : DISPOSAL_SET_ASIDE;
+        return FILE_DESTROY;
+    return is_newer_than_row(f, here) || may_be_unreplicated(f, here) ? FILE_SET_ASIDE_NEWER
+                                                                      : FILE_SET_ASIDE;
 }
 
 /* ---- renamed files ------------------------------------------------------------------------- */
@@ -535,14 +535,14 @@ decide_trusts_versioning(const struct lifecycle *rules, uint64_t keep_days)
         (rules->version_days == 0 || rules->version_days >= keep_days);
 }
 
-enum disposal
-decide_prior_disposal(const struct prior_facts *f)
+enum file_action
+decide_prior_action(const struct prior_facts *f)
 {
     const bool must_free_space = f->is_place_full && !f->is_moved;
     const bool catalog_may_lack_row = f->is_moved && f->is_of_old_series; /* after a recovery */
     const bool must_fetch_again = f->is_last_resort && must_free_space;
 
     if ((f->is_wanted && !must_fetch_again) || !(f->is_passed || must_free_space))
-        return DISPOSAL_NONE;
-    return catalog_may_lack_row ? DISPOSAL_SET_ASIDE : DISPOSAL_DESTROY;
+        return FILE_LEAVE;
+    return catalog_may_lack_row ? FILE_SET_ASIDE : FILE_DESTROY;
 }

@@ -50,16 +50,17 @@ struct row_facts {
 };
 
 /* The file or directory that is at the row's path now. */
-struct occupant {
-    enum { NOT_LOOKED_UP, NO_OCCUPANT, A_FILE, A_DIRECTORY } kind;
+struct existing_entry {
+    enum { NOT_LOOKED_UP, NOTHING_THERE, A_FILE, A_DIRECTORY } kind;
     struct entry entry;
     struct copy copy; /* what the file has turned out to be; unset if we do not know */
     bool is_right;    /* the file has the row's content, perhaps with another encryption */
 };
 
 /* True if size and time show no difference. The content may still differ. */
-bool occupant_resembles(const struct occupant *, uint64_t size, uint64_t mtime_ns);
-bool occupant_looks_like(const struct occupant *, const struct copy *); /* also by a known ETag */
+bool existing_resembles(const struct existing_entry *, uint64_t size, uint64_t mtime_ns);
+bool existing_looks_like(const struct existing_entry *,
+    const struct copy *); /* also by a known ETag */
 
 /* True if the row is not a client's new change, or if we cannot be sure that it is. */
 bool row_is_comparison(const struct row_facts *);
@@ -87,23 +88,23 @@ enum identification {
     IDENTIFY_BY_HASH,
 };
 
-/* Choose how to learn whether the occupant is right. */
-enum identification decide_identification(const struct row_facts *, const struct occupant *);
+/* Choose how to learn whether the existing entry is right. */
+enum identification decide_identification(const struct row_facts *, const struct existing_entry *);
 
 /* True if an unreadable object is knarr's upload of the row, so that a new upload loses nothing. */
-bool decide_is_upload_of_row(const struct row_facts *, const struct occupant *);
+bool decide_is_upload_of_row(const struct row_facts *, const struct existing_entry *);
 
-enum disposal {
-    DISPOSAL_NONE,    /* leave the path as it is */
-    DISPOSAL_HOLD,    /* the same, and report a held file */
-    DISPOSAL_DESTROY, /* replace or remove */
-    DISPOSAL_SET_ASIDE,
-    DISPOSAL_SET_ASIDE_NEWER,        /* beside its path, where the operator sees the file */
-    DISPOSAL_SET_ASIDE_UNREPLICATED, /* under a name that says so */
+enum file_action {
+    FILE_LEAVE,   /* leave the path as it is */
+    FILE_HOLD,    /* the same, and report a held file */
+    FILE_DESTROY, /* replace or remove */
+    FILE_SET_ASIDE,
+    FILE_SET_ASIDE_NEWER,        /* beside its path, where the operator sees the file */
+    FILE_SET_ASIDE_UNREPLICATED, /* under a name that says so */
 };
 
-/* Choose what happens to an occupant that cannot serve as the row's copy. */
-enum disposal decide_disposal(const struct row_facts *, const struct occupant *);
+/* Choose what happens to an existing entry that cannot serve as the row's copy. */
+enum file_action decide_file_action(const struct row_facts *, const struct existing_entry *);
 
 /* ---- content under the old name of a renamed file (moved.c) ---- */
 
@@ -179,7 +180,7 @@ struct prior_facts {
     bool is_last_resort; /* of a prune that has found nothing else to free */
 };
 
-/* For content that no old row needs: DISPOSAL_NONE, DISPOSAL_DESTROY or DISPOSAL_SET_ASIDE. */
-enum disposal decide_prior_disposal(const struct prior_facts *);
+/* For content that no old row needs: FILE_LEAVE, FILE_DESTROY or FILE_SET_ASIDE. */
+enum file_action decide_prior_action(const struct prior_facts *);
 
 #endif

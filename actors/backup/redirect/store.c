@@ -136,7 +136,7 @@ verify_recorded(struct job *job, struct item *file, const struct entry *entry,
     if (outcome == DONE && file->copy.etag != 0)
         copy_bind_object(&file->copy, entry->version, &file->copy.version_id);
     if (is_wrong_copy(outcome, report) &&
-        content_set_aside(job, &verification, DISPOSAL_SET_ASIDE, &failure) != DONE)
+        content_set_aside(job, &verification, FILE_SET_ASIDE, &failure) != DONE)
         outcome = report_set(report, RETRY, failure.cause, "%s", failure.text);
     verification_fini(&verification);
     return outcome;
@@ -257,7 +257,7 @@ search_files(struct job *job, struct search *search, struct report *report)
 
 /* Write the content from the cheapest source. */
 static enum outcome
-write_content(struct job *job, const struct search *search, const struct occupant *here,
+write_content(struct job *job, const struct search *search, const struct existing_entry *here,
     struct report *report)
 {
     const struct message_item *row = &job->item.row;
@@ -323,7 +323,7 @@ forget_unflushed(struct job *job, const struct item *source)
 
 /* Write a new content file, and read the file back. A failed request may have left a file, too. */
 static enum outcome
-write_file(struct job *job, const struct search *search, const struct occupant *here,
+write_file(struct job *job, const struct search *search, const struct existing_entry *here,
     struct copy *content, struct report *report)
 {
     const struct copy shown = job->item.copy;
@@ -379,7 +379,7 @@ was_in_place(const struct job *job)
  * time. A former target goes by the id, because a new key changes the hash.
  */
 static bool
-has_content_at_path(const struct job *job, const struct occupant *here)
+has_content_at_path(const struct job *job, const struct existing_entry *here)
 {
     const struct message_item *row = &job->item.row;
     const bool is_plain = !job->backup->args.backend.encrypted.holder;
@@ -389,7 +389,7 @@ has_content_at_path(const struct job *job, const struct occupant *here)
     if (here->kind != A_FILE || row->hash.length > 0)
         return here->is_right;
     return job->offer.released &&
-        occupant_resembles(here, is_plain ? row->size : here->entry.size, row->mtime_ns);
+        existing_resembles(here, is_plain ? row->size : here->entry.size, row->mtime_ns);
 }
 
 /* Return true if the content file can also be shown at the row's path. */
@@ -414,7 +414,7 @@ use_file(struct job *job, const struct item *file, struct copy *content)
 }
 
 static enum outcome
-store(struct job *job, const struct search *search, const struct occupant *here,
+store(struct job *job, const struct search *search, const struct existing_entry *here,
     struct copy *content, struct report *report)
 {
     const struct storing_facts facts = { .is_bucket = backup_is_bucket(job->backup),
@@ -447,7 +447,7 @@ store(struct job *job, const struct search *search, const struct occupant *here,
 }
 
 enum outcome
-target_store(struct job *job, const struct occupant *here, struct copy *content,
+target_store(struct job *job, const struct existing_entry *here, struct copy *content,
     struct report *report)
 {
     struct search search = { .broken = NULL };

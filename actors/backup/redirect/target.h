@@ -44,7 +44,7 @@ enum { CONTENT_ITEMS_MAX = 64 }; /* with one id; only a hostile server causes mo
 /* store.c */
 void target_announce(struct job *, const struct item *old); /* names the content file in the row */
 /* Store or find the content of the row. Sets `content`, unless a former target lacks this form. */
-enum outcome target_store(struct job *, const struct occupant *, struct copy *content,
+enum outcome target_store(struct job *, const struct existing_entry *, struct copy *content,
     struct report *);
 /* Call before any row changes a path: an object from OpenViking may have a new name. */
 enum outcome target_secure_old(struct job *, struct report *);

@@ -121,10 +121,10 @@ is_passed(const struct backup *self, const struct item *prior)
     return has_seq && (is_content || prior->row.end_arrival <= self->point.saved.point_arrival);
 }
 
-static enum disposal
+static enum file_action
 disposal_of(struct backup *self, const struct item *prior, bool is_last_resort)
 {
-    return decide_prior_disposal(&(struct prior_facts){
+    return decide_prior_action(&(struct prior_facts){
         .is_wanted = manifest_wants(&self->manifest, content_hash_view(prior->copy.hash), ""),
         .is_passed = is_passed(self, prior),
         .is_moved = prior->row.moved,
@@ -465,7 +465,7 @@ expiry_finish_thinning(struct backup *self, const struct item *prior)
  * without it, a later session would take content that we failed to set aside for garbage.
  */
 static enum outcome
-remove_content(struct job *job, const struct item *prior, enum disposal disposal)
+remove_content(struct job *job, const struct item *prior, enum file_action action)
 {
     char *owner = view_dup(prior->row.origin.length > 0 ? prior->row.origin : prior->row.path);
     const struct verification lost = { .path = prior->path,
@@ -476,7 +476,7 @@ remove_content(struct job *job, const struct item *prior, enum disposal disposal
     const struct change removal = { .kind = REMOVE, .path = prior->path, .is_path_clear = true };
     struct report report;
     const enum outcome outcome =
-        disposal == DISPOSAL_SET_ASIDE ? content_set_aside(job, &lost, disposal, &report) : DONE;
+        action == FILE_SET_ASIDE ? content_set_aside(job, &lost, action, &report) : DONE;
 
     free(owner);
     if (outcome != DONE && !is_absent(outcome, &report))
@@ -499,15 +499,15 @@ bool
 expiry_free_content(struct job *job, const struct item *prior, bool is_last_resort)
 {
     struct backup *self = job->backup;
-    const enum disposal disposal = disposal_of(self, prior, is_last_resort);
+    const enum file_action action = disposal_of(self, prior, is_last_resort);
     enum outcome outcome;
     bool is_removed;
 
-    if (disposal == DISPOSAL_NONE)
+    if (action == FILE_LEAVE)
         return false;
     expiry_give_up_content(self, prior);
     job_hold_source(job, prior->path);
-    outcome = remove_content(job, prior, disposal);
+    outcome = remove_content(job, prior, action);
     is_removed = outcome == DONE && job_await_index(job);
     if (is_removed)
         manifest_forget(&self->manifest, prior->path);
@@ -528,7 +528,7 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
         return NEVER_NS;
     if (may_have_lost_row && r->now_ns < term_end_ns)
         return term_end_ns;
-    if (disposal_of(self, prior, false) == DISPOSAL_NONE)
+    if (disposal_of(self, prior, false) == FILE_LEAVE)
         return r->now_ns + HOUR_NS;
     if (!expiry_free_content(job, prior, false))
         return next_review_ns(r);

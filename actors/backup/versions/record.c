@@ -346,7 +346,8 @@ record_new_form(struct job *job)
 static bool
 has_time_of(const struct entry *entry, const struct message_item *row)
 {
-    return occupant_resembles(&(struct occupant){ .entry = *entry }, entry->size, row->mtime_ns);
+    return existing_resembles(&(struct existing_entry){ .entry = *entry }, entry->size,
+        row->mtime_ns);
 }
 
 bool

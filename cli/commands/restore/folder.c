@@ -43,7 +43,7 @@ struct job {
     struct tree_file local;
     const struct knarr_entry *wanted;
     const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
-    struct occupant occupant;
+    struct existing_entry existing;
     bool is_occupied;
     bool is_silent; /* about success, because another job for the path follows */
     struct swap swap;
@@ -165,16 +165,16 @@ fail(struct job *self, const char *act, int error)
     local_refuse(&result, culprit, act, error);
     free(culprit);
     restore_check(self->restore, &result);
-    if (self->occupant.moved_to)
+    if (self->existing.moved_to)
         call_failed("what it held is now in %s/%s", self->restore->folder.settings->directory,
-            self->occupant.moved_to);
+            self->existing.moved_to);
     restore_report_failure(self->restore, self->path);
 }
 
 static void
 report(const struct job *self, enum rollback_action action)
 {
-    const char *top = self->restore->folder.settings->directory, *moved = self->occupant.moved_to;
+    const char *top = self->restore->folder.settings->directory, *moved = self->existing.moved_to;
     char *aside = moved ? memory_print("%s/%s", top, moved) : NULL;
 
     restore_report_file(self->restore, self->path, action, aside);
@@ -255,7 +255,7 @@ restore_directory(struct job *self)
     int error;
 
     self->restore->directories += is_named;
-    if (self->is_occupied && S_ISDIR(self->occupant.found.st_mode)) {
+    if (self->is_occupied && S_ISDIR(self->existing.found.st_mode)) {
         if (may_overwrite && *self->local.below && !rollback->is_dry)
             finish_later(self, 0);
         return;
@@ -265,7 +265,7 @@ restore_directory(struct job *self)
         return;
     }
     error =
-        self->is_occupied && !rollback->is_dry ? swap_move_aside(self->local, &self->occupant) : 0;
+        self->is_occupied && !rollback->is_dry ? swap_move_aside(self->local, &self->existing) : 0;
     if (!error && !rollback->is_dry)
         error = make_directory(self);
     if (error)
@@ -282,7 +282,7 @@ restore_directory(struct job *self)
 static bool
 begins_with_wanted(const struct job *self)
 {
-    const struct stat *found = &self->occupant.found;
+    const struct stat *found = &self->existing.found;
     const uint64_t size = (uint64_t) found->st_size;
     uint8_t hash[CONTENT_HASH_BYTES];
     char text[sizeof self->wanted->hash];
@@ -303,7 +303,7 @@ begins_with_wanted(const struct job *self)
 static bool
 seems_unchanged(const struct job *self)
 {
-    const struct stat *found = &self->occupant.found;
+    const struct stat *found = &self->existing.found;
 
     return !self->earlier && (uint64_t) found->st_size == self->wanted->size &&
         local_mtime_ns(found) == self->wanted->mtime_ns;
@@ -353,7 +353,7 @@ stays_as_version(const struct job *self, const uint8_t hash[CONTENT_HASH_BYTES])
 static bool
 is_kept_by_backup(const struct job *self)
 {
-    const struct stat *found = &self->occupant.found;
+    const struct stat *found = &self->existing.found;
     uint8_t hash[CONTENT_HASH_BYTES];
 
     return self->restore->asks_backups &&
@@ -366,7 +366,7 @@ static void
 restore_mode(struct job *self)
 {
     const struct rollback *rollback = &self->restore->rollback;
-    const mode_t found = self->occupant.found.st_mode, wanted = self->wanted->mode & 0777;
+    const mode_t found = self->existing.found.st_mode, wanted = self->wanted->mode & 0777;
 
     if (!rollback->overwrites || S_ISLNK(found) || (found & 0777) == wanted)
         report(self, ROLLBACK_UNCHANGED);
@@ -378,13 +378,13 @@ restore_mode(struct job *self)
 
 /* Deal with a local entry that stays. False: we must replace it. */
 static bool
-leave_occupant(struct job *self)
+leave_existing(struct job *self)
 {
     const bool overwrites = self->restore->rollback.overwrites;
-    const bool has_grown = (uint64_t) self->occupant.found.st_size > self->wanted->size;
+    const bool has_grown = (uint64_t) self->existing.found.st_size > self->wanted->size;
     const bool is_named = strcmp(self->path, self->restore->top) == 0;
 
-    if (S_ISDIR(self->occupant.found.st_mode))
+    if (S_ISDIR(self->existing.found.st_mode))
         report(self, ROLLBACK_KEEP_DIRECTORY);
     else if (!overwrites && seems_unchanged(self))
         report(self, ROLLBACK_UNCHANGED);
@@ -441,7 +441,7 @@ write_wanted(struct job *self, struct knarr_result *result)
         fetch_from_primary(self, result);
     if (result->outcome == KNARR_DONE && !self->swap.error &&
         swap_seal(&self->swap, self->wanted) &&
-        swap_publish(&self->swap, self->is_occupied ? &self->occupant : NULL) && !self->is_silent)
+        swap_publish(&self->swap, self->is_occupied ? &self->existing : NULL) && !self->is_silent)
         report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
     swap_close(&self->swap);
     if (!self->swap.error)
@@ -454,13 +454,13 @@ write_wanted(struct job *self, struct knarr_result *result)
 static void
 restore_file(struct job *self, struct knarr_result *result)
 {
-    if (self->is_occupied && leave_occupant(self))
+    if (self->is_occupied && leave_existing(self))
         return;
     if (self->restore->rollback.is_dry) {
         report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
         return;
     }
-    self->occupant.is_safe = self->is_occupied && is_kept_by_backup(self);
+    self->existing.is_safe = self->is_occupied && is_kept_by_backup(self);
     write_wanted(self, result);
     if (result->outcome != KNARR_RETRY || strcmp(result->cause, cause_name(CAUSE_DAMAGED)) != 0)
         return;
@@ -479,7 +479,7 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     result_init(result);
     job.wanted = wanted;
     job.earlier = earlier;
-    job.is_occupied = look(&job.restore->folder, job.path, &job.occupant.found);
+    job.is_occupied = look(&job.restore->folder, job.path, &job.existing.found);
     if (job.is_occupied && !options.at)
         return;
     if (!job.is_occupied)
@@ -491,7 +491,7 @@ restore_version(struct job job, const struct knarr_entry *wanted,
         restore_directory(&job);
     else
         restore_file(&job, result);
-    free(job.occupant.moved_to);
+    free(job.existing.moved_to);
 }
 
 /* Return true if the folder lacks a file of the primary, and no backup keeps that content. */
@@ -578,7 +578,7 @@ job_for(struct restore *restore, const char *path, char uri[URI_BYTES_MAX + 1])
 
     return (struct job){ restore, path, path_to_uri_or_path(path, uri),
         { folder->top_fd, below_top(folder, path), restore_name(restore, path) },
-        .occupant.time = folder->time };
+        .existing.time = folder->time };
 }
 
 void

@@ -35,7 +35,7 @@ enum {
     PASS_RUNS = 1 << 18,    /* the first pass ends before the row */
     PASS_HAS_ROW = 1 << 19, /* the first pass includes the row */
     IN_MEMORY = 1 << 20,
-    /* the occupant */
+    /* the existing entry */
     FOREIGN = 1 << 21,
     RIGHT = 1 << 22,
     LATER_TIME = 1 << 23,
@@ -115,10 +115,10 @@ facts_of(unsigned flags)
     return &facts;
 }
 
-static struct occupant
-occupant_of(unsigned flags)
+static struct existing_entry
+existing_of(unsigned flags)
 {
-    struct occupant occupant = { .kind = flags & IS_DIRECTORY ? A_DIRECTORY : A_FILE,
+    struct existing_entry existing = { .kind = flags & IS_DIRECTORY ? A_DIRECTORY : A_FILE,
         .entry.mtime_ns = flags & LATER_TIME ? 2 * TIME_NS : TIME_NS,
         .entry.version = flags & SAME_ETAG ? 7 : 0,
         .entry.size = flags & OTHER_SIZE ? 1 : 0,
@@ -126,10 +126,10 @@ occupant_of(unsigned flags)
         .is_right = flags & RIGHT };
 
     if (flags & FOREIGN)
-        occupant.copy.hash[0] = 3;
+        existing.copy.hash[0] = 3;
     if (flags & NO_LOOKUP)
-        occupant.kind = NOT_LOOKED_UP;
-    return occupant;
+        existing.kind = NOT_LOOKED_UP;
+    return existing;
 }
 
 static void
@@ -198,13 +198,13 @@ static void
 no_change_explains_the_file_of_a_lost_primary(void)
 {
     struct row_facts facts = *facts_of(HAD_FILES | OLD_SERIES);
-    const struct occupant hashed = occupant_of(0), unknown = occupant_of(FOREIGN);
+    const struct existing_entry hashed = existing_of(0), unknown = existing_of(FOREIGN);
 
     facts.demoted_seq = 15;
-    check(row_follows_demotion(&facts) && decide_disposal(&facts, &hashed) == DISPOSAL_DESTROY);
+    check(row_follows_demotion(&facts) && decide_file_action(&facts, &hashed) == FILE_DESTROY);
     facts.lost_seq = 12;
     check(!row_follows_demotion(&facts));
-    check(decide_disposal(&facts, &unknown) == DISPOSAL_SET_ASIDE_NEWER);
+    check(decide_file_action(&facts, &unknown) == FILE_SET_ASIDE_NEWER);
 }
 
 /* A path that had failed before the recovery gets its row twice: in turn, and as a retry. */
@@ -267,9 +267,9 @@ a_file_is_hashed_if_the_hash_matters(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct occupant occupant = occupant_of(rows[i].flags);
+        const struct existing_entry existing = existing_of(rows[i].flags);
 
-        expect(decide_identification(facts_of(rows[i].flags), &occupant), rows[i].wanted,
+        expect(decide_identification(facts_of(rows[i].flags), &existing), rows[i].wanted,
             rows[i].reason);
     }
 }
@@ -277,13 +277,13 @@ a_file_is_hashed_if_the_hash_matters(void)
 static void
 a_copy_is_hashed_when_it_becomes_redirected_content(void)
 {
-    const struct occupant occupant = occupant_of(SAME_CONTENT | SAME_SEQ);
+    const struct existing_entry existing = existing_of(SAME_CONTENT | SAME_SEQ);
     struct row_facts facts = *facts_of(SAME_CONTENT | SAME_SEQ);
     struct message_item row = *facts.row;
 
     row.holds = true;
     facts.row = &row;
-    check(decide_identification(&facts, &occupant) == IDENTIFY_BY_HASH);
+    check(decide_identification(&facts, &existing) == IDENTIFY_BY_HASH);
 }
 
 static void
@@ -291,34 +291,35 @@ a_comparison_destroys_only_files_that_the_backup_can_explain(void)
 {
     enum { NEVER_COPIED = TOMBSTONE | NO_LOOKUP | WAS_EXCLUDED | NO_COPY };
     static const struct example rows[] = {
-        { FOREIGN, DISPOSAL_DESTROY, "a client overwrites any file" },
-        { FOREIGN | TOMBSTONE, DISPOSAL_DESTROY, "a client removes any file" },
-        { FIRST_PASS, DISPOSAL_DESTROY, "an older copy" },
-        { FIRST_PASS | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
-        { FIRST_PASS | NO_COPY, DISPOSAL_SET_ASIDE, "an unknown file" },
-        { FIRST_PASS | SAME_SEQ, DISPOSAL_SET_ASIDE, "a copy from another history" },
-        { FIRST_PASS | LATER_TIME, DISPOSAL_SET_ASIDE_NEWER, "a recovery has missed the copy" },
-        { FOR_REPAIR | LATER_TIME, DISPOSAL_DESTROY, "within a series, the seq decides" },
-        { FIRST_PASS | FOREIGN | LATER_TIME | ANNOUNCED, DISPOSAL_SET_ASIDE, "a torn write" },
-        { FIRST_PASS | FOREIGN | RIGHT, DISPOSAL_DESTROY, "the same content with another key" },
-        { FIRST_PASS | FOREIGN | IN_MEMORY, DISPOSAL_DESTROY, "a cache" },
-        { FIRST_PASS | FOREIGN | LATER_TIME | DIRECTORY, DISPOSAL_SET_ASIDE, "a file in the way" },
-        { FIRST_PASS | TOMBSTONE, DISPOSAL_DESTROY, "a missed removal" },
-        { FIRST_PASS | TOMBSTONE | FOREIGN, DISPOSAL_HOLD, "no client has removed this file" },
-        { WITHOUT_ROW, DISPOSAL_HOLD, "the catalog does not know the file" },
-        { WITHOUT_ROW | IS_DIRECTORY, DISPOSAL_NONE, "only files are held" },
-        { NEVER_COPIED, DISPOSAL_NONE, "no request for a file that was never copied" },
-        { NEVER_COPIED | HAD_FILES, DISPOSAL_DESTROY, "the file may be older than the manifest" },
-        { EXCLUDED, DISPOSAL_DESTROY, "a change brings the file under a rule" },
-        { EXCLUDED | SAME_SEQ, DISPOSAL_NONE, "a new rule alone removes nothing" },
-        { EXCLUDED | SAME_SEQ | APPLYING | RIGHT, DISPOSAL_DESTROY, "config apply" },
-        { EXCLUDED | SAME_SEQ | APPLYING | FOREIGN, DISPOSAL_SET_ASIDE, "an edited copy" },
+        { FOREIGN, FILE_DESTROY, "a client overwrites any file" },
+        { FOREIGN | TOMBSTONE, FILE_DESTROY, "a client removes any file" },
+        { FIRST_PASS, FILE_DESTROY, "an older copy" },
+        { FIRST_PASS | FOREIGN, FILE_SET_ASIDE, "an edited copy" },
+        { FIRST_PASS | NO_COPY, FILE_SET_ASIDE, "an unknown file" },
+        { FIRST_PASS | SAME_SEQ, FILE_SET_ASIDE, "a copy from another history" },
+        { FIRST_PASS | LATER_TIME, FILE_SET_ASIDE_NEWER, "a recovery has missed the copy" },
+        { FOR_REPAIR | LATER_TIME, FILE_DESTROY, "within a series, the seq decides" },
+        { FIRST_PASS | FOREIGN | LATER_TIME | ANNOUNCED, FILE_SET_ASIDE, "a torn write" },
+        { FIRST_PASS | FOREIGN | RIGHT, FILE_DESTROY, "the same content with another key" },
+        { FIRST_PASS | FOREIGN | IN_MEMORY, FILE_DESTROY, "a cache" },
+        { FIRST_PASS | FOREIGN | LATER_TIME | DIRECTORY, FILE_SET_ASIDE, "a file in the way" },
+        { FIRST_PASS | TOMBSTONE, FILE_DESTROY, "a missed removal" },
+        { FIRST_PASS | TOMBSTONE | FOREIGN, FILE_HOLD, "no client has removed this file" },
+        { WITHOUT_ROW, FILE_HOLD, "the catalog does not know the file" },
+        { WITHOUT_ROW | IS_DIRECTORY, FILE_LEAVE, "only files are held" },
+        { NEVER_COPIED, FILE_LEAVE, "no request for a file that was never copied" },
+        { NEVER_COPIED | HAD_FILES, FILE_DESTROY, "the file may be older than the manifest" },
+        { EXCLUDED, FILE_DESTROY, "a change brings the file under a rule" },
+        { EXCLUDED | SAME_SEQ, FILE_LEAVE, "a new rule alone removes nothing" },
+        { EXCLUDED | SAME_SEQ | APPLYING | RIGHT, FILE_DESTROY, "config apply" },
+        { EXCLUDED | SAME_SEQ | APPLYING | FOREIGN, FILE_SET_ASIDE, "an edited copy" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct occupant occupant = occupant_of(rows[i].flags);
+        const struct existing_entry existing = existing_of(rows[i].flags);
 
-        expect(decide_disposal(facts_of(rows[i].flags), &occupant), rows[i].wanted, rows[i].reason);
+        expect(decide_file_action(facts_of(rows[i].flags), &existing), rows[i].wanted,
+            rows[i].reason);
     }
 }
 
@@ -328,23 +329,23 @@ an_explained_file_becomes_a_version_or_is_set_aside(void)
     static const struct {
         unsigned flags;
         uint64_t seq, explained_until, keep_days;
-        enum disposal wanted;
+        enum file_action wanted;
         const char *reason;
     } rows[] = {
-        { WITHOUT_ROW, 0, 11, 30, DISPOSAL_DESTROY, "a client has removed the file" },
-        { WITHOUT_ROW, 0, 11, 0, DISPOSAL_SET_ASIDE, "a term of zero" },
-        { WITHOUT_ROW | FOREIGN, 0, 11, 30, DISPOSAL_HOLD, "another program has edited the copy" },
-        { TOMBSTONE | FOREIGN, 20, 11, 30, DISPOSAL_SET_ASIDE, "a removed file's copy is damaged" },
-        { TOMBSTONE | FOREIGN | LATER_TIME, 20, 11, 30, DISPOSAL_HOLD, "or it has been edited" },
-        { WITHOUT_ROW, 0, 10, 30, DISPOSAL_HOLD, "the recovery has not seen the change" },
-        { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, DISPOSAL_SET_ASIDE, "an unrecorded upload" },
-        { LATER_TIME, 5, 11, 30, DISPOSAL_DESTROY, "the operator has gone back" },
-        { LATER_TIME, 5, 11, 0, DISPOSAL_SET_ASIDE_NEWER, "the same with a term of zero" },
-        { LATER_TIME, 5, 10, 30, DISPOSAL_SET_ASIDE_NEWER, "the recovery has missed the version" },
+        { WITHOUT_ROW, 0, 11, 30, FILE_DESTROY, "a client has removed the file" },
+        { WITHOUT_ROW, 0, 11, 0, FILE_SET_ASIDE, "a term of zero" },
+        { WITHOUT_ROW | FOREIGN, 0, 11, 30, FILE_HOLD, "another program has edited the copy" },
+        { TOMBSTONE | FOREIGN, 20, 11, 30, FILE_SET_ASIDE, "a removed file's copy is damaged" },
+        { TOMBSTONE | FOREIGN | LATER_TIME, 20, 11, 30, FILE_HOLD, "or it has been edited" },
+        { WITHOUT_ROW, 0, 10, 30, FILE_HOLD, "the recovery has not seen the change" },
+        { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, FILE_SET_ASIDE, "an unrecorded upload" },
+        { LATER_TIME, 5, 11, 30, FILE_DESTROY, "the operator has gone back" },
+        { LATER_TIME, 5, 11, 0, FILE_SET_ASIDE_NEWER, "the same with a term of zero" },
+        { LATER_TIME, 5, 10, 30, FILE_SET_ASIDE_NEWER, "the recovery has missed the version" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct occupant occupant = occupant_of(rows[i].flags);
+        const struct existing_entry existing = existing_of(rows[i].flags);
         struct row_facts facts = *facts_of(rows[i].flags | FIRST_PASS);
         struct message_segment head = *facts.head;
         struct message_item row = *facts.row;
@@ -354,7 +355,7 @@ an_explained_file_becomes_a_version_or_is_set_aside(void)
         head.keep_days = rows[i].keep_days;
         facts.row = &row;
         facts.head = &head;
-        expect(decide_disposal(&facts, &occupant), rows[i].wanted, rows[i].reason);
+        expect(decide_file_action(&facts, &existing), rows[i].wanted, rows[i].reason);
     }
 }
 
@@ -398,7 +399,7 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct row_facts given = *facts_of(rows[i].flags);
         struct item recorded = *given.old;
-        const struct occupant object = { A_FILE,
+        const struct existing_entry object = { A_FILE,
             .entry = { .size = given.row->size,
                 .mtime_ns = given.row->mtime_ns + rows[i].later_ns } };
 
@@ -442,32 +443,31 @@ a_prior_goes_after_the_recovery_point_or_in_a_full_place(void)
 {
     static const struct {
         struct prior_facts facts;
-        enum disposal wanted;
+        enum file_action wanted;
         const char *reason;
     } rows[] = {
-        { { .is_passed = false }, DISPOSAL_NONE, "the recovery point needs the file" },
-        { { .is_passed = true }, DISPOSAL_DESTROY, "a later point exists" },
-        { { .is_passed = true, .is_wanted = true }, DISPOSAL_NONE, "a failed row needs the file" },
-        { { .is_place_full = true }, DISPOSAL_DESTROY, "present files come first" },
-        { { .is_place_full = true, .is_wanted = true }, DISPOSAL_NONE,
-            "that would cost a transfer" },
-        { { .is_place_full = true, .is_wanted = true, .is_last_resort = true }, DISPOSAL_DESTROY,
+        { { .is_passed = false }, FILE_LEAVE, "the recovery point needs the file" },
+        { { .is_passed = true }, FILE_DESTROY, "a later point exists" },
+        { { .is_passed = true, .is_wanted = true }, FILE_LEAVE, "a failed row needs the file" },
+        { { .is_place_full = true }, FILE_DESTROY, "present files come first" },
+        { { .is_place_full = true, .is_wanted = true }, FILE_LEAVE, "that would cost a transfer" },
+        { { .is_place_full = true, .is_wanted = true, .is_last_resort = true }, FILE_DESTROY,
             "the row waits for this space" },
-        { { .is_passed = true, .is_wanted = true, .is_last_resort = true }, DISPOSAL_NONE,
+        { { .is_passed = true, .is_wanted = true, .is_last_resort = true }, FILE_LEAVE,
             "the row waits for something else" },
         { { .is_place_full = true, .is_wanted = true, .is_moved = true, .is_last_resort = true },
-            DISPOSAL_NONE, "no prune takes a renamed file" },
-        { { .is_place_full = true, .is_moved = true }, DISPOSAL_NONE,
+            FILE_LEAVE, "no prune takes a renamed file" },
+        { { .is_place_full = true, .is_moved = true }, FILE_LEAVE,
             "perhaps the last copy of a present file" },
-        { { .is_passed = true, .is_moved = true }, DISPOSAL_DESTROY, "the rename is complete" },
-        { { .is_passed = true, .is_of_old_series = true }, DISPOSAL_DESTROY,
+        { { .is_passed = true, .is_moved = true }, FILE_DESTROY, "the rename is complete" },
+        { { .is_passed = true, .is_of_old_series = true }, FILE_DESTROY,
             "a replaced version from before a recovery" },
-        { { .is_passed = true, .is_moved = true, .is_of_old_series = true }, DISPOSAL_SET_ASIDE,
+        { { .is_passed = true, .is_moved = true, .is_of_old_series = true }, FILE_SET_ASIDE,
             "a recovery may have lost the new name" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        expect(decide_prior_disposal(&rows[i].facts), rows[i].wanted, rows[i].reason);
+        expect(decide_prior_action(&rows[i].facts), rows[i].wanted, rows[i].reason);
 }
 
 static const struct test tests[] = {
