@@ -271,7 +271,7 @@ on_feed(void *arg, struct envelope *envelope)
         return;
     series_begin(self, m);
     point_begin(self, m);
-    upkeep_begin(self);
+    maintenance_begin(self);
     if (head->series != m->series)
         head->compares = !self->claim->was_empty || head->series != 0;
     head->series = m->series;

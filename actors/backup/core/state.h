@@ -25,7 +25,7 @@ enum job_kind {
     STAND_IN_JOB, /* see job_stand_in() */
     ROW_JOB,      /* for an OFFER */
     TASK_JOB,
-    UPKEEP_JOB, /* has no path and no RESULT, and the limits on running jobs do not count it */
+    MAINTENANCE_JOB, /* has no path and no RESULT, and the limits on running jobs do not count it */
 };
 
 enum job_state {

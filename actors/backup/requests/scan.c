@@ -58,7 +58,7 @@ await_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 static bool
 is_reviewing_content(struct backup *self)
 {
-    return target_has_review(self) || upkeep_is_running(self);
+    return target_has_review(self) || maintenance_is_running(self);
 }
 
 /*

@@ -490,7 +490,7 @@ run_by_kind(struct job *job, struct report *report)
 {
     if (job->kind == ROW_JOB)
         return apply_row(job, report);
-    return job->kind == TASK_JOB ? task_run(job, report) : upkeep_run(job, report);
+    return job->kind == TASK_JOB ? task_run(job, report) : maintenance_run(job, report);
 }
 
 static enum outcome
@@ -506,7 +506,7 @@ run_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         job->fiber = NULL;
         return outcome;
     }
-    if (job->kind != UPKEEP_JOB)
+    if (job->kind != MAINTENANCE_JOB)
         self->jobs.running_count--;
     assert(self->jobs.reserved >= job->reserved);
     self->jobs.reserved -= job->reserved;
@@ -536,7 +536,7 @@ start(struct job *job)
     struct jobs *jobs = &job->backup->jobs;
 
     assert_no_overlap(job);
-    if (job->kind != UPKEEP_JOB)
+    if (job->kind != MAINTENANCE_JOB)
         jobs->running_count++;
     jobs->reserved += job->reserved;
     class_of(job)->reserved += job->reserved;
@@ -545,9 +545,9 @@ start(struct job *job)
 }
 
 void
-jobs_start_upkeep(struct backup *self)
+jobs_start_maintenance(struct backup *self)
 {
-    start(job_new(self, UPKEEP_JOB));
+    start(job_new(self, MAINTENANCE_JOB));
 }
 
 /* Return true if more pulls would only delay a row that a client waits for. */

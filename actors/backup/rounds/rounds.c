@@ -526,16 +526,16 @@ round_due_ms(const struct backup *self)
     return intake_due_ms(self->intake);
 }
 
-/* Start the upkeep if it is due. Its changes are not logged, so the log must be empty. */
+/* Start the maintenance if it is due. Its changes are not logged, so the log must be empty. */
 static void
-start_upkeep(struct backup *self)
+start_maintenance(struct backup *self)
 {
     struct rounds *rounds = &self->rounds;
 
     if (rounds->flushed == 0 || backup_has_logged_changes(self))
         return;
-    if (upkeep_schedule(self))
-        jobs_start_upkeep(self);
+    if (maintenance_schedule(self))
+        jobs_start_maintenance(self);
 }
 
 uint64_t
@@ -548,7 +548,7 @@ rounds_work(struct backup *self)
         fiber_start(&self->jobs.fibers, claim_renew, NULL, NULL);
     if (rounds->fibers.running || self->phase != FOLLOWING)
         return UINT64_MAX;
-    start_upkeep(self);
+    start_maintenance(self);
     if (clock_ms() >= round_due_ms(self) && may_log(self))
         log_and_apply(self);
     due_ms = round_due_ms(self);

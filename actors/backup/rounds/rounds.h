@@ -20,7 +20,7 @@ void on_task(void *, struct envelope *);
 void jobs_announce(struct backup *); /* put the rows of the new jobs into the next segment */
 void jobs_release(struct backup *);  /* after that segment is durable: let them lock their paths */
 bool jobs_start(struct backup *);    /* true: call again soon */
-void jobs_start_upkeep(struct backup *);
+void jobs_start_maintenance(struct backup *);
 void jobs_drop(struct backup *); /* before the handle closes */
 void job_move(struct job *, enum job_state);
 void job_record(struct job *, enum outcome, const struct report *); /* end the job */

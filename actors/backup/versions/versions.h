@@ -53,26 +53,26 @@
  *
  * Each file calls only those below it:
  *
- *     upkeep.c   the backup's own job: runs the work that no row asks for
- *     series.c   ends the rows that a new pass through the catalog has not brought again
- *     retire.c   gives up redirected content that no present row needs
- *     prune.c    removes versions early, for the operator: see prune.h
- *     repair.c   replaces damaged priors
- *     record.c   dates new rows, and keeps old rows and recovery points
- *     prior.c    keeps old content
- *     expiry.c   reviews each old row, prior and point when it is due, and removes or postpones it
+ *     maintenance.c   the backup's own job: runs the work that no row asks for
+ *     series.c        ends the rows that a new pass through the catalog has not brought again
+ *     retire.c        gives up redirected content that no present row needs
+ *     prune.c         removes versions early, for the operator: see prune.h
+ *     repair.c        replaces damaged priors
+ *     record.c        dates new rows, and keeps old rows and recovery points
+ *     prior.c         keeps old content
+ *     expiry.c        reviews each old row, prior and point when it is due, and removes or postpones it
  *
  * A function that takes a job runs in that job's fiber, and may wait. For the job of a row,
  * job->item has the new row, and job->old has what the manifest knew of the path before.
  */
 #include "actors/backup/core/core.h"
 
-/* upkeep.c */
-void upkeep_begin(struct backup *); /* at the start of a session */
-/* Call in each turn. True: the caller must now run upkeep_run() in a job. */
-bool upkeep_schedule(struct backup *);
-enum outcome upkeep_run(struct job *, struct report *);
-bool upkeep_is_running(const struct backup *);
+/* maintenance.c */
+void maintenance_begin(struct backup *); /* at the start of a session */
+/* Call in each turn. True: the caller must now run maintenance_run() in a job. */
+bool maintenance_schedule(struct backup *);
+enum outcome maintenance_run(struct job *, struct report *);
+bool maintenance_is_running(const struct backup *);
 
 /* series.c */
 /*
@@ -91,7 +91,7 @@ void retire_content(struct job *);
 /* prune.c */
 void prune_ask(struct backup *, const struct message_access *); /* accept or refuse a request */
 void prune_watch(struct backup *); /* at a worker: look for the file by which its operator asks */
-void prune_run(struct job *);      /* carry the prune out and answer it, in the job of the upkeep */
+void prune_run(struct job *);      /* carry the prune out and answer it, in the maintenance job */
 void prune_drop(struct backup *);  /* the session ends, so an unfinished prune fails */
 /* Forget missing content if a prune has removed it. False: no prune explains its absence. */
 bool prune_finish(struct backup *, const struct item *missing);

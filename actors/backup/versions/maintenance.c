@@ -1,5 +1,5 @@
 /*
- * upkeep - the backup's own job, which does all work on the history that no row asks for.
+ * maintenance - the backup's own job, which does all work on the history that no row asks for.
  *
  *     end an old series ──▶ retire redirected content ──▶ adopt priors ──▶ prune ──▶ expire
  *
@@ -26,7 +26,7 @@ can_judge(const struct backup *self)
 }
 
 enum outcome
-upkeep_run(struct job *job, struct report *report)
+maintenance_run(struct job *job, struct report *report)
 {
     struct backup *self = job->backup;
     struct expiry *expiry = &self->expiry;
@@ -60,7 +60,7 @@ upkeep_run(struct job *job, struct report *report)
 
 /* A row that a crash has left announced counts among the failed paths. */
 void
-upkeep_begin(struct backup *self)
+maintenance_begin(struct backup *self)
 {
     struct manifest *manifest = &self->manifest;
     const bool was_interrupted =
@@ -70,13 +70,13 @@ upkeep_begin(struct backup *self)
 }
 
 bool
-upkeep_is_running(const struct backup *self)
+maintenance_is_running(const struct backup *self)
 {
     return self->expiry.next_ms == UINT64_MAX;
 }
 
 bool
-upkeep_schedule(struct backup *self)
+maintenance_schedule(struct backup *self)
 {
     const struct retention retention = expiry_retention(self);
     struct expiry *expiry = &self->expiry;
@@ -86,7 +86,7 @@ upkeep_schedule(struct backup *self)
 
     if (!expiry->is_due && !has_task)
         return false;
-    if (clock_ms() < expiry->next_ms && (upkeep_is_running(self) || !prune_is_preview(self))) {
+    if (clock_ms() < expiry->next_ms && (maintenance_is_running(self) || !prune_is_preview(self))) {
         host_wake_at(self->host, expiry->next_ms);
         return false;
     }
