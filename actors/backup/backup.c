@@ -88,7 +88,7 @@ end_session(struct backup *self)
     prefixes_forget(&self->prefixes, NULL);
     bytes_free(&self->rounds.results);
     self->rounds = (struct rounds){ .fibers = self->rounds.fibers };
-    bytes_free(&self->point.moments);
+    bytes_free(&self->point.candidates);
     self->point = (struct recovery_point){ .newest_seq = 0 };
     free(self->retries.probed);
     self->retries = (struct retries){ .probed = NULL };

@@ -111,7 +111,10 @@ void backup_advise_prune(const struct backup *,
 /* clocks.c */
 uint64_t backup_next_arrival(struct backup *);
 uint64_t backup_use_ns(struct backup *); /* the time of use: see thinning.h */
-/* The time from which a row or a moment counts, given the time that the server claims for it. */
+/*
+ * The time from which a row or a candidate point counts, given the time that the server claims for
+ * it.
+ */
 uint64_t backup_since_ns(const struct backup *, uint64_t claimed_ns);
 
 /* job.c */

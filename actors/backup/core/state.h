@@ -133,7 +133,7 @@ struct rounds {
  * A state of the primary, which we note whenever we have been offered all rows up to the end of the
  * catalog. It can become a recovery point once all its files are durable.
  */
-struct moment {
+struct point_candidate {
     uint64_t seq, wall_ns;             /* as in OFFERED */
     uint64_t arrival, since_ns;        /* as in a row */
     uint64_t newest_seq;               /* above `seq` if later changes had ended out of order */
@@ -142,19 +142,21 @@ struct moment {
 };
 
 struct recovery_point {
-    struct bytes moments;  /* the candidates for the next recovery point, oldest first */
-    struct moment reached; /* the recovery point in the head, if this session has reached it */
-    struct moment first;   /* the first complete moment of a history without a point */
-    struct moment offered, announced; /* the last moment; the last with only announced rows */
-    uint64_t newest_seq;              /* the highest seq of all offered rows */
-    uint64_t newest_ns;               /* the latest date of these rows */
-    uint64_t least_seq;   /* no earlier state can become a moment: we lack one of its versions */
-    struct moment pinned; /* of the last OFFERED with `pins` */
-    uint64_t snapshot_arrival;    /* of the first list of OpenViking's snapshot; or 0 */
-    uint64_t given_up_arrival;    /* of the last end of a row without a tombstone; or 0 */
-    struct message_segment saved; /* the last durable head */
-    bool is_reached, is_saved;    /* this session has reached a point; that point is durable */
-    bool lacks_room;              /* the place has run out of space since the last recovery point */
+    struct bytes candidates; /* for the next recovery point, oldest first */
+    struct point_candidate
+        reached; /* the recovery point in the head, if this session has reached it */
+    struct point_candidate first; /* the first complete candidate of a history without a point */
+    struct point_candidate offered,
+        announced;       /* the last candidate; the last with only announced rows */
+    uint64_t newest_seq; /* the highest seq of all offered rows */
+    uint64_t newest_ns;  /* the latest date of these rows */
+    uint64_t least_seq;  /* no earlier state can become a candidate: we lack one of its versions */
+    struct point_candidate pinned; /* of the last OFFERED with `pins` */
+    uint64_t snapshot_arrival;     /* of the first list of OpenViking's snapshot; or 0 */
+    uint64_t given_up_arrival;     /* of the last end of a row without a tombstone; or 0 */
+    struct message_segment saved;  /* the last durable head */
+    bool is_reached, is_saved;     /* this session has reached a point; that point is durable */
+    bool lacks_room; /* the place has run out of space since the last recovery point */
 };
 
 struct expiry {

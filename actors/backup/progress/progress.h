@@ -22,7 +22,7 @@ void point_note_change(struct backup *, const struct message_item *); /* when a 
 bool point_has_unconfirmed(const struct backup *, const struct message_item *);
 /* Call when a row is announced. */
 void point_note_row(struct backup *, const struct item *old, const struct item *new);
-/* False if the old row belongs to a pinned moment, and the new row does not. */
+/* False if the old row belongs to a pinned candidate, and the new row does not. */
 bool point_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void point_note_skipped(struct backup *, const struct item *old, const struct item *new);
 void point_advance(struct backup *); /* update the head, for the next segment */
@@ -32,8 +32,8 @@ bool point_has_news(const struct backup *);
 void point_note_saved(struct backup *);                     /* the head is durable */
 bool point_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
 void point_note_full(struct backup *);
-void point_give_up(struct backup *);      /* call before content that the point needs is lost */
-void point_drop_moments(struct backup *); /* only a later state can become the point */
+void point_give_up(struct backup *);         /* call before content that the point needs is lost */
+void point_drop_candidates(struct backup *); /* only a later state can become the point */
 
 /* retries.c */
 void retries_begin(struct backup *); /* reports the failed paths */

@@ -8,17 +8,17 @@
  *     2. The index overtakes the pack on its way to the backup.
  *     3. The primary dies. The backup has an index for data that it lacks.
  *
- * A recovery point is a state that the primary did have. It begins as a candidate, a *moment*:
+ * A recovery point is a state that the primary did have. It begins as a *candidate*:
  *
- *     the catalog is read to its end ──▶ a moment ──all its files are durable──▶ the recovery point
- *                                           └─ a version of that moment is skipped: dropped
+ *     the catalog is read to its end ──▶ a candidate ──all its files are durable──▶ the recovery point
+ *                                            └─ a version of that candidate is skipped: dropped
  *
  * Only files delay a recovery point, because for a directory or a tombstone, the row in the
  * manifest is enough. So if a backup does not lag, its point passes a removal even before the file
  * goes.
  *
- * Under constant overwrites, every moment could lose a version before it is complete. The journal
- * then pins a moment (actors/journal/feed/pins.c), and we skip none of its versions.
+ * Under constant overwrites, every candidate could lose a version before it is complete. The
+ * journal then pins a candidate (actors/journal/feed/pins.c), and we skip none of its versions.
  *
  * A place may have to give its recovery point up: if it is full, if a bucket refuses a COPY, if it
  * has been the primary, or if the rows contradict the point, as after a recovery. The next point does
@@ -31,67 +31,67 @@
 #include <sys/param.h>
 
 enum {
-    DENSE_MOMENTS = 64, /* any further moments must be DISTANCE_NS apart */
+    DENSE_CANDIDATES = 64, /* any further candidates must be DISTANCE_NS apart */
     DISTANCE_NS = 500000000,
-    MOMENTS_MAX = 8192,
+    CANDIDATES_MAX = 8192,
 };
 
-/* ---- moments ------------------------------------------------------------------------------- */
+/* ---- candidates ---------------------------------------------------------------------------- */
 
-static struct moment *
-moments_of(const struct recovery_point *self, size_t *count)
+static struct point_candidate *
+candidates_of(const struct recovery_point *self, size_t *count)
 {
-    *count = self->moments.length / sizeof(struct moment);
-    return (void *) self->moments.at;
+    *count = self->candidates.length / sizeof(struct point_candidate);
+    return (void *) self->candidates.at;
 }
 
 /*
- * Return true if the moment needs the version between these changes. In the history, a point has
+ * Return true if the candidate needs the version between these changes. In the history, a point has
  * every row that arrived before it, so it also needs the changes that ended out of order:
  *
- *     1. Change 8 is slow, and change 9 overwrites /a. We get its row, and a moment at change 7.
- *     2. That moment would become a point at once, and we might then skip the version of change 9.
+ *     1. Change 8 is slow, and change 9 overwrites /a. We get its row, and a candidate at change 7.
+ *     2. That candidate would become a point at once, and we might then skip the version of change 9.
  *     3. Thinning keeps that row for the point, and frees the earlier version. The point lacks /a.
  *
  * Test: a_state_with_a_skipped_change_out_of_order_is_no_recovery_point, in backup_test.c.
  */
 static bool
-needs_version(const struct moment *moment, uint64_t from_seq, uint64_t before_seq)
+needs_version(const struct point_candidate *candidate, uint64_t from_seq, uint64_t before_seq)
 {
-    return from_seq <= moment->newest_seq && moment->seq < before_seq;
+    return from_seq <= candidate->newest_seq && candidate->seq < before_seq;
 }
 
 /*
- * Append a moment. If there are many, the new moment may replace the last moment. So does a moment
- * with the same seq, unless it needs more versions.
+ * Append a candidate. If there are many, the new candidate may replace the last candidate. So does
+ * a candidate with the same seq, unless it needs more versions.
  */
 static void
-add_moment(struct recovery_point *self, struct moment new)
+add_candidate(struct recovery_point *self, struct point_candidate new)
 {
     size_t count;
-    const struct moment *moments = moments_of(self, &count);
-    const bool is_repeated = count > 0 && moments[count - 1].seq == new.seq;
-    const bool is_too_dense = count >= DENSE_MOMENTS &&
-        moments[count - 1].seq != self->pinned.seq &&
-        new.wall_ns - moments[count - 2].wall_ns < DISTANCE_NS;
+    const struct point_candidate *candidates = candidates_of(self, &count);
+    const bool is_repeated = count > 0 && candidates[count - 1].seq == new.seq;
+    const bool is_too_dense = count >= DENSE_CANDIDATES &&
+        candidates[count - 1].seq != self->pinned.seq &&
+        new.wall_ns - candidates[count - 2].wall_ns < DISTANCE_NS;
 
-    if (is_repeated && new.newest_seq > moments[count - 1].newest_seq)
+    if (is_repeated && new.newest_seq > candidates[count - 1].newest_seq)
         return;
-    if (count >= MOMENTS_MAX || is_repeated || is_too_dense)
-        self->moments.length -= sizeof new;
-    bytes_add(&self->moments, (struct view){ (const char *) &new, sizeof new });
+    if (count >= CANDIDATES_MAX || is_repeated || is_too_dense)
+        self->candidates.length -= sizeof new;
+    bytes_add(&self->candidates, (struct view){ (const char *) &new, sizeof new });
 }
 
 static void
-drop_moments(struct recovery_point *self, uint64_t from_seq, uint64_t before_seq)
+drop_candidates(struct recovery_point *self, uint64_t from_seq, uint64_t before_seq)
 {
     size_t count, kept = 0;
-    struct moment *moments = moments_of(self, &count);
+    struct point_candidate *candidates = candidates_of(self, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (!needs_version(&moments[i], from_seq, before_seq))
-            moments[kept++] = moments[i];
-    self->moments.length = kept * sizeof *moments;
+        if (!needs_version(&candidates[i], from_seq, before_seq))
+            candidates[kept++] = candidates[i];
+    self->candidates.length = kept * sizeof *candidates;
 }
 
 /* Return true if the job's row has replaced a row that was never offered. */
@@ -113,7 +113,7 @@ hides_change(struct backup *self, const struct job *job)
 }
 
 /*
- * Note a moment if the batch has reached the end of the catalog, unless we lack one of its
+ * Note a candidate if the batch has reached the end of the catalog, unless we lack one of its
  * versions. A primary in a bucket ends changes out of order, so this can happen:
  *
  *     1. Change 7 writes /a. Change 8 is slow, and change 9 overwrites /a before we have seen it.
@@ -126,7 +126,7 @@ void
 point_note_offered(struct backup *backup, const struct message_offered *m)
 {
     struct recovery_point *self = &backup->point;
-    struct moment moment;
+    struct point_candidate candidate;
 
     for (const struct job *job = backup->jobs.offered; job; job = job->next) {
         const uint64_t seq = job->kind == ROW_JOB ? job->item.row.seq : 0;
@@ -139,32 +139,34 @@ point_note_offered(struct backup *backup, const struct message_offered *m)
         self->least_seq = self->newest_seq;
     if (!m->is_last || m->seq < self->least_seq || backup_is_volatile(backup))
         return;
-    self->offered = (struct moment){ m->seq, m->wall_ns, backup_next_arrival(backup),
+    self->offered = (struct point_candidate){ m->seq, m->wall_ns, backup_next_arrival(backup),
         backup_since_ns(backup, m->wall_ns), .newest_seq = MAX(m->seq, self->newest_seq),
         .position = m->position, .mac = m->mac, .folder_ns = m->folder_ns };
-    moment = self->offered;
+    candidate = self->offered;
     /* A history begins as early as possible: with the change that has led to its first point. */
     if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
         self->newest_ns > 0)
-        moment.since_ns = self->newest_ns;
-    add_moment(self, moment);
+        candidate.since_ns = self->newest_ns;
+    add_candidate(self, candidate);
     if (m->pins)
-        self->pinned = moment;
+        self->pinned = candidate;
 }
 
-/* Note when the first change after a moment or a point has come. That state has held until then. */
+/*
+ * Note when the first change after a candidate or a point has come. That state has held until then.
+ */
 void
 point_note_change(struct backup *self, const struct message_item *row)
 {
     struct message_segment *head = &self->manifest.head;
     const uint64_t end_ns = row->since_ns < row->changed_ns ? row->since_ns : row->changed_ns;
     size_t count;
-    struct moment *moments = moments_of(&self->point, &count);
+    struct point_candidate *candidates = candidates_of(&self->point, &count);
 
     if (self->point.newest_ns < row->since_ns)
         self->point.newest_ns = row->since_ns;
-    if (count > 0 && row->seq == moments[count - 1].seq + 1 && moments[count - 1].end_ns == 0)
-        moments[count - 1].end_ns = end_ns;
+    if (count > 0 && row->seq == candidates[count - 1].seq + 1 && candidates[count - 1].end_ns == 0)
+        candidates[count - 1].end_ns = end_ns;
     if (row->seq == head->point_seq + 1 && head->point_end_ns == 0 &&
         head->series_arrival < head->point_arrival)
         head->point_end_ns = end_ns;
@@ -173,7 +175,7 @@ point_note_change(struct backup *self, const struct message_item *row)
 bool
 point_may_skip(const struct backup *self, const struct item *old, const struct item *new)
 {
-    const struct moment *pinned = &self->point.pinned;
+    const struct point_candidate *pinned = &self->point.pinned;
 
     return pinned->seq == 0 || !needs_version(pinned, old->row.seq, new->row.seq);
 }
@@ -182,7 +184,7 @@ point_may_skip(const struct backup *self, const struct item *old, const struct i
 void
 point_note_skipped(struct backup *self, const struct item *old, const struct item *new)
 {
-    drop_moments(&self->point, old->row.seq, new->row.seq);
+    drop_candidates(&self->point, old->row.seq, new->row.seq);
     if (old->row.seq < new->row.seq && self->point.least_seq < new->row.seq)
         self->point.least_seq = new->row.seq;
 }
@@ -203,35 +205,35 @@ first_failed_seq(struct backup *self)
 }
 
 static void
-set_point(struct message_segment *head, struct moment moment)
+set_point(struct message_segment *head, struct point_candidate candidate)
 {
-    assert(head->series != 0 && moment.seq <= moment.newest_seq);
-    head->recovery_seq = moment.seq;
-    head->recovery_ns = moment.wall_ns;
+    assert(head->series != 0 && candidate.seq <= candidate.newest_seq);
+    head->recovery_seq = candidate.seq;
+    head->recovery_ns = candidate.wall_ns;
     head->recovery_series = head->series;
-    head->recovery_mac = moment.mac;
-    head->folder_ns = moment.folder_ns;
+    head->recovery_mac = candidate.mac;
+    head->folder_ns = candidate.folder_ns;
 }
 
 static bool
-is_recovery_point(const struct backup *self, const struct moment *moment)
+is_recovery_point(const struct backup *self, const struct point_candidate *candidate)
 {
     const struct message_segment *head = &self->manifest.head;
 
-    return self->point.is_reached && head->recovery_seq == moment->seq &&
-        head->recovery_ns == moment->wall_ns;
+    return self->point.is_reached && head->recovery_seq == candidate->seq &&
+        head->recovery_ns == candidate->wall_ns;
 }
 
 /*
- * Make the newest complete moment the recovery point of the next segment. A row that still awaits
- * its OFFERED has come after all moments, and so delays none.
+ * Make the newest complete candidate the recovery point of the next segment. A row that still
+ * awaits its OFFERED has come after all candidates, and so delays none.
  */
 void
 point_advance(struct backup *self)
 {
     struct message_segment *head = &self->manifest.head;
     size_t count;
-    const struct moment *moments = moments_of(&self->point, &count);
+    const struct point_candidate *candidates = candidates_of(&self->point, &count);
     uint64_t lacking = count > 0 ? first_failed_seq(self) : 0;
 
     for (const struct job *job = self->jobs.all; job && count > 0; job = job->newer)
@@ -240,19 +242,19 @@ point_advance(struct backup *self)
             lacking = job->item.row.seq;
     if (lacking == UINT64_MAX) /* space may return without a change */
         self->point.lacks_room = self->rounds.is_full;
-    while (count > 0 && moments[count - 1].newest_seq >= lacking)
+    while (count > 0 && candidates[count - 1].newest_seq >= lacking)
         count--;
     if (count > 0 && head->point_arrival == 0 && self->point.first.arrival == 0)
-        self->point.first = moments[0];
+        self->point.first = candidates[0];
     if (count > 0)
-        self->point.reached = moments[count - 1];
-    if (count == 0 || is_recovery_point(self, &moments[count - 1]))
+        self->point.reached = candidates[count - 1];
+    if (count == 0 || is_recovery_point(self, &candidates[count - 1]))
         return;
     assert(!backup_is_volatile(self));
     assert(self->point.reached.newest_seq < lacking); /* the place has every file of the point */
-    set_point(head, moments[count - 1]);
-    /* The point's own moment stays, and may serve again after point_give_up(). */
-    drop_moments(&self->point, 0, head->recovery_seq);
+    set_point(head, candidates[count - 1]);
+    /* The point's own candidate stays, and may serve again after point_give_up(). */
+    drop_candidates(&self->point, 0, head->recovery_seq);
     self->point.is_reached = true;
     self->point.lacks_room = self->rounds.is_full;
 }
@@ -261,14 +263,14 @@ bool
 point_after_jobs(struct backup *self, struct message_segment *head)
 {
     size_t count;
-    const struct moment *moments = moments_of(&self->point, &count);
+    const struct point_candidate *candidates = candidates_of(&self->point, &count);
 
-    if (count == 0 || moments[count - 1].seq < self->point.newest_seq || self->manifest.has_gap ||
-        first_failed_seq(self) != UINT64_MAX)
+    if (count == 0 || candidates[count - 1].seq < self->point.newest_seq ||
+        self->manifest.has_gap || first_failed_seq(self) != UINT64_MAX)
         return false;
     *head = self->manifest.head;
     head->previous = view_of("");
-    set_point(head, moments[count - 1]);
+    set_point(head, candidates[count - 1]);
     return true;
 }
 
@@ -331,15 +333,15 @@ point_give_up(struct backup *self)
     if (self->manifest.head.recovery_ns > 0)
         manifest_want_segment(&self->manifest);
     self->manifest.head.recovery_ns = self->point.saved.recovery_ns = 0;
-    point_drop_moments(self);
+    point_drop_candidates(self);
 }
 
 void
-point_drop_moments(struct backup *self)
+point_drop_candidates(struct backup *self)
 {
     self->point.least_seq = self->point.newest_seq;
-    self->point.reached = self->point.first = (struct moment){ .arrival = 0 };
-    drop_moments(&self->point, 0, self->point.least_seq);
+    self->point.reached = self->point.first = (struct point_candidate){ .arrival = 0 };
+    drop_candidates(&self->point, 0, self->point.least_seq);
 }
 
 void
@@ -382,13 +384,13 @@ drop_macs(struct backup *self, const struct item *old, const struct item *new)
     const struct message_item *row = &new->row;
     const bool was_file = old->row.kind == PUT && item_is_valid_row(old, head);
     size_t count;
-    struct moment *moments = moments_of(&self->point, &count);
+    struct point_candidate *candidates = candidates_of(&self->point, &count);
 
     if (has_same_share(old, was_file, new))
         return;
-    for (; count > 0 && moments[count - 1].seq >= row->seq; count--)
-        if (moments[count - 1].position < row->position)
-            moments[count - 1].mac = 0;
+    for (; count > 0 && candidates[count - 1].seq >= row->seq; count--)
+        if (candidates[count - 1].position < row->position)
+            candidates[count - 1].mac = 0;
     if (row->seq <= head->recovery_seq &&
         (!self->point.is_reached || self->point.reached.position < row->position))
         head->recovery_mac = 0;

@@ -85,7 +85,8 @@ pack_page(const struct backup *self, const struct message_segment *head,
 {
     const struct history_span *span = &page->span;
     const bool has_announced_all = !self->jobs.unannounced;
-    const struct moment *last = has_announced_all ? &self->point.offered : &self->point.announced;
+    const struct point_candidate *last =
+        has_announced_all ? &self->point.offered : &self->point.announced;
 
     message_append(&(struct message){ .tag = SPAN,
                        .span = { .point_arrival = span->point.arrival,

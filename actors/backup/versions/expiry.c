@@ -368,7 +368,7 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
     struct message_segment *head = &self->manifest.head;
 
     if (!is_passed(self, old))
-        point_drop_moments(self);
+        point_drop_candidates(self);
     if (!is_passed(self, old) && item_is_in_recovery_point(old, head))
         point_give_up(self);
     if (is_in_force(head, &old->row))

@@ -437,9 +437,10 @@ end_point(struct backup *self)
         manifest_put_now(&self->manifest, &point, 0);
 }
 
-/* Return true if the moment becomes the first point after this arrival. */
+/* Return true if the candidate becomes the first point after this arrival. */
 static bool
-is_first_after(const struct message_segment *head, const struct moment *reached, uint64_t arrival)
+is_first_after(const struct message_segment *head, const struct point_candidate *reached,
+    uint64_t arrival)
 {
     return head->point_arrival < arrival && arrival <= reached->arrival;
 }
@@ -453,7 +454,7 @@ is_first_after(const struct message_segment *head, const struct moment *reached,
  * tombstone follows such a row either.
  */
 static void
-begin_point(struct backup *self, const struct moment *reached)
+begin_point(struct backup *self, const struct point_candidate *reached)
 {
     struct message_segment *head = &self->manifest.head;
     const bool has_first_snapshot = is_first_after(head, reached, self->point.snapshot_arrival);

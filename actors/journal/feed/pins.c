@@ -1,13 +1,14 @@
 /*
- * pins - keep the content of one moment on the primary, until a backup has fetched the content.
+ * pins - keep the content of a candidate point on the primary, until a backup has fetched the
+ * content.
  *
  * A recovery point needs every file of one moment (actors/backup/progress/recovery_point.c). If
- * clients replace files faster than a backup fetches them, no moment is ever complete. So when the
- * last recovery point gets old, the journal pins the rows that are offered so far. Before a change
- * takes such a file from its path, the file gets a second name among the stages. The reader looks
- * there (supply.h).
+ * clients replace files faster than a backup fetches them, no candidate is ever complete. So when
+ * the last recovery point gets old, the journal pins the rows that are offered so far. Before a
+ * change takes such a file from its path, the file gets a second name among the stages. The reader
+ * looks there (supply.h).
  *
- * A backup has one pinned moment at a time. So pins hold at most one old version of each pending
+ * A backup has one pinned candidate at a time. So pins hold at most one old version of each pending
  * file. A pin is no promise: pins end with the session, and when the disk is full. A primary in a
  * bucket has no second names, so its pins only hold content that has come with the rows.
  */
@@ -57,7 +58,7 @@ feed_point_age_ms(struct journal *self, unsigned b)
     return 1 + (now_ns > recovery_ns ? (now_ns - recovery_ns) / 1000000 : 0);
 }
 
-/* ---- a pinned moment ----------------------------------------------------------------------- */
+/* ---- a pinned candidate -------------------------------------------------------------------- */
 
 /*
  * Pin the offered rows and return true, if the recovery point is old. After the clock has gone
