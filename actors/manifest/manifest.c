@@ -1,8 +1,8 @@
 /*
  * A segment is written only once, so the format also suits a bucket. To get rid of old segments, we
- * *sweep*: each new segment repeats a few more items of the index, until the new ones have them
- * all. A sweep begins when the manifest has grown by a factor, so the cost of a write does not
- * depend on the number of files.
+ * *compaction*: each new segment repeats a few more items of the index, until the new ones have
+ * them all. A compaction begins when the manifest has grown by a factor, so the cost of a write
+ * does not depend on the number of files.
  *
  * The index remembers its last segment, with the checksum. A start reads on from there, and need
  * not list a bucket. If the place has another segment of that number, we build the index again.
@@ -25,10 +25,10 @@ enum {
     UNWRITTEN_BYTES_MAX = 8 << 20,   /* of items that wait for space in the place */
     FORGOTTEN_BYTES_MAX = 256 << 10, /* of items that wait for news */
     FILE_COST_BYTES = 4096,          /* of a small segment */
-    SWEEP_FROM_BYTES = 256 << 10,
-    SWEEP_GROWTH = 6,
-    SWEEP_ITEMS = 64,
-    SWEEP_IDLE_ITEMS = 4096,
+    COMPACTION_FROM_BYTES = 256 << 10,
+    COMPACTION_GROWTH = 6,
+    COMPACTION_ITEMS = 64,
+    COMPACTION_IDLE_ITEMS = 4096,
     SAVE_BYTES = 16 << 20, /* a start reads at most these bytes, and these segments */
     SAVE_SEGMENTS = 256,
     PAGE_NAMES = 1000,
@@ -138,16 +138,16 @@ move_stage(struct manifest_stage *source, struct manifest_stage *target)
 }
 
 void
-manifest_seal(struct manifest *self)
+manifest_flushing(struct manifest *self)
 {
-    move_stage(&self->fresh, &self->sealed);
+    move_stage(&self->fresh, &self->flushing);
     self->fresh_count = 0;
 }
 
 void
 manifest_flushed(struct manifest *self)
 {
-    move_stage(&self->sealed, &self->ready);
+    move_stage(&self->flushing, &self->ready);
 }
 
 void
@@ -167,7 +167,7 @@ manifest_has_news(const struct manifest *self)
 {
     const bool has_items = self->ready.is_news || self->ready.items.length > FORGOTTEN_BYTES_MAX;
 
-    return has_items || self->sweep.first > 0 || manifest_needs_rewrite(self) ||
+    return has_items || self->compaction.first > 0 || manifest_needs_rewrite(self) ||
         manifest_wants_save(self);
 }
 
@@ -181,54 +181,56 @@ segment_path(uint64_t number, char path[NAME_BYTES])
 }
 
 bool
-manifest_begin_sweep(struct manifest *self, bool is_idle)
+manifest_begin_compaction(struct manifest *self, bool is_idle)
 {
-    const bool has_grown = self->bytes >= SWEEP_FROM_BYTES + SWEEP_GROWTH * self->swept_bytes;
+    const bool has_grown =
+        self->bytes >= COMPACTION_FROM_BYTES + COMPACTION_GROWTH * self->compacted_bytes;
 
-    if (self->sweep.first > 0 || !((has_grown && !is_idle) || manifest_needs_rewrite(self)))
+    if (self->compaction.first > 0 || !((has_grown && !is_idle) || manifest_needs_rewrite(self)))
         return false;
     self->is_erasing |= self->has_secrets;
     self->has_secrets = self->may_be_replaced = false;
-    self->sweep = (struct sweep){ .first = self->head.number + 1, .after = memory_new(1) };
+    self->compaction =
+        (struct compaction){ .first = self->head.number + 1, .after = memory_new(1) };
     return true;
 }
 
-/* Copy more items than have changed, so that the sweep ends. */
+/* Copy more items than have changed, so that the compaction ends. */
 void
-manifest_sweep(struct manifest *self, bool is_idle)
+manifest_compact(struct manifest *self, bool is_idle)
 {
-    struct sweep *sweep = &self->sweep;
+    struct compaction *compaction = &self->compaction;
     const size_t begin = self->fresh.items.length;
-    const size_t limit = is_idle ? SWEEP_IDLE_ITEMS : SWEEP_ITEMS + 2 * self->fresh_count;
+    const size_t limit = is_idle ? COMPACTION_IDLE_ITEMS : COMPACTION_ITEMS + 2 * self->fresh_count;
     struct message last;
     struct view rest;
     bool has_more;
 
-    if (!sweep->after)
+    if (!compaction->after)
         return;
     has_more = catalog_items(self->index,
-                   &(struct item_search){ ITEMS_BELOW, "/", sweep->after, .limit = limit },
+                   &(struct item_search){ ITEMS_BELOW, "/", compaction->after, .limit = limit },
                    &self->fresh.items) == limit;
     rest = view_after(bytes_view(&self->fresh.items), begin);
-    sweep->bytes += rest.length;
+    compaction->bytes += rest.length;
     while (rest.length > 0 && message_next(&rest, &last))
         ;
-    free(sweep->after);
-    sweep->after = has_more ? view_dup(last.item.path) : NULL;
+    free(compaction->after);
+    compaction->after = has_more ? view_dup(last.item.path) : NULL;
 }
 
-/* Return true if the next segment ends a sweep. */
+/* Return true if the next segment ends a compaction. */
 static bool
-is_sweep_complete(const struct manifest *self)
+is_compaction_complete(const struct manifest *self)
 {
-    return self->sweep.first > 0 && !self->sweep.after;
+    return self->compaction.first > 0 && !self->compaction.after;
 }
 
 static void
-end_sweep(struct manifest *self)
+end_compaction(struct manifest *self)
 {
-    free(self->sweep.after);
-    self->sweep = (struct sweep){ .first = 0 };
+    free(self->compaction.after);
+    self->compaction = (struct compaction){ .first = 0 };
 }
 
 static void
@@ -269,7 +271,7 @@ enum outcome
 manifest_write(struct manifest *self, struct blocking place, struct intake *log, uint64_t seq,
     struct report *report)
 {
-    const bool ends_sweep = is_sweep_complete(self);
+    const bool ends_compaction = is_compaction_complete(self);
     const size_t written = self->ready.items.length; /* jobs may add items during the PUT */
     struct message head = { .tag = SEGMENT, .segment = self->head };
     uint8_t checksum[CONTENT_HASH_BYTES];
@@ -282,8 +284,8 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     head.segment.format = MANIFEST_FORMAT;
     head.segment.number++;
     head.segment.previous = content_hash_view(self->checksum);
-    if (ends_sweep)
-        head.segment.first = self->sweep.first;
+    if (ends_compaction)
+        head.segment.first = self->compaction.first;
     else if (self->has_gap)
         head.segment.series = head.segment.recovery_ns = 0;
     message_append(&head, &file);
@@ -294,16 +296,16 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE && log &&
         !fiber_is_cancelled(place.fiber))
         outcome = intake_save_segment(log, path, bytes_view(&file), report);
-    if (outcome == DONE && ends_sweep) {
-        self->bytes = self->swept_bytes = self->sweep.bytes;
+    if (outcome == DONE && ends_compaction) {
+        self->bytes = self->compacted_bytes = self->compaction.bytes;
         self->has_gap = false;
-        end_sweep(self);
+        end_compaction(self);
     }
     if (outcome == DONE) {
         note_written(self, &head.segment, bytes_view(&file));
     } else if (self->ready.items.length > UNWRITTEN_BYTES_MAX) {
         self->has_gap = true;
-        end_sweep(self);
+        end_compaction(self);
     }
     if (outcome == DONE || self->ready.items.length > UNWRITTEN_BYTES_MAX)
         drop_ready(self, written);
@@ -320,21 +322,22 @@ manifest_wants_save(const struct manifest *self)
     const bool frees_segments =
         self->obsolete < self->head.first && self->oldest < self->head.first;
 
-    return self->has_segments && (start_would_be_slow || frees_segments || is_sweep_complete(self));
+    return self->has_segments &&
+        (start_would_be_slow || frees_segments || is_compaction_complete(self));
 }
 
 enum outcome
 manifest_save(struct manifest *self, struct report *report)
 {
     const bool has_secrets = self->has_secrets || self->will_have_secrets;
-    const bool is_rewritten = !has_secrets && !self->has_gap && self->sweep.first == 0;
+    const bool is_rewritten = !has_secrets && !self->has_gap && self->compaction.first == 0;
     enum outcome outcome;
 
     catalog_note_number(self->index, "secrets", has_secrets || self->is_erasing);
     catalog_note_number(self->index, "checksum", manifest_key(content_hash_view(self->checksum)));
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);
-    catalog_note_number(self->index, "swept_bytes", self->swept_bytes);
+    catalog_note_number(self->index, "swept_bytes", self->compacted_bytes);
     self->saved = self->head.number;
     self->obsolete = self->head.first;
     self->unsaved_bytes = 0;
@@ -487,7 +490,7 @@ list_segments(struct blocking place, enum listed which, struct bytes *numbers,
 /*
  * Make sure that a disk has no segments beyond the one after the head. Otherwise:
  *
- *     1. A sweep ends in segment 60. We save the index, and remove the segments up to 52.
+ *     1. A compaction ends in segment 60. We save the index, and remove the segments up to 52.
  *     2. A power cut undoes that save, and the removal of segment 1, which the old index names.
  *     3. Segments 2 and 3 are gone, so we would take segment 1 for the head.
  *
@@ -525,7 +528,7 @@ catch_up(struct manifest *self, struct blocking place, struct segment *segment, 
         return outcome;
     self->oldest = catalog_number(self->index, "oldest");
     self->bytes = catalog_number(self->index, "bytes");
-    self->swept_bytes = catalog_number(self->index, "swept_bytes");
+    self->compacted_bytes = catalog_number(self->index, "swept_bytes");
     do {
         replay(self, segment);
         outcome = read_segment(place, self->head.number + 1, segment, report);
@@ -595,7 +598,7 @@ replay_all(struct manifest *self, struct blocking place, struct segment *segment
             fiber_pause(place.fiber);
     }
     self->oldest = numbers[0];
-    self->swept_bytes = self->bytes / SWEEP_GROWTH;
+    self->compacted_bytes = self->bytes / COMPACTION_GROWTH;
     return outcome;
 }
 
@@ -716,9 +719,9 @@ check_segment(struct manifest *self, struct blocking place, uint64_t number)
     const bool is_denied = outcome != DONE && report.cause == CAUSE_PERMISSION_DENIED;
 
     bytes_free(&segment.file);
-    /* A sweep may begin, and even end, during the read. */
+    /* A compaction may begin, and even end, during the read. */
     if ((outcome != DONE && !cause_withholds(report.cause)) || number < self->head.first ||
-        self->sweep.first > 0)
+        self->compaction.first > 0)
         return;
     if (!segment.is_valid && !(is_denied && self->refusal.text[0])) {
         LOG(WARN, "manifest_damaged", "segment=%" PRIu64, number);
@@ -734,7 +737,7 @@ manifest_check(struct manifest *self, struct blocking place)
         ? self->head.first
         : self->checked + 1;
 
-    if (self->sweep.first > 0 || number > self->head.number)
+    if (self->compaction.first > 0 || number > self->head.number)
         return;
     self->checked = number;
     check_segment(self, place, number);
@@ -777,8 +780,8 @@ manifest_close(struct manifest *self)
     file_watch_stop(&self->first_watch);
     catalog_close(&self->index);
     bytes_free(&self->fresh.items);
-    bytes_free(&self->sealed.items);
+    bytes_free(&self->flushing.items);
     bytes_free(&self->ready.items);
-    free(self->sweep.after);
+    free(self->compaction.after);
     *self = (struct manifest){ .index = NULL };
 }

@@ -6,8 +6,8 @@
  * The manifest is a sequence of files, the segments, in the format of docs/reference/manifest.md.
  * An SQLite catalog serves as its index, but is only a cache. A new item takes one of two ways:
  *
- *     manifest_announce ─────────────────────────────────────────┐
- *     manifest_put ──▶ manifest_seal ──flush──▶ manifest_flushed ─┴─▶ manifest_write ──flush
+ *     manifest_announce ─────────────────────────────────────────────┐
+ *     manifest_put ──▶ manifest_flushing ──flush──▶ manifest_flushed ─┴─▶ manifest_write ──flush
  *
  * So a segment calls a row applied only after its file is durable. A place in memory has an index,
  * but no segments.
@@ -57,23 +57,23 @@ struct manifest {
     struct report refusal;  /* the place has denied the last check; or an empty text */
 
     /* Private. */
-    uint8_t checksum[CONTENT_HASH_BYTES];       /* of the last segment */
-    struct manifest_stage fresh, sealed, ready; /* in the order of the drawing */
+    uint8_t checksum[CONTENT_HASH_BYTES];         /* of the last segment */
+    struct manifest_stage fresh, flushing, ready; /* in the order of the drawing */
     struct message_segment newest; /* with omits_history: the head at which the replay will end */
     uint64_t fresh_count;
     uint64_t oldest, obsolete;     /* the segments from `oldest` up to `obsolete` may go */
     uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
-    uint64_t bytes, swept_bytes;   /* in all segments; in the last sweep */
-    bool has_gap;                  /* items are lost, until the end of the next sweep */
-    uint64_t checked;              /* the last segment that manifest_check() has read */
-    struct file_watch first_watch; /* on the first segment */
+    uint64_t bytes, compacted_bytes; /* in all segments; in the last compaction */
+    bool has_gap;                    /* items are lost, until the end of the next compaction */
+    uint64_t checked;                /* the last segment that manifest_check() has read */
+    struct file_watch first_watch;   /* on the first segment */
     bool has_redone;
-    bool is_erasing; /* from the start of a sweep for secrets, until the index has none */
-    struct sweep {
-        uint64_t first; /* segment; 0: no sweep */
+    bool is_erasing; /* from the start of a compaction for secrets, until the index has none */
+    struct compaction {
+        uint64_t first; /* segment; 0: no compaction */
         uint64_t bytes;
         char *after; /* the last copied path; NULL: all items are copied */
-    } sweep;
+    } compaction;
 };
 
 /*
@@ -151,25 +151,27 @@ void manifest_put_copy(struct manifest *, const char *path, const struct copy *)
 void manifest_forget(struct manifest *, const char *path);
 void manifest_want_segment(struct manifest *); /* for a change of the head */
 /* Call these before and after a flush. They move the items along, as in the drawing. */
-void manifest_seal(struct manifest *);
+void manifest_flushing(struct manifest *);
 void manifest_flushed(struct manifest *);
 void manifest_logged(struct manifest *); /* instead of these two: the intake log has the files */
 bool manifest_has_news(const struct manifest *); /* true if a segment is worth writing now */
 
 /*
- * Call before a write. If it returns true, a sweep begins, and you must announce all unfinished
- * rows again. With `is_idle`, no further segments would carry the sweep along, so only a repair
- * begins one.
+ * Call before a write. If it returns true, a compaction begins, and you must announce all
+ * unfinished rows again. With `is_idle`, no further segments would carry the compaction along, so
+ * only a repair begins one.
  */
-bool manifest_begin_sweep(struct manifest *, bool is_idle);
+bool manifest_begin_compaction(struct manifest *, bool is_idle);
 bool manifest_needs_rewrite(const struct manifest *); /* old segments have a gap, or must go */
-/* Call between a write and the seal: the next segment repeats some items of the index. */
-void manifest_sweep(struct manifest *, bool is_idle);
+/*
+ * Call between a write and manifest_flushing(): the next segment repeats some items of the index.
+ */
+void manifest_compact(struct manifest *, bool is_idle);
 /* Write the next segment. `log` has rows of the segment, or is NULL. `seq` is as in a change. */
 enum outcome manifest_write(struct manifest *, struct blocking, struct intake *log, uint64_t seq,
     struct report *);
 
-/* Read one segment, a different segment each time. Damage begins a sweep. */
+/* Read one segment, a different segment each time. Damage begins a compaction. */
 void manifest_check(struct manifest *, struct blocking);
 /* The same, but a segment that a listing lacks or shows as archived comes first. */
 void manifest_check_missing(struct manifest *, struct blocking);

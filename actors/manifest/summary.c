@@ -102,7 +102,7 @@ manifest_summarize(struct blocking place, const char *directory, struct manifest
         self.head.recovery_ns = 0;
     summary->recovery_ns = self.head.recovery_ns;
     summary->recovery_seq = self.head.recovery_ns > 0 ? self.head.recovery_seq : 0;
-    if (summary->recovery_seq > summary->seq) { /* a sweep drops the row of a removal */
+    if (summary->recovery_seq > summary->seq) { /* a compaction drops the row of a removal */
         summary->seq = summary->recovery_seq;
         summary->changed_ns = summary->recovery_ns;
     }

@@ -148,7 +148,7 @@ enum round_timing {
 static inline uint64_t
 rounds_next(const struct rounds *rounds)
 {
-    return rounds->sealed + 1;
+    return rounds->flushes_begun + 1;
 }
 
 void rounds_want(struct backup *, enum round_timing);

@@ -36,7 +36,7 @@ enum job_state {
     JOB_READY,
     JOB_RUNNING,
     JOB_ENDED,
-    JOB_SEALED
+    JOB_FLUSHING
 };
 
 /* What a bucket has said about the object of a job's last change. */
@@ -97,7 +97,7 @@ enum { SIZE_CLASSES = 10 };
 struct jobs {
     struct job *all;     /* in the order of arrival */
     struct job *by_path; /* the newest row of each path, from its announcement to its end */
-    struct job *offered, *unannounced, *announced, *locking, *small, *running, *ended, *sealed;
+    struct job *offered, *unannounced, *announced, *locking, *small, *running, *ended, *flushing;
     struct size_class large[SIZE_CLASSES];
     struct partials partials;
     struct target target; /* the redirected content of these rows */
@@ -111,18 +111,18 @@ struct jobs {
 };
 
 struct rounds {
-    struct fibers fibers;          /* one at a time: the opening, or a round */
-    uint64_t sealed, flushed;      /* how many rounds have begun their flush, and have ended it */
-    uint64_t placed;               /* the round whose flush covers the newest file */
-    uint64_t emptied;              /* likewise for the last file that has moved to its prior */
-    uint64_t waiting;              /* requests for the next round */
-    uint64_t wanted_ms, latest_ms; /* the time of the last request; the round's deadline */
+    struct fibers fibers;            /* one at a time: the opening, or a round */
+    uint64_t flushes_begun, flushed; /* how many rounds have begun their flush, and have ended it */
+    uint64_t placed;                 /* the round whose flush covers the newest file */
+    uint64_t emptied;                /* likewise for the last file that has moved to its prior */
+    uint64_t waiting;                /* requests for the next round */
+    uint64_t wanted_ms, latest_ms;   /* the time of the last request; the round's deadline */
     uint64_t written_ms, reported_ms, offered_ms;
     uint64_t announced_ms, pace_ms; /* the last announcement; the time since the one before */
     uint64_t flush_ms;              /* the duration of the last flush or logged group */
     struct read_position cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
-    struct bytes results; /* the packed RESULTs of the jobs that are not sealed yet */
+    struct bytes results; /* the packed RESULTs of the jobs that no flush covers yet */
     bool is_saving;       /* we are about to commit the index, so it must not change */
     bool is_quiet;        /* no job has asked for this round */
     bool is_urgent;       /* a job waits for the next segment */

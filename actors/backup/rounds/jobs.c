@@ -68,7 +68,7 @@ list_of(struct job *job)
         [JOB_READY] = job->reserved > 0 ? &class_of(job)->ready : &jobs->small,
         [JOB_RUNNING] = &jobs->running,
         [JOB_ENDED] = &jobs->ended,
-        [JOB_SEALED] = &jobs->sealed };
+        [JOB_FLUSHING] = &jobs->flushing };
 
     return lists[job->state];
 }

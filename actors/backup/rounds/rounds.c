@@ -38,8 +38,9 @@ enum {
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
     UNAWAITED_MAX = 16, /* rows in a group; a round serves more rows better, and skips versions */
-    LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest is for new rows and a sweep */
-    ITEM_BYTES = 512, /* in the log, without its path and its attributes */
+    LOGGED_ITEMS_BYTES_MAX =
+        INTAKE_RESERVE_BYTES / 2, /* the rest is for new rows and a compaction */
+    ITEM_BYTES = 512,             /* in the log, without its path and its attributes */
     FIRST_ROUNDS = 3, /* a session that fails within these rounds does not reset the backoff */
 };
 
@@ -47,24 +48,24 @@ enum {
 
 /* Mark the ended jobs as those that the next flush makes durable, and return their results. */
 static struct bytes
-seal_jobs(struct backup *self)
+begin_flush_of_jobs(struct backup *self)
 {
     const struct bytes results = self->rounds.results;
 
     while (self->jobs.ended)
-        job_move(self->jobs.ended, JOB_SEALED);
+        job_move(self->jobs.ended, JOB_FLUSHING);
     self->rounds.results = (struct bytes){ NULL, 0, 0 };
     return results;
 }
 
 /* Free the jobs that are now durable. The cursor advances up to the oldest unfinished row. */
 static void
-end_sealed(struct backup *self)
+end_flushed_jobs(struct backup *self)
 {
     const struct job *oldest;
 
-    while (self->jobs.sealed) {
-        struct job *job = self->jobs.sealed;
+    while (self->jobs.flushing) {
+        struct job *job = self->jobs.flushing;
 
         assert(job->kind != ROW_JOB || job->item.row.state != ITEM_ANNOUNCED); /* rule 2 */
         job_free(job);
@@ -87,13 +88,13 @@ report_results(struct backup *self, struct bytes *take_results)
 
 /*
  * Repeat the announcements of the unfinished rows. The index learns of a row only when it ends, so
- * neither a sweep nor a saved index has them. Without this:
+ * neither a compaction nor a saved index has them. Without this:
  *
  *     1. Segment 10 announces a large file, whose transfer takes a while.
- *     2. A sweep copies the index into new segments, and removes segment 10.
+ *     2. A compaction copies the index into new segments, and removes segment 10.
  *     3. We replace the copy, and crash. No segment has the hash of the new bytes.
  *
- * Test: an_unfinished_row_stays_in_the_manifest_through_a_sweep, in backup_rounds_test.c.
+ * Test: an_unfinished_row_stays_in_the_manifest_through_a_compaction, in backup_rounds_test.c.
  */
 static void
 announce_again(struct backup *self)
@@ -154,7 +155,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
         rounds->pace_ms = clock_ms() - rounds->announced_ms;
         rounds->announced_ms += rounds->pace_ms;
     }
-    if (manifest_begin_sweep(&self->manifest, !self->jobs.all) || rounds->is_saving)
+    if (manifest_begin_compaction(&self->manifest, !self->jobs.all) || rounds->is_saving)
         announce_again(self);
     point_advance(self);
     jobs_announce(self);
@@ -168,7 +169,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     if (rounds->is_full)
         point_note_full(self);
     if (outcome == DONE)
-        manifest_sweep(&self->manifest, !self->jobs.all && rounds->is_quiet);
+        manifest_compact(&self->manifest, !self->jobs.all && rounds->is_quiet);
     return rounds->is_full ? DONE : outcome;
 }
 
@@ -259,16 +260,16 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         outcome = write_segment(self, fiber, report);
     else
         jobs_announce(self); /* only tasks and further attempts */
-    results = seal_jobs(self);
-    manifest_seal(&self->manifest);
-    rounds->sealed++;
+    results = begin_flush_of_jobs(self);
+    manifest_flushing(&self->manifest);
+    rounds->flushes_begun++;
     if (outcome == DONE)
         outcome = flush(self, fiber, report);
     if (outcome != DONE) {
         bytes_free(&results);
         return outcome;
     }
-    assert(rounds->flushed < rounds->sealed);
+    assert(rounds->flushed < rounds->flushes_begun);
     assert(!backup_has_logged_changes(self)); /* unlogged changes begin below */
     manifest_flushed(&self->manifest);
     rounds->flushed++;
@@ -280,7 +281,7 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         point_note_saved(self);
     }
     self->down.text[0] = '\0';
-    end_sealed(self);
+    end_flushed_jobs(self);
     report_results(self, &results);
     head->cursor = rounds->cursor.position;
     jobs_release(self);
@@ -488,8 +489,8 @@ log_and_apply(struct backup *self)
     while (self->jobs.unannounced && apply_simply(self->jobs.unannounced, &report) == DONE)
         job_record(self->jobs.unannounced, DONE, NULL);
     manifest_logged(&self->manifest);
-    results = seal_jobs(self);
-    end_sealed(self);
+    results = begin_flush_of_jobs(self);
+    end_flushed_jobs(self);
     if (!self->jobs.unannounced) {
         record_point(self);
         point_note_saved(self);

@@ -52,9 +52,9 @@ grow_manifest(void)
     change(path, NULL);
 }
 
-/* The transfer of /a lasts until a sweep has removed the segment that announced its row. */
+/* The transfer of /a lasts until a compaction has removed the segment that announced its row. */
 static void
-an_unfinished_row_stays_in_the_manifest_through_a_sweep(void)
+an_unfinished_row_stays_in_the_manifest_through_a_compaction(void)
 {
     begin();
     check(offer_pulls(++position, "/a", "new"));
@@ -114,8 +114,8 @@ a_group_that_writes_a_path_twice_makes_no_recovery_point_without_its_file(void)
 }
 
 static const struct test tests[] = {
-    { "an unfinished row stays in the manifest through a sweep",
-        an_unfinished_row_stays_in_the_manifest_through_a_sweep },
+    { "an unfinished row stays in the manifest through a compaction",
+        an_unfinished_row_stays_in_the_manifest_through_a_compaction },
     { "a crash right after a failure does not skip the failed row",
         a_crash_right_after_a_failure_does_not_skip_the_failed_row },
     { "a group that fails halfway keeps the files of the old recovery point",

@@ -1,4 +1,4 @@
-/* The manifest in a directory: a new start, damage, and the sweep. */
+/* The manifest in a directory: a new start, damage, and the compaction. */
 
 #include "actors/manifest/manifest.h"
 
@@ -90,10 +90,10 @@ run_round(void)
 {
     const uint64_t before = manifest.unsaved_bytes;
 
-    manifest_begin_sweep(&manifest, false);
+    manifest_begin_compaction(&manifest, false);
     check(manifest_write(&manifest, place, NULL, 1, &report) == DONE);
-    manifest_sweep(&manifest, false);
-    manifest_seal(&manifest);
+    manifest_compact(&manifest, false);
+    manifest_flushing(&manifest);
     manifest_flushed(&manifest);
     return manifest.unsaved_bytes - before;
 }
@@ -104,7 +104,7 @@ write_segments(uint64_t first, uint64_t last)
 {
     for (uint64_t n = first; n <= last; n++) {
         note(n, n, ITEM_APPLIED);
-        manifest_seal(&manifest);
+        manifest_flushing(&manifest);
         manifest_flushed(&manifest);
         manifest.head.cursor = n;
         run_round();
@@ -291,7 +291,7 @@ a_torn_last_segment_is_written_again(void)
 }
 
 static void
-a_gap_ends_the_series_until_a_sweep_is_complete(void)
+a_gap_ends_the_series_until_a_compaction_is_complete(void)
 {
     static const char *const damages[] = {
         "rm " SEGMENTS "/*3",
@@ -310,7 +310,7 @@ a_gap_ends_the_series_until_a_sweep_is_complete(void)
         manifest.head.series = SERIES;
         run_round();
         save();
-        reopen_after("true"); /* during the sweep */
+        reopen_after("true"); /* during the compaction */
         check(manifest.head.series == 0);
         manifest.head.series = SERIES;
         note(3, 3, ITEM_APPLIED);
@@ -351,7 +351,7 @@ the_index_follows_a_place_that_was_set_back(void)
 
 /* Returns the bytes of the largest segment. */
 static uint64_t
-sweep(uint64_t count)
+compaction(uint64_t count)
 {
     uint64_t most = 0;
 
@@ -375,9 +375,9 @@ sweep(uint64_t count)
 }
 
 static void
-a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number(void)
+a_compaction_keeps_all_items_and_its_segments_do_not_grow_with_their_number(void)
 {
-    check(sweep(5000) < sweep(500) * 11 / 10);
+    check(compaction(5000) < compaction(500) * 11 / 10);
 }
 
 static void
@@ -386,7 +386,7 @@ a_result_is_written_only_after_the_flush_of_its_file(void)
     begin();
     note(1, 1, ITEM_ANNOUNCED);
     note(1, 1, ITEM_APPLIED);
-    manifest_seal(&manifest);
+    manifest_flushing(&manifest);
     run_round();
     reopen_after("true");
     check(has(1) && found.row.state == ITEM_ANNOUNCED && !found.copy.exists);
@@ -400,7 +400,7 @@ a_forgotten_item_waits_for_the_next_segment(void)
     write_segments(1, 1);
     save();
     manifest_forget(&manifest, path_of(1));
-    manifest_seal(&manifest);
+    manifest_flushing(&manifest);
     manifest_flushed(&manifest);
     check(!manifest_has_news(&manifest));
     write_segments(2, 2);
@@ -452,7 +452,7 @@ redone_rows_do_not_replace_those_of_a_later_segment(void)
     reopen_after("true");
     check(has(1) && found.row.position == 8);
     note(1, 9, ITEM_FAILED);
-    manifest_seal(&manifest); /* a round of a full disk, without a segment */
+    manifest_flushing(&manifest); /* a round of a full disk, without a segment */
     manifest_flushed(&manifest);
     run_round();
     reopen_after("test -e " SEGMENTS "/redone");
@@ -543,13 +543,13 @@ static const struct test tests[] = {
         redone_rows_do_not_replace_those_of_a_later_segment },
     { "a lost index is built again", a_lost_index_is_built_again },
     { "a torn last segment is written again", a_torn_last_segment_is_written_again },
-    { "a gap ends the series until a sweep is complete",
-        a_gap_ends_the_series_until_a_sweep_is_complete },
+    { "a gap ends the series until a compaction is complete",
+        a_gap_ends_the_series_until_a_compaction_is_complete },
     { "an old index takes no leftover segment for the head",
         an_old_index_takes_no_leftover_segment_for_the_head },
     { "the index follows a place that was set back", the_index_follows_a_place_that_was_set_back },
-    { "a sweep keeps all items, and its segments do not grow with their number",
-        a_sweep_keeps_all_items_and_its_segments_do_not_grow_with_their_number },
+    { "a compaction keeps all items, and its segments do not grow with their number",
+        a_compaction_keeps_all_items_and_its_segments_do_not_grow_with_their_number },
     { "a result is written only after the flush of its file",
         a_result_is_written_only_after_the_flush_of_its_file },
     { "a forgotten item waits for the next segment", a_forgotten_item_waits_for_the_next_segment },
