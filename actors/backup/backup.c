@@ -172,13 +172,13 @@ try_reader(struct backup *self)
 static void
 look_for_disk(struct backup *self)
 {
-    const uint64_t before = self->presence.sighting;
+    const uint64_t before = self->presence.disk_state;
 
     if (clock_ms() >= self->open_ms) {
         presence_look(&self->presence, self->args.backend.place);
-        self->open_ms = clock_ms() + (self->presence.sighting == before ? LOOK_MS : RETRY_MIN_MS);
+        self->open_ms = clock_ms() + (self->presence.disk_state == before ? LOOK_MS : RETRY_MIN_MS);
     }
-    if (self->presence.sighting != before)
+    if (self->presence.disk_state != before)
         rounds_report_now(self);
     host_wake_at(self->host, self->open_ms);
 }

@@ -1,6 +1,6 @@
 /*
- * A stamp is a hash of the id in the disk's marker, the id of this boot, and the number that Linux
- * gives a block device each time it is plugged in.
+ * The id of an attachment is a hash of the id in the disk's marker, the id of this boot, and the
+ * number that Linux gives a block device each time it is plugged in.
  *
  * Nothing tells us what happened to a disk while the machine was off, so a new boot counts as a
  * trip. If that is wrong, the disk gets its changes early. With the opposite guess, a disk that has
@@ -49,7 +49,7 @@ hash_device_file(const struct statx *found, const char *name)
 }
 
 static uint64_t
-make_stamp(const char *marker, const struct statx *found)
+attachment_id(const char *marker, const struct statx *found)
 {
     const uint64_t id = hash_first_line(marker);
     uint64_t plugged = hash_device_file(found, "diskseq");
@@ -57,10 +57,10 @@ make_stamp(const char *marker, const struct statx *found)
     if (plugged == 0) /* for a partition, the number is in the directory of its disk */
         plugged = hash_device_file(found, "../diskseq");
     if (id == 0)
-        return SIGHTING_GONE;
+        return DISK_STATE_GONE;
     /* The catalog's numbers are signed. */
     return (id ^ hash_first_line("/proc/sys/kernel/random/boot_id") ^ plugged) >> 1 |
-        SIGHTING_STAMP_MIN;
+        DISK_STATE_PRESENT_MIN;
 }
 
 /*
@@ -120,7 +120,7 @@ has_been_away(const struct presence *self, const struct statx *found)
 void
 presence_look(struct presence *self, const char *directory)
 {
-    const bool was_there = self->sighting >= SIGHTING_STAMP_MIN;
+    const bool was_there = self->disk_state >= DISK_STATE_PRESENT_MIN;
     char *marker = memory_print("%s" PLACE_MARKER, directory);
     struct statx found;
     const bool is_there = !would_automount(self, directory) &&
@@ -130,11 +130,11 @@ presence_look(struct presence *self, const char *directory)
 
     if (!is_there || (was_there && has_been_away(self, &found))) {
         unwatch(self);
-        self->sighting = SIGHTING_GONE;
+        self->disk_state = DISK_STATE_GONE;
     } else if (!was_there || marker_ns != self->marker_ns) {
         if (self->events == 0)
             watch(self, directory);
-        self->sighting = make_stamp(marker, &found);
+        self->disk_state = attachment_id(marker, &found);
         self->mount = found.stx_mnt_id;
         self->marker_ns = marker_ns;
     }
@@ -147,5 +147,5 @@ presence_forget(struct presence *self)
     unwatch(self);
     if (self->mounts)
         endmntent(self->mounts);
-    *self = (struct presence){ .sighting = SIGHTING_NONE };
+    *self = (struct presence){ .disk_state = DISK_STATE_UNKNOWN };
 }

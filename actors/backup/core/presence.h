@@ -4,8 +4,8 @@
 /*
  * presence - is the disk of a paused backup still there?
  *
- * We keep no file of the disk open, so `umount` succeeds. Each look gives a *sighting*: either
- * SIGHTING_GONE, or a stamp that identifies the disk and the time that it was plugged in. The
+ * We keep no file of the disk open, so `umount` succeeds. Each look gives a state: either
+ * DISK_STATE_GONE, or a stamp that identifies the disk and the time that it was plugged in. The
  * journal stores the stamp, and so also learns of a trip that happened while the server was off.
  */
 
@@ -14,21 +14,21 @@
 #include <stdio.h>
 
 enum {
-    SIGHTING_NONE, /* nobody has looked */
-    SIGHTING_GONE,
-    SIGHTING_STAMP_MIN = 16, /* the journal may give the numbers in between its own meaning */
+    DISK_STATE_UNKNOWN, /* nobody has looked */
+    DISK_STATE_GONE,
+    DISK_STATE_PRESENT_MIN = 16, /* the journal may give the numbers in between its own meaning */
 };
 
 /* Start with zeros. */
 struct presence {
-    uint64_t sighting; /* of the last look */
+    uint64_t disk_state; /* of the last look */
     uint64_t mount, marker_ns;
     int events;   /* inotify; 0: none */
     FILE *mounts; /* the mount table, which tells of its changes; or NULL */
     bool awaits_automount;
 };
 
-/* Look for the backup in this directory. A trip between two looks gives SIGHTING_GONE once. */
+/* Look for the backup in this directory. A trip between two looks gives DISK_STATE_GONE once. */
 void presence_look(struct presence *, const char *directory);
 void presence_forget(struct presence *);
 

@@ -37,7 +37,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .set_keep_days = self->args.backend.keep_days,
                 .versions_bytes = versions_bytes,
                 .largest = bytes_view(&largest),
-                .sighting = self->presence.sighting,
+                .sighting = self->presence.disk_state,
                 .kit_key = self->claim->kit.stored_key,
                 .promoted = self->claim->is_promoted,
                 .lost_primary = self->claim->marker.lost_seq > 0 && !self->claim->is_rescued,

@@ -67,7 +67,7 @@ void kits_watch(struct journal *);                   /* kits_renew(), but not to
 
 /* limits.c */
 void limits_load(struct journal *, unsigned backup, bool is_added_again);
-void limits_take_sighting(struct journal *, unsigned backup, uint64_t sighting);
+void limits_take_disk_state(struct journal *, unsigned backup, uint64_t disk_state);
 void limits_save(struct journal *, unsigned backup);
 void limits_follow_clock(struct journal *, unsigned backup);
 void limits_close(struct journal *);

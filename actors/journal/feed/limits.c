@@ -8,8 +8,8 @@
  *
  * An operator's pause of a disk with away_days ends when the disk has left and returned:
  *
- *     paused ──▶ the disk's stamp ──▶ gone ──▶ back ──no folder has an alarm──▶ not paused
- *                       └────── another stamp ──▶──┘
+ *     paused ──▶ present, with id ──▶ gone ──▶ back ──no folder has an alarm──▶ not paused
+ *                       └────── another id ─────▶──┘
  *
  * During an alarm the disk may have the last good copy, so you can read from it, but it gets nothing.
  */
@@ -43,7 +43,7 @@ enum {
 /* Values of LIMIT_IS_PAUSED. A recovery sets the last one. */
 enum { PAUSED = 1, PAUSED_FOR_CLUSTER, PAUSED_UNTIL_RESUME };
 
-enum { SIGHTING_BACK = SIGHTING_GONE + 1 };
+enum { DISK_STATE_BACK = DISK_STATE_GONE + 1 };
 
 static const char *const number_names[LIMIT_NUMBERS] = { "paused", "sighting", "rate", "timed_rate",
     "from", "to" };
@@ -147,7 +147,7 @@ limits_load(struct journal *self, unsigned b, bool is_added_again)
     for (size_t i = 0; i < LIMIT_NUMBERS; i++)
         limits[i] = catalog_number(self->catalog, number_name(self->ids[b], i, name));
     if (is_added_again && limits[LIMIT_IS_PAUSED] == PAUSED &&
-        limits[LIMIT_SIGHTING] != SIGHTING_NONE) {
+        limits[LIMIT_DISK_STATE] != DISK_STATE_UNKNOWN) {
         limits[LIMIT_IS_PAUSED] = 0;
         limits_save(self, b);
     }
@@ -200,28 +200,29 @@ ends_with_return(const struct journal *self, unsigned b)
 bool
 limits_awaits_end_of_alarm(const struct journal *self, unsigned b)
 {
-    return ends_with_return(self, b) && self->feeds->at[b].limits[LIMIT_SIGHTING] == SIGHTING_BACK;
+    return ends_with_return(self, b) &&
+        self->feeds->at[b].limits[LIMIT_DISK_STATE] == DISK_STATE_BACK;
 }
 
 static uint64_t
-next_sighting(uint64_t last, uint64_t seen)
+next_disk_state(uint64_t last, uint64_t seen)
 {
-    if (seen == SIGHTING_GONE || last == SIGHTING_NONE)
+    if (seen == DISK_STATE_GONE || last == DISK_STATE_UNKNOWN)
         return seen;
-    return seen == last ? seen : SIGHTING_BACK;
+    return seen == last ? seen : DISK_STATE_BACK;
 }
 
 void
-limits_take_sighting(struct journal *self, unsigned b, uint64_t seen)
+limits_take_disk_state(struct journal *self, unsigned b, uint64_t seen)
 {
     uint64_t *limits = self->feeds->at[b].limits;
-    const uint64_t next = next_sighting(limits[LIMIT_SIGHTING], seen);
-    const bool ends = next == SIGHTING_BACK && !journal_has_folder_loss(self->catalog);
+    const uint64_t next = next_disk_state(limits[LIMIT_DISK_STATE], seen);
+    const bool ends = next == DISK_STATE_BACK && !journal_has_folder_loss(self->catalog);
 
-    if (seen == SIGHTING_NONE || !ends_with_return(self, b) || self->is_finishing ||
-        (next == limits[LIMIT_SIGHTING] && !ends))
+    if (seen == DISK_STATE_UNKNOWN || !ends_with_return(self, b) || self->is_finishing ||
+        (next == limits[LIMIT_DISK_STATE] && !ends))
         return;
-    limits[LIMIT_SIGHTING] = next;
+    limits[LIMIT_DISK_STATE] = next;
     if (ends) {
         limits[LIMIT_IS_PAUSED] = 0;
         LOG(INFO, "disk_returned", "backup=%s", self->backups[b].name);
@@ -463,7 +464,7 @@ change(uint64_t numbers[LIMIT_NUMBERS], const struct message_limit *m)
     } else {
         numbers[LIMIT_IS_PAUSED] =
             m->action == LIMIT_PAUSE ? add_pause(numbers[LIMIT_IS_PAUSED], PAUSED) : 0;
-        numbers[LIMIT_SIGHTING] = SIGHTING_NONE;
+        numbers[LIMIT_DISK_STATE] = DISK_STATE_UNKNOWN;
     }
 }
 

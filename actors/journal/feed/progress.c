@@ -267,7 +267,7 @@ feed_end_report(struct journal *self, unsigned b, const struct message_progress 
 {
     struct feed *feed = &self->feeds->at[b];
 
-    limits_take_sighting(self, b, m->sighting);
+    limits_take_disk_state(self, b, m->sighting);
     feed->awaits_report &= !feed->session.is_open && m->reason.length == 0;
     waits_review(self, b);
     feed_log_state(self, b);

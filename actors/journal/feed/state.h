@@ -75,7 +75,7 @@ struct feed_session {
 
 enum {
     LIMIT_IS_PAUSED,
-    LIMIT_SIGHTING, /* of a disk that travels, during its pause */
+    LIMIT_DISK_STATE, /* of a disk that travels, during its pause */
     LIMIT_BYTES,
     LIMIT_TIMED_BYTES,
     LIMIT_FROM,
