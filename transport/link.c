@@ -87,13 +87,13 @@ send_waiting(struct link *link, void *socket, const struct body *peer,
 }
 
 int
-parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
+link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
 {
     struct body frames[4], *head = &frames[has_peer];
     int count = 0, stored;
     bool has_more = true;
 
-    memset(parcel, 0, sizeof *parcel);
+    memset(incoming, 0, sizeof *incoming);
     while (has_more) {
         struct body beyond, *frame = count < 4 ? &frames[count] : &beyond;
 
@@ -113,37 +113,37 @@ parcel_receive(void *socket, bool has_peer, struct parcel *parcel)
             body_clear(&frames[--stored]);
         return -1;
     }
-    body_init(&parcel->peer);
-    body_init(&parcel->header);
-    body_init(&parcel->body);
-    parcel->session = read_number((const uint8_t *) body_view(head).at);
-    parcel->number = read_number((const uint8_t *) body_view(head).at + 8);
-    parcel->connection = zmq_msg_get(&head->frame, ZMQ_SRCFD);
-    parcel->has_header = count > has_peer + 1;
+    body_init(&incoming->peer);
+    body_init(&incoming->header);
+    body_init(&incoming->body);
+    incoming->session = read_number((const uint8_t *) body_view(head).at);
+    incoming->number = read_number((const uint8_t *) body_view(head).at + 8);
+    incoming->connection = zmq_msg_get(&head->frame, ZMQ_SRCFD);
+    incoming->has_header = count > has_peer + 1;
     if (has_peer)
-        body_move(&parcel->peer, &frames[0]);
-    if (parcel->has_header)
-        body_move(&parcel->header, &head[1]);
+        body_move(&incoming->peer, &frames[0]);
+    if (incoming->has_header)
+        body_move(&incoming->header, &head[1]);
     if (count > has_peer + 2)
-        body_move(&parcel->body, &head[2]);
+        body_move(&incoming->body, &head[2]);
     while (stored > 0)
         body_clear(&frames[--stored]);
     return 1;
 }
 
 void
-parcel_clear(struct parcel *parcel)
+link_message_clear(struct link_message *incoming)
 {
-    body_clear(&parcel->peer);
-    body_clear(&parcel->header);
-    body_clear(&parcel->body);
+    body_clear(&incoming->peer);
+    body_clear(&incoming->header);
+    body_clear(&incoming->body);
 }
 
 struct envelope *
-parcel_open(struct parcel *parcel)
+link_message_open(struct link_message *incoming)
 {
-    return parcel->has_header
-        ? envelope_open(body_view(&parcel->header), view_of(""), &parcel->body)
+    return incoming->has_header
+        ? envelope_open(body_view(&incoming->header), view_of(""), &incoming->body)
         : NULL;
 }
 
@@ -215,7 +215,7 @@ link_pump(struct link *link, void *socket, const struct body *peer)
 }
 
 bool
-link_beat(struct link *link, void *socket, const struct body *peer)
+link_heartbeat(struct link *link, void *socket, const struct body *peer)
 {
     return send_head(link, socket, peer, 0, false);
 }
@@ -234,12 +234,12 @@ link_send_control(void *socket, const struct body *peer, const struct message *m
 /* ---- receiving -------------------------------------------------------------------------- */
 
 bool
-link_receive(struct link *link, struct parcel *parcel)
+link_receive(struct link *link, struct link_message *incoming)
 {
     tcp_meter_note_message(&link->meter);
-    if (!parcel->has_header)
+    if (!incoming->has_header)
         return true;
-    return parcel->number == ++link->received;
+    return incoming->number == ++link->received;
 }
 
 bool

@@ -24,10 +24,10 @@
 enum { LINK_PROTOCOL = 1 };
 
 /* The size of a part of a body. From 0.5 Mbit/s on, a part arrives at least every two seconds. */
-enum { PARCEL_BYTES = 128 << 10 };
+enum { LINK_PART_BYTES = 128 << 10 };
 
 /* A message with the fields of frame 0. */
-struct parcel {
+struct link_message {
     uint64_t session, number;
     struct body peer; /* for a ROUTER: the address of the sender */
     struct body header, body;
@@ -36,13 +36,13 @@ struct parcel {
 };
 
 /*
- * Receive without waiting. Returns 1 and a parcel, which the caller clears; 0 without a message; -1
- * after a malformed message.
+ * Receive without waiting. Returns 1 and a message, which the caller clears; 0 without a message;
+ * -1 after a malformed message.
  */
-int parcel_receive(void *socket, bool has_peer, struct parcel *);
-void parcel_clear(struct parcel *);
+int link_message_receive(void *socket, bool has_peer, struct link_message *);
+void link_message_clear(struct link_message *);
 /* Open the message and take its body. NULL: malformed. */
-struct envelope *parcel_open(struct parcel *);
+struct envelope *link_message_open(struct link_message *);
 
 struct link {
     uint64_t session;        /* 0: none */
@@ -63,12 +63,12 @@ void link_send(struct link *, void *socket, const struct body *peer, const struc
 /* Send waiting messages. Returns the milliseconds until the next call; -1: no message waits. */
 int link_pump(struct link *, void *socket, const struct body *peer);
 /* Send a heartbeat. False: a ROUTER knows that the peer is gone. */
-bool link_beat(struct link *, void *socket, const struct body *peer);
+bool link_heartbeat(struct link *, void *socket, const struct body *peer);
 /* Send a message outside of the session. */
 void link_send_control(void *socket, const struct body *peer, const struct message *);
 
 /* Take a message or a heartbeat. False after a gap: the session must end. */
-bool link_receive(struct link *, struct parcel *);
+bool link_receive(struct link *, struct link_message *);
 /*
  * Look at the connection, once for each heartbeat. True: the next message has not arrived yet, but
  * some of its bytes have since the last call.

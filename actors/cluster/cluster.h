@@ -76,9 +76,9 @@ struct cluster {
 struct local_state {
     unsigned node;
     uint64_t lease;
-    bool leads;           /* this process runs as the leader */
-    uint64_t vacant_ms;   /* the node has seen no leader for this time */
-    bool has_seen_leader; /* since the start of this process */
+    bool leads;             /* this process runs as the leader */
+    uint64_t leaderless_ms; /* the node has seen no leader for this time */
+    bool has_seen_leader;   /* since the start of this process */
 };
 
 enum move {

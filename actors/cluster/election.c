@@ -355,7 +355,7 @@ run_round(struct election *self)
     if (cluster.leader_lease != 0)
         self->led_ms = clock_ms();
     self->own.has_seen_leader |= cluster.leader_lease != 0;
-    self->own.vacant_ms = clock_ms() - self->led_ms;
+    self->own.leaderless_ms = clock_ms() - self->led_ms;
     publish(self, &cluster);
     move = cluster_move(&cluster, &self->own);
     inform(self, &cluster, move);

@@ -123,10 +123,10 @@ may_campaign(const struct cluster *self, const struct local_state *own)
 {
     const unsigned successor = self->record.successor;
 
-    if (!own->has_seen_leader && own->vacant_ms < START_DELAY_MS && lacks_member(self) &&
+    if (!own->has_seen_leader && own->leaderless_ms < START_DELAY_MS && lacks_member(self) &&
         !self->nodes[own->node].served_alone)
         return false;
-    if (own->vacant_ms >= CAMPAIGN_DELAY_MS)
+    if (own->leaderless_ms >= CAMPAIGN_DELAY_MS)
         return cluster_is_complete(self, own->node);
     if (is_healthy(self, successor))
         return successor == own->node;
@@ -169,7 +169,8 @@ only_running(const struct cluster *self, const struct conf_cluster *conf)
 }
 
 static void
-explain_vacancy(const struct cluster *self, const struct conf_cluster *conf, struct report *report)
+explain_missing_leader(const struct cluster *self, const struct conf_cluster *conf,
+    struct report *report)
 {
     char missing[NODES_MAX * (NODE_NAME_BYTES + 4)] = "";
     bool has_candidate = self->record.id == 0 && first_leader(self) != NO_NODE;
@@ -219,5 +220,5 @@ cluster_explain(const struct cluster *self, const struct conf_cluster *conf, uns
     else if (self->leader == NO_NODE && self->leader_lease != 0)
         NOT_LEADER("the leader is not among the nodes in this ov.conf");
     else
-        explain_vacancy(self, conf, report);
+        explain_missing_leader(self, conf, report);
 }

@@ -82,7 +82,7 @@ static void
 send_bytes(struct supply *self, struct bytes *take, struct view hash)
 {
     const size_t most =
-        backup_has_worker(&self->conf->backups[self->backup]) ? PARCEL_BYTES : SIZE_MAX;
+        backup_has_worker(&self->conf->backups[self->backup]) ? LINK_PART_BYTES : SIZE_MAX;
     struct view rest = bytes_view(take);
     struct body body;
 

@@ -30,7 +30,7 @@ static void
 receive_some(struct hub *self)
 {
     struct envelope *envelope;
-    struct parcel parcel;
+    struct link_message incoming;
     int got;
 
     for (unsigned i = 0; i < AT_ONCE; i++) {
@@ -55,13 +55,13 @@ receive_some(struct hub *self)
         envelope_close(&envelope);
     }
     for (unsigned i = 0; i < AT_ONCE; i++) {
-        got = parcel_receive(zsock_resolve(self->workers), true, &parcel);
+        got = link_message_receive(zsock_resolve(self->workers), true, &incoming);
         if (got == 0)
             break;
         if (got < 0)
             continue;
-        session_receive(self, &parcel);
-        parcel_clear(&parcel);
+        session_receive(self, &incoming);
+        link_message_clear(&incoming);
     }
 }
 
@@ -216,7 +216,7 @@ hub_open(const struct hub_args *args, struct report *report)
     keys_begin(self);
     self->leader = conf_hold(args->leader);
     self->ticket = clock_wall_ns(); /* a worker may still answer the last server */
-    self->all_vacant_until_ms = clock_ms() + VACANT_MS;
+    self->expects_all_until_ms = clock_ms() + WORKER_WAIT_MS;
     self->proxies = zsock_new(ZMQ_ROUTER);
     self->workers = zsock_new(ZMQ_ROUTER);
     self->mailbox = mailbox_open("hub");

@@ -28,14 +28,14 @@ struct session {
     struct body peer;
     char *backup;
     char *key; /* the worker's public key; NULL without keys */
-    uint64_t instance, received_ms, beat_ms;
+    uint64_t instance, received_ms, heartbeat_ms;
     bool is_assigned;   /* the worker has got an ASSIGN */
     bool has_duplicate; /* a second worker was refused and logged */
 };
 
 /* A backup whose worker has just ended.  A successor may be starting. */
-struct vacancy {
-    struct vacancy *prev, *next;
+struct expected_worker {
+    struct expected_worker *prev, *next;
     uint64_t until_ms;
     char backup[];
 };
@@ -55,10 +55,10 @@ struct hub {
     char **order;       /* names of backups, in the order of ov.conf */
     size_t order_count;
     pthread_mutex_t order_mutex;
-    _Atomic bool was_reloaded;    /* so the keys must be checked before the next message */
-    uint64_t ticket;              /* of the last ACCESS */
-    uint64_t all_vacant_until_ms; /* deadline for workers of the previous server */
-    struct vacancy *vacancies;
+    _Atomic bool was_reloaded;     /* so the keys must be checked before the next message */
+    uint64_t ticket;               /* of the last ACCESS */
+    uint64_t expects_all_until_ms; /* deadline for workers of the previous server */
+    struct expected_worker *expected_workers;
     unsigned strays; /* stray messages since the last tick */
     struct session *sessions;
     struct assignment *assignments;
@@ -69,7 +69,7 @@ struct hub {
 
 /* hub_relay.c */
 void relay_to_worker(struct hub *, struct envelope **); /* may take the envelope */
-void relay_to_server(struct hub *, struct session *, struct parcel *);
+void relay_to_server(struct hub *, struct session *, struct link_message *);
 void relay_end(struct hub *, const struct session *, const char *reason);
 void relay_tick(struct hub *); /* pass reads on, and answer for backups without a worker */
 uint64_t relay_due_ms(const struct hub *); /* of the next tick; or UINT64_MAX */
@@ -79,9 +79,9 @@ void relay_free(struct hub *);
 struct session *session_for(const struct hub *, const char *backup); /* or NULL */
 void session_send_admit(struct hub *, const struct body *peer, const struct session *,
     const char *refusal); /* without a session and a refusal: a join has succeeded */
-void session_receive(struct hub *, struct parcel *);
+void session_receive(struct hub *, struct link_message *);
 /* True if a worker may connect soon.  Requests then wait instead of failing. */
-bool is_vacant(const struct hub *, const char *backup);
+bool expects_worker(const struct hub *, const char *backup);
 void sessions_free(struct hub *);
 void sessions_tick(struct hub *);
 void sessions_follow_reload(struct hub *);
@@ -106,14 +106,15 @@ void keys_explain(struct hub *, const char *backup, char reason[REASON_BYTES]);
  * Exchange an invitation for a key, and answer the peer.
  * False: the key `text` (may be NULL) is no invitation for the backup.
  */
-bool invitation_receive(struct hub *, const struct parcel *, const char *text, const char *address,
-    const struct message_join *);
+bool invitation_receive(struct hub *, const struct link_message *, const char *text,
+    const char *address, const struct message_join *);
 void key_changes_add(struct hub *, const struct envelope *); /* a command's SHARE_KEYS */
 void key_changes_end(struct hub *, const struct message_keys_shared *);
 void key_changes_free(struct hub *);
 
 /* hub_node_invitation.c: handle any message of a peer whose key was an invitation for a node. */
-void node_invitation_receive(struct hub *, struct parcel *, const char *key, const char *address);
+void node_invitation_receive(struct hub *, struct link_message *, const char *key,
+    const char *address);
 
 /* hub_history.c */
 void hub_history_begin(struct hub *, const struct session *, const char *address,
@@ -122,6 +123,6 @@ void hub_history_end(struct hub *, const struct session *);
 void hub_history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
 void hub_history_free(struct hub *);
 
-enum { VACANT_MS = 1500 };
+enum { WORKER_WAIT_MS = 1500 };
 
 #endif

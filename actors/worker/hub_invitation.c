@@ -134,20 +134,20 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 }
 
 static void
-await_members(struct hub *self, const struct parcel *parcel, const struct roster_key *invitation,
-    const char *file)
+await_members(struct hub *self, const struct link_message *incoming,
+    const struct roster_key *invitation, const char *file)
 {
-    struct key_change *change = key_change_new(self, body_view(&parcel->peer));
+    struct key_change *change = key_change_new(self, body_view(&incoming->peer));
 
     change->file = memory_print("%s", file);
     change->invitation = *invitation;
     change->invitation.file = memory_print("%s", invitation->file);
     change->invitation.backup = NULL;
-    connection_limit_welcome(self->limit, parcel->connection);
+    connection_limit_welcome(self->limit, incoming->connection);
 }
 
 bool
-invitation_receive(struct hub *self, const struct parcel *parcel, const char *text,
+invitation_receive(struct hub *self, const struct link_message *incoming, const char *text,
     const char *address, const struct message_join *m)
 {
     struct report report = { CAUSE_NONE, "" };
@@ -169,9 +169,9 @@ invitation_receive(struct hub *self, const struct parcel *parcel, const char *te
         LOG(WARN, "invitation_failed", "backup=%s address=%s reason=%s", invitation->backup,
             log_quote(address), log_quote(report.text));
     if (self->leader && !report.text[0])
-        await_members(self, parcel, invitation, file);
+        await_members(self, incoming, invitation, file);
     else
-        session_send_admit(self, &parcel->peer, NULL, report.text);
+        session_send_admit(self, &incoming->peer, NULL, report.text);
     self->keys_ms = 0;
     free(file);
     free(key);

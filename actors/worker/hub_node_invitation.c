@@ -43,7 +43,7 @@ exchange(const struct hub *self, const struct roster_key *invitation, struct byt
 }
 
 static void
-answer(struct hub *self, const struct parcel *parcel, const struct roster_key *invitation,
+answer(struct hub *self, const struct link_message *incoming, const struct roster_key *invitation,
     bool is_worker, const char *address)
 {
     struct report report = { .cause = CAUSE_NONE };
@@ -60,7 +60,7 @@ answer(struct hub *self, const struct parcel *parcel, const struct roster_key *i
         LOG(WARN, "invitation_failed", "node=%s address=%s reason=%s", invitation->backup,
             log_quote(address), log_quote(report.text));
     body_take(&body, &kit);
-    link_send(&none, zsock_resolve(self->workers), &parcel->peer,
+    link_send(&none, zsock_resolve(self->workers), &incoming->peer,
         &(struct message){ .tag = ADMIT,
             .admit = { LINK_PROTOCOL, .outcome = outcome,
                 .reason = view_of(remedy_plain(report.text)) } },
@@ -79,11 +79,11 @@ find_invitation(const struct roster *keys, const char *key, struct view node)
 }
 
 void
-node_invitation_receive(struct hub *self, struct parcel *parcel, const char *key,
+node_invitation_receive(struct hub *self, struct link_message *incoming, const char *key,
     const char *address)
 {
     static struct log_budget budget;
-    struct envelope *envelope = parcel_open(parcel);
+    struct envelope *envelope = link_message_open(incoming);
     const struct roster_key *invitation = NULL;
     struct roster keys = { 0 };
 
@@ -92,7 +92,8 @@ node_invitation_receive(struct hub *self, struct parcel *parcel, const char *key
         invitation = find_invitation(&keys, key, envelope_message(envelope)->join.backup);
     }
     if (invitation)
-        answer(self, parcel, invitation, envelope_message(envelope)->join.key.length > 0, address);
+        answer(self, incoming, invitation, envelope_message(envelope)->join.key.length > 0,
+            address);
     else if (log_budget_take(&budget, address, 1))
         LOG(WARN, "invitation_misused", "address=%s", log_quote(address));
     roster_clear(&keys);

@@ -19,7 +19,7 @@
 #include <utlist.h>
 
 enum { DOWN_REPORT_MS = 2000 };
-enum { VACANT_POLL_MS = 250 }; /* while a read or a report may wait for a worker */
+enum { WORKER_POLL_MS = 250 }; /* while a read or a report may wait for a worker */
 
 struct assignment {
     struct assignment *prev, *next;
@@ -241,9 +241,9 @@ restrict_and_pass_on(struct hub *self, const struct session *session, struct env
 }
 
 void
-relay_to_server(struct hub *self, struct session *session, struct parcel *parcel)
+relay_to_server(struct hub *self, struct session *session, struct link_message *incoming)
 {
-    struct envelope *envelope = parcel_open(parcel);
+    struct envelope *envelope = link_message_open(incoming);
 
     if (envelope)
         restrict_and_pass_on(self, session, envelope);
@@ -263,7 +263,7 @@ relay_end(struct hub *self, const struct session *session, const char *reason)
     }
     if (!assignment)
         return;
-    report_down(self, assignment, is_vacant(self, session->backup) ? "" : reason);
+    report_down(self, assignment, expects_worker(self, session->backup) ? "" : reason);
     post(&self->reader,
         &(struct message){ .tag = PULL,
             .pull = { .backup = assignment->backup, .kind = PULL_CANCEL } },
@@ -287,14 +287,14 @@ relay_tick(struct hub *self)
         if (session &&
             (session->is_assigned || envelope_message(access->envelope)->access.by_command)) {
             forward(self, access, session);
-        } else if (!session && !access->session && !is_vacant(self, access->name)) {
+        } else if (!session && !access->session && !expects_worker(self, access->name)) {
             keys_explain(self, access->name, reason);
             refuse(self, access, reason);
         }
     }
     for (struct assignment *a = self->assignments; a; a = a->next)
         if (clock_ms() >= a->report_ms && !session_for(self, a->name) &&
-            !is_vacant(self, a->name)) {
+            !expects_worker(self, a->name)) {
             keys_explain(self, a->name, reason);
             report_down(self, a, reason);
         }
@@ -303,7 +303,7 @@ relay_tick(struct hub *self)
 uint64_t
 relay_due_ms(const struct hub *self)
 {
-    const uint64_t soon_ms = clock_ms() + VACANT_POLL_MS;
+    const uint64_t soon_ms = clock_ms() + WORKER_POLL_MS;
     uint64_t due_ms = self->accesses ? soon_ms : UINT64_MAX;
 
     for (const struct assignment *a = self->assignments; a; a = a->next)

@@ -16,7 +16,7 @@
 #include <utlist.h>
 
 enum {
-    BEAT_MS = 1000,
+    HEARTBEAT_MS = 1000,
     LOST_MS = 5000,   /* after this silence and the link's grace, the session ends */
     SILENT_MS = 2500, /* after this silence, a second worker may take over */
     STRAYS_MAX = 100, /* answered in one tick */
@@ -36,33 +36,33 @@ session_for(const struct hub *self, const char *backup)
 }
 
 bool
-is_vacant(const struct hub *self, const char *backup)
+expects_worker(const struct hub *self, const char *backup)
 {
-    const struct vacancy *vacancy;
+    const struct expected_worker *expected;
 
-    DL_FOREACH(self->vacancies, vacancy)
+    DL_FOREACH(self->expected_workers, expected)
     {
-        if (strcmp(vacancy->backup, backup) == 0)
+        if (strcmp(expected->backup, backup) == 0)
             return true;
     }
-    return clock_ms() < self->all_vacant_until_ms;
+    return clock_ms() < self->expects_all_until_ms;
 }
 
 static void
-add_vacancy(struct hub *self, const char *backup)
+expect_worker(struct hub *self, const char *backup)
 {
-    struct vacancy *vacancy = memory_new(sizeof *vacancy + strlen(backup) + 1);
+    struct expected_worker *expected = memory_new(sizeof *expected + strlen(backup) + 1);
 
-    memcpy(vacancy->backup, backup, strlen(backup));
-    vacancy->until_ms = clock_ms() + VACANT_MS;
-    DL_APPEND(self->vacancies, vacancy);
+    memcpy(expected->backup, backup, strlen(backup));
+    expected->until_ms = clock_ms() + WORKER_WAIT_MS;
+    DL_APPEND(self->expected_workers, expected);
 }
 
 static void
-vacancy_free(struct hub *self, struct vacancy *vacancy)
+expected_worker_free(struct hub *self, struct expected_worker *expected)
 {
-    DL_DELETE(self->vacancies, vacancy);
-    free(vacancy);
+    DL_DELETE(self->expected_workers, expected);
+    free(expected);
 }
 
 static void
@@ -87,9 +87,9 @@ session_end(struct hub *self, struct session *session, const char *reason)
 
 /* Return a libzmq property of the connection; or NULL. */
 static const char *
-property_of(const struct parcel *parcel, const char *name)
+property_of(const struct link_message *incoming, const char *name)
 {
-    struct body *header = (struct body *) (uintptr_t) &parcel->header;
+    struct body *header = (struct body *) (uintptr_t) &incoming->header;
 
     return zmq_msg_gets(&header->frame, name);
 }
@@ -99,9 +99,9 @@ property_of(const struct parcel *parcel, const char *name)
  * the secret key. At an endpoint without keys, the User-Id is only a claim of the peer.
  */
 static const char *
-key_of(const struct hub *self, const struct parcel *parcel)
+key_of(const struct hub *self, const struct link_message *incoming)
 {
-    const char *id = property_of(parcel, "User-Id");
+    const char *id = property_of(incoming, "User-Id");
 
     if (id && streq(id, curve_node_id()))
         return NODE_KEY;
@@ -109,21 +109,21 @@ key_of(const struct hub *self, const struct parcel *parcel)
 }
 
 static const char *
-address_of(const struct parcel *parcel)
+address_of(const struct link_message *incoming)
 {
-    const char *address = property_of(parcel, "Peer-Address");
+    const char *address = property_of(incoming, "Peer-Address");
 
     return address ? address : "";
 }
 
 /* Log a new session. Key and address tell the operator later which key belongs to which machine. */
 static void
-log_joined(const struct session *session, const struct parcel *parcel, struct view program)
+log_joined(const struct session *session, const struct link_message *incoming, struct view program)
 {
     char *name = view_dup(program);
 
     LOG(INFO, "worker_joined", "backup=%s program=%s address=%s key=%s", session->backup,
-        log_quote(name), log_quote(address_of(parcel)),
+        log_quote(name), log_quote(address_of(incoming)),
         log_quote(session->key ? session->key : ""));
     free(name);
 }
@@ -177,23 +177,23 @@ random_session_id(void)
 }
 
 static void
-session_new(struct hub *self, const struct parcel *parcel, const struct message_hello *m)
+session_new(struct hub *self, const struct link_message *incoming, const struct message_hello *m)
 {
     struct session *session = memory_new(sizeof *session);
 
     session->backup = view_dup(m->backup);
-    session->key = key_of(self, parcel) ? view_dup(view_of(key_of(self, parcel))) : NULL;
+    session->key = key_of(self, incoming) ? view_dup(view_of(key_of(self, incoming))) : NULL;
     session->instance = m->instance;
     session->received_ms = clock_ms();
-    body_share(&session->peer, &parcel->peer);
-    link_begin(&session->link, random_session_id(), m->rate, parcel->connection);
+    body_share(&session->peer, &incoming->peer);
+    link_begin(&session->link, random_session_id(), m->rate, incoming->connection);
     DL_APPEND(self->sessions, session);
-    log_joined(session, parcel, m->program);
-    hub_history_begin(self, session, address_of(parcel), m->program);
-    session_send_admit(self, &parcel->peer, session, "");
+    log_joined(session, incoming, m->program);
+    hub_history_begin(self, session, address_of(incoming), m->program);
+    session_send_admit(self, &incoming->peer, session, "");
     message_send(zsock_resolve(self->journal.socket), view_of(""),
         &(struct message){ .tag = WORKER_CONNECTED,
-            .worker_connected = { view_of(session->backup), view_of(address_of(parcel)) } },
+            .worker_connected = { view_of(session->backup), view_of(address_of(incoming)) } },
         NULL);
 }
 
@@ -202,22 +202,23 @@ static bool
 is_responsive(struct hub *self, struct session *session)
 {
     return clock_ms() < session->received_ms + SILENT_MS &&
-        link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
+        link_heartbeat(&session->link, zsock_resolve(self->workers), &session->peer);
 }
 
 /* Log a second worker, once for each session: that worker tries again twice a second. */
 static void
-log_duplicate(struct session *session, const struct parcel *parcel)
+log_duplicate(struct session *session, const struct link_message *incoming)
 {
     if (session->has_duplicate)
         return;
     session->has_duplicate = true;
     LOG(WARN, "second_worker", "backup=%s address=%s", session->backup,
-        log_quote(address_of(parcel)));
+        log_quote(address_of(incoming)));
 }
 
 static void
-refuse_version(struct hub *self, const struct parcel *parcel, const char *backup, uint64_t protocol)
+refuse_version(struct hub *self, const struct link_message *incoming, const char *backup,
+    uint64_t protocol)
 {
     char reason[REASON_BYTES];
 
@@ -226,18 +227,18 @@ refuse_version(struct hub *self, const struct parcel *parcel, const char *backup
         "same version of knarr on both machines",
         protocol, LINK_PROTOCOL);
     LOG(WARN, "worker_refused", "backup=%s reason=%s", log_quote(backup), log_quote(reason));
-    session_send_admit(self, &parcel->peer, NULL, reason);
+    session_send_admit(self, &incoming->peer, NULL, reason);
 }
 
 /* Return true if the connection has a session. One peer must not open any number of sessions. */
 static bool
-has_session(const struct hub *self, const struct parcel *parcel)
+has_session(const struct hub *self, const struct link_message *incoming)
 {
     const struct session *session;
 
     DL_FOREACH(self->sessions, session)
     {
-        if (view_equal(body_view(&session->peer), body_view(&parcel->peer)))
+        if (view_equal(body_view(&session->peer), body_view(&incoming->peer)))
             return true;
     }
     return false;
@@ -249,128 +250,131 @@ has_session(const struct hub *self, const struct parcel *parcel)
  * and a delayed HELLO from a closed connection would evict its own worker.
  */
 static void
-admit(struct hub *self, const struct parcel *parcel, struct session *older,
+admit(struct hub *self, const struct link_message *incoming, struct session *older,
     const struct message_hello *m)
 {
     const bool is_same = older && older->instance == m->instance;
 
-    if (has_session(self, parcel))
+    if (has_session(self, incoming))
         return;
     if (older && is_responsive(self, older)) {
         if (!is_same)
-            log_duplicate(older, parcel);
-        session_send_admit(self, &parcel->peer, NULL,
+            log_duplicate(older, incoming);
+        session_send_admit(self, &incoming->peer, NULL,
             is_same ? "the previous connection is still open" : "another worker has this backup");
         return;
     }
-    connection_limit_welcome(self->limit, parcel->connection);
+    connection_limit_welcome(self->limit, incoming->connection);
     if (older)
         session_end(self, older, is_same ? "the connection broke" : "another worker has connected");
-    session_new(self, parcel, m);
+    session_new(self, incoming, m);
 }
 
 /* Answer a peer whose key is an invitation for the backup. Otherwise, only log `refusal`. */
 static void
-try_invitation(struct hub *self, const struct parcel *parcel, const struct message_join *m,
+try_invitation(struct hub *self, const struct link_message *incoming, const struct message_join *m,
     const char *refusal)
 {
     char *backup = view_dup(m->backup);
 
-    if (!invitation_receive(self, parcel, key_of(self, parcel), address_of(parcel), m))
+    if (!invitation_receive(self, incoming, key_of(self, incoming), address_of(incoming), m))
         LOG(WARN, "worker_refused", "backup=%s reason=%s address=%s", log_quote(backup),
-            log_quote(refusal), log_quote(address_of(parcel)));
+            log_quote(refusal), log_quote(address_of(incoming)));
     free(backup);
 }
 
 /* Admit or refuse a worker. A worker that uses an invitation as its key gets advice. */
 static void
-on_hello(struct hub *self, const struct parcel *parcel, const struct message_hello *m)
+on_hello(struct hub *self, const struct link_message *incoming, const struct message_hello *m)
 {
     char *backup = view_dup(m->backup);
     char why[REASON_BYTES];
 
-    if (!keys_allow(self, key_of(self, parcel), backup, why))
-        try_invitation(self, parcel, &(struct message_join){ m->backup, .key = view_of("") }, why);
+    if (!keys_allow(self, key_of(self, incoming), backup, why))
+        try_invitation(self, incoming, &(struct message_join){ m->backup, .key = view_of("") },
+            why);
     else if (m->protocol != LINK_PROTOCOL)
-        refuse_version(self, parcel, backup, m->protocol);
+        refuse_version(self, incoming, backup, m->protocol);
     else
-        admit(self, parcel, session_for(self, backup), m);
+        admit(self, incoming, session_for(self, backup), m);
     free(backup);
 }
 
-/* Return the session with the id, if the parcel came on the session's connection. */
+/* Return the session with the id, if the message came on the session's connection. */
 static struct session *
-session_of(const struct hub *self, const struct parcel *parcel, uint64_t id)
+session_of(const struct hub *self, const struct link_message *incoming, uint64_t id)
 {
     struct session *session;
 
     DL_FOREACH(self->sessions, session)
     {
         if (session->link.session == id &&
-            view_equal(body_view(&session->peer), body_view(&parcel->peer)))
+            view_equal(body_view(&session->peer), body_view(&incoming->peer)))
             break;
     }
     return session;
 }
 
 static void
-on_end_session(struct hub *self, const struct parcel *parcel, const struct message_end_session *m)
+on_end_session(struct hub *self, const struct link_message *incoming,
+    const struct message_end_session *m)
 {
-    struct session *session = session_of(self, parcel, m->session);
+    struct session *session = session_of(self, incoming, m->session);
 
     if (!session)
         return;
-    add_vacancy(self, session->backup);
+    expect_worker(self, session->backup);
     session_end(self, session, "it ended");
 }
 
 void
-session_receive(struct hub *self, struct parcel *parcel)
+session_receive(struct hub *self, struct link_message *incoming)
 {
-    struct session *session = parcel->session ? session_of(self, parcel, parcel->session) : NULL;
-    const char *invited = session ? NULL : curve_invited_key(property_of(parcel, "User-Id"));
+    struct session *session =
+        incoming->session ? session_of(self, incoming, incoming->session) : NULL;
+    const char *invited = session ? NULL : curve_invited_key(property_of(incoming, "User-Id"));
     struct envelope *envelope;
 
     if (invited) {
-        node_invitation_receive(self, parcel, invited, address_of(parcel));
+        node_invitation_receive(self, incoming, invited, address_of(incoming));
         return;
     }
-    if (!parcel->session) {
-        envelope = parcel_open(parcel);
+    if (!incoming->session) {
+        envelope = link_message_open(incoming);
         if (envelope && envelope_message(envelope)->tag == HELLO)
-            on_hello(self, parcel, &envelope_message(envelope)->hello);
+            on_hello(self, incoming, &envelope_message(envelope)->hello);
         else if (envelope && envelope_message(envelope)->tag == JOIN)
-            try_invitation(self, parcel, &envelope_message(envelope)->join, WRONG_KEY);
+            try_invitation(self, incoming, &envelope_message(envelope)->join, WRONG_KEY);
         else if (envelope && envelope_message(envelope)->tag == END_SESSION)
-            on_end_session(self, parcel, &envelope_message(envelope)->end_session);
+            on_end_session(self, incoming, &envelope_message(envelope)->end_session);
         envelope_close(&envelope);
         return;
     }
     if (!session) {
         if (self->strays++ < STRAYS_MAX)
-            link_send_control(zsock_resolve(self->workers), &parcel->peer,
+            link_send_control(zsock_resolve(self->workers), &incoming->peer,
                 &(struct message){ .tag = UNKNOWN_SESSION,
-                    .unknown_session = { parcel->session } });
+                    .unknown_session = { incoming->session } });
         return;
     }
     session->received_ms = clock_ms();
-    if (!link_receive(&session->link, parcel))
+    if (!link_receive(&session->link, incoming))
         session_end(self, session, "the worker's message is invalid");
-    else if (parcel->has_header)
-        relay_to_server(self, session, parcel);
+    else if (incoming->has_header)
+        relay_to_server(self, session, incoming);
 }
 
 uint64_t
 sessions_pump(struct hub *self)
 {
-    uint64_t due_ms = self->vacancies ? self->vacancies->until_ms : UINT64_MAX;
+    uint64_t due_ms = self->expected_workers ? self->expected_workers->until_ms : UINT64_MAX;
     struct session *session;
 
     DL_FOREACH(self->sessions, session)
     {
         const int wait_ms = link_pump(&session->link, zsock_resolve(self->workers), &session->peer);
 
-        due_ms = MIN(due_ms, session->beat_ms + BEAT_MS);
+        due_ms = MIN(due_ms, session->heartbeat_ms + HEARTBEAT_MS);
         if (wait_ms >= 0)
             due_ms = MIN(due_ms, clock_ms() + (uint64_t) wait_ms);
     }
@@ -386,21 +390,21 @@ sessions_tick(struct hub *self)
 
     DL_FOREACH_SAFE(self->sessions, session, next)
     {
-        if (now < session->beat_ms + BEAT_MS)
+        if (now < session->heartbeat_ms + HEARTBEAT_MS)
             continue;
         if (link_measure(&session->link))
-            session->received_ms = MAX(session->received_ms, session->beat_ms);
-        session->beat_ms = now;
+            session->received_ms = MAX(session->received_ms, session->heartbeat_ms);
+        session->heartbeat_ms = now;
         if (now >= session->received_ms + LOST_MS + session->link.grace_ms)
             session_end(self, session, "the worker does not answer");
         else if (!keys_allow(self, session->key, session->backup, why))
             session_end(self, session, "its key was revoked");
         else
-            link_beat(&session->link, zsock_resolve(self->workers), &session->peer);
+            link_heartbeat(&session->link, zsock_resolve(self->workers), &session->peer);
     }
     self->strays = 0;
-    while (self->vacancies && now >= self->vacancies->until_ms)
-        vacancy_free(self, self->vacancies);
+    while (self->expected_workers && now >= self->expected_workers->until_ms)
+        expected_worker_free(self, self->expected_workers);
 }
 
 /* After a reload, a revoked worker must not go on until its next heartbeat. */
@@ -430,6 +434,6 @@ sessions_free(struct hub *self)
                 .unknown_session = { self->sessions->link.session } });
         session_free(self, self->sessions);
     }
-    while (self->vacancies)
-        vacancy_free(self, self->vacancies);
+    while (self->expected_workers)
+        expected_worker_free(self, self->expected_workers);
 }

@@ -19,7 +19,7 @@
 #include <sys/param.h>
 
 enum {
-    BEAT_MS = 1000,
+    HEARTBEAT_MS = 1000,
     SILENT_MS = 4000,     /* then the session ends, before the server gives the worker up */
     HANDSHAKE_MS = 10000, /* for six round trips behind a full queue */
     WINDOW_PARTS = 4,     /* of a second: the content on the way, with a limited bandwidth */
@@ -43,7 +43,7 @@ struct worker {
     unsigned attempts;    /* since the last session */
     struct link link;     /* without a session until the server answers the HELLO */
     uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
-    uint64_t beat_ms, connect_ms;
+    uint64_t heartbeat_ms, connect_ms;
     uint64_t warn_ms;               /* earliest time to log the next refusal */
     bool knows_marks, knows_blocks; /* as in the ADMIT */
 };
@@ -115,7 +115,7 @@ note_received(struct worker *self)
 static void
 send_hello(struct worker *self)
 {
-    self->beat_ms = clock_ms();
+    self->heartbeat_ms = clock_ms();
     link_send_control(zsock_resolve(self->server), NULL,
         &(struct message){
             .tag = HELLO,
@@ -220,14 +220,14 @@ on_admit(struct worker *self, const struct message_admit *m, int connection)
  * server has ended the session, perhaps long ago.
  */
 static void
-on_control(struct worker *self, struct parcel *parcel)
+on_control(struct worker *self, struct link_message *incoming)
 {
-    struct envelope *envelope = parcel_open(parcel);
+    struct envelope *envelope = link_message_open(incoming);
     const struct message *message = envelope ? envelope_message(envelope) : NULL;
     const uint64_t session = self->link.session;
 
     if (message && message->tag == ADMIT && !session && note_received(self)) {
-        on_admit(self, &message->admit, parcel->connection);
+        on_admit(self, &message->admit, incoming->connection);
     } else if (message && message->tag == UNKNOWN_SESSION && session &&
         message->unknown_session.session == session) {
         forget_session(self);
@@ -263,9 +263,9 @@ pass_to_backup(struct worker *self, struct message message, struct body *take)
 }
 
 static void
-pass_to_actor(struct worker *self, struct parcel *parcel)
+pass_to_actor(struct worker *self, struct link_message *incoming)
 {
-    struct envelope *envelope = parcel_open(parcel);
+    struct envelope *envelope = link_message_open(incoming);
 
     if (envelope && self->args->node_key)
         pass_to_standby(self, *envelope_message(envelope), envelope_body(envelope));
@@ -275,17 +275,17 @@ pass_to_actor(struct worker *self, struct parcel *parcel)
 }
 
 static void
-receive(struct worker *self, struct parcel *parcel)
+receive(struct worker *self, struct link_message *incoming)
 {
     fault_point("heard");
-    if (parcel->session == 0) {
-        on_control(self, parcel);
+    if (incoming->session == 0) {
+        on_control(self, incoming);
         return;
     }
-    if (parcel->session != self->link.session || !note_received(self))
+    if (incoming->session != self->link.session || !note_received(self))
         return;
-    if (link_receive(&self->link, parcel))
-        pass_to_actor(self, parcel);
+    if (link_receive(&self->link, incoming))
+        pass_to_actor(self, incoming);
     else
         disconnect(self);
 }
@@ -295,16 +295,16 @@ receive(struct worker *self, struct parcel *parcel)
 static void
 receive_server(struct worker *self)
 {
-    const uint64_t end_ms = clock_ms() + BEAT_MS / 4;
-    struct parcel parcel;
+    const uint64_t end_ms = clock_ms() + HEARTBEAT_MS / 4;
+    struct link_message incoming;
     int got = 1;
 
     while (self->server && clock_ms() < end_ms &&
-        (got = parcel_receive(zsock_resolve(self->server), false, &parcel))) {
+        (got = link_message_receive(zsock_resolve(self->server), false, &incoming))) {
         if (got < 0)
             continue;
-        receive(self, &parcel);
-        parcel_clear(&parcel);
+        receive(self, &incoming);
+        link_message_clear(&incoming);
     }
 }
 
@@ -357,13 +357,13 @@ keep_alive(struct worker *self)
         follow_dial(self);
     else if (!self->server && now >= self->connect_ms && servers_count(&self->servers) > 0)
         begin_dial(self);
-    if (!self->server || now < self->beat_ms + BEAT_MS)
+    if (!self->server || now < self->heartbeat_ms + HEARTBEAT_MS)
         return;
-    self->beat_ms = now;
-    if (link_measure(&self->link)) /* bytes have come since the last beat */
-        self->received_ms = MAX(self->received_ms, clock_boot_ms() - BEAT_MS);
+    self->heartbeat_ms = now;
+    if (link_measure(&self->link)) /* bytes have come since the last heartbeat */
+        self->received_ms = MAX(self->received_ms, clock_boot_ms() - HEARTBEAT_MS);
     if (self->link.session)
-        link_beat(&self->link, zsock_resolve(self->server), NULL);
+        link_heartbeat(&self->link, zsock_resolve(self->server), NULL);
     else
         send_hello(self); /* the last HELLO may have gone to a server that was stopping */
     servers_save(&self->servers);
@@ -373,12 +373,12 @@ keep_alive(struct worker *self)
 static int
 keep_alive_in_ms(const struct worker *self)
 {
-    const int64_t beat_in_ms = (int64_t) (self->beat_ms + BEAT_MS - clock_ms());
+    const int64_t heartbeat_in_ms = (int64_t) (self->heartbeat_ms + HEARTBEAT_MS - clock_ms());
     const int64_t lost_in_ms = (int64_t) (self->received_ms + silence_ms(self) - clock_boot_ms());
 
     if (self->dial)
         return DIAL_MS;
-    return self->link.session ? (int) MAX(0, MIN(beat_in_ms, lost_in_ms)) : SEARCH_MS;
+    return self->link.session ? (int) MAX(0, MIN(heartbeat_in_ms, lost_in_ms)) : SEARCH_MS;
 }
 
 /* Send data that waited for bandwidth.  Returns the time that the loop may sleep. */
@@ -428,7 +428,7 @@ worker_run(const struct worker_args *args, struct report *report)
         .relay = relay,
         .config = args->config,
         .window_bytes = args->rate / WINDOW_PARTS,
-        .piece_bytes = PARCEL_BYTES };
+        .piece_bytes = LINK_PART_BYTES };
     struct worker self = { .args = args };
     struct actor *actor;
 

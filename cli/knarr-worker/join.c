@@ -242,11 +242,11 @@ read_answer(struct enrolment *self, struct report *report)
 {
     struct envelope *envelope;
     enum outcome outcome = RETRY;
-    struct parcel parcel;
+    struct link_message incoming;
 
-    if (parcel_receive(zsock_resolve(self->server), false, &parcel) <= 0)
+    if (link_message_receive(zsock_resolve(self->server), false, &incoming) <= 0)
         return RETRY;
-    envelope = parcel_open(&parcel);
+    envelope = link_message_open(&incoming);
     if (envelope && envelope_message(envelope)->tag == ADMIT) {
         char *reason = view_dup(envelope_message(envelope)->admit.reason);
 
@@ -258,7 +258,7 @@ read_answer(struct enrolment *self, struct report *report)
         free(reason);
     }
     envelope_close(&envelope);
-    parcel_clear(&parcel);
+    link_message_clear(&incoming);
     return outcome;
 }
 

@@ -86,21 +86,21 @@ static bool
 receive(struct end *at)
 {
     char text[24];
-    struct parcel parcel;
+    struct link_message incoming;
 
-    if (parcel_receive(at->socket, false, &parcel) != 1)
+    if (link_message_receive(at->socket, false, &incoming) != 1)
         return false;
-    check(parcel.session == 7);
-    check(link_receive(&at->link, &parcel));
-    if (parcel.has_header) {
-        struct view header = body_view(&parcel.header);
+    check(incoming.session == 7);
+    check(link_receive(&at->link, &incoming));
+    if (incoming.has_header) {
+        struct view header = body_view(&incoming.header);
         struct message message;
 
         snprintf(text, sizeof text, "%llu", (unsigned long long) at->next++);
-        check(view_is(body_view(&parcel.body), text));
+        check(view_is(body_view(&incoming.body), text));
         check(message_next(&header, &message) && message.tag == END_SESSION);
     }
-    parcel_clear(&parcel);
+    link_message_clear(&incoming);
     return true;
 }
 
@@ -126,12 +126,12 @@ static void
 a_gap_or_a_repetition_ends_the_session(void)
 {
     for (uint64_t second = 1; second <= 3; second++) {
-        struct parcel parcel = { .session = 7, .number = 1, .has_header = true };
+        struct link_message incoming = { .session = 7, .number = 1, .has_header = true };
 
         begin(0);
-        check(link_receive(&ends[0].link, &parcel));
-        parcel.number = second;
-        check(link_receive(&ends[0].link, &parcel) == (second == 2));
+        check(link_receive(&ends[0].link, &incoming));
+        incoming.number = second;
+        check(link_receive(&ends[0].link, &incoming) == (second == 2));
         end();
     }
 }
@@ -144,15 +144,15 @@ malformed_frames_are_dropped_whole(void)
         unsigned frames;
     } rows[] = { { 0, 1 }, { 31, 1 }, { 33, 1 }, { 31, 3 }, { 32, 4 }, { 32, 9 } };
     const char bytes[64] = { 0 };
-    struct parcel parcel;
+    struct link_message incoming;
 
     begin(0);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         for (unsigned frame = 0; frame < rows[i].frames; frame++)
             check(zmq_send(ends[0].socket, bytes, frame == 0 ? rows[i].head : 5,
                       frame + 1 < rows[i].frames ? ZMQ_SNDMORE : 0) >= 0);
-        check(parcel_receive(ends[1].socket, false, &parcel) == -1);
-        check(parcel_receive(ends[1].socket, false, &parcel) == 0);
+        check(link_message_receive(ends[1].socket, false, &incoming) == -1);
+        check(link_message_receive(ends[1].socket, false, &incoming) == 0);
     }
     end();
 }
@@ -165,7 +165,7 @@ the_rate_limit_delays_messages_but_no_heartbeat(void)
     send_next(&ends[0]);
     check(receive(&ends[1]) && !receive(&ends[1]));
     check(link_pump(&ends[0].link, ends[0].socket, NULL) > 1000);
-    check(link_beat(&ends[0].link, ends[0].socket, NULL) &&
+    check(link_heartbeat(&ends[0].link, ends[0].socket, NULL) &&
         receive(&ends[1])); /* a heartbeat still arrives */
     ends[0].link.rate = 0;
     check(link_pump(&ends[0].link, ends[0].socket, NULL) == -1);

@@ -159,7 +159,7 @@ buckets_find_failure(const struct journal *self, const struct node_report *repor
     return found;
 }
 
-/* ---- each beat ----------------------------------------------------------------------------- */
+/* ---- each heartbeat ------------------------------------------------------------------------ */
 
 static bool
 needs_probe(const struct journal *self, const struct conf_backend *backup)

@@ -267,7 +267,7 @@ acknowledge(struct journal *self)
         confirm(self, has_keys, &ignored) != DONE)
         return;
     leader_note_acknowledged(self, self->node->keys.seq);
-    self->node->beat_ms = 0;
+    self->node->heartbeat_ms = 0;
 }
 
 static void

@@ -16,7 +16,9 @@
 #include <xxhash.h>
 
 enum { FAILED_MS = 5000, LEADER_FREE_BYTES = 1 << 20, SUCCESSOR_FREE_BYTES = 16 << 20 };
-enum { LOG_MS = 500 }; /* between two ACKNOWLEDGEDs; with two beats, still less than a second */
+enum {
+    LOG_MS = 500
+}; /* between two ACKNOWLEDGEDs; with two heartbeats, still less than a second */
 
 #define NO_PROMOTION_SEEN INT64_MAX /* since the node has served alone */
 
@@ -391,7 +393,7 @@ admit_standbys(struct journal *self)
 }
 
 static void
-leader_work(struct journal *self, bool is_beat)
+leader_work(struct journal *self, bool is_heartbeat)
 {
     const uint64_t silent = leader_find_silent(self);
 
@@ -399,10 +401,10 @@ leader_work(struct journal *self, bool is_beat)
         if (silent >> b & 1)
             session_restart(self, b);
     if (leader_choose_members(self))
-        self->node->beat_ms = 0;
+        self->node->heartbeat_ms = 0;
     leader_advance_stable(self);
     admit_standbys(self);
-    if (is_beat)
+    if (is_heartbeat)
         leader_announce_stable(self);
     steer_changes(self);
     leader_send_stable(self);
@@ -468,16 +470,16 @@ uint64_t
 node_work(struct journal *self)
 {
     struct node *node = self->node;
-    bool is_beat;
+    bool is_heartbeat;
 
     if ((!self->leader && !self->standby) || self->replay || self->is_broken)
         return UINT64_MAX;
     settings_work(self);
-    is_beat = clock_ms() >= node->beat_ms;
-    (self->leader ? leader_work : standby_work)(self, is_beat);
+    is_heartbeat = clock_ms() >= node->heartbeat_ms;
+    (self->leader ? leader_work : standby_work)(self, is_heartbeat);
     node_keys_work(self);
-    if (is_beat) {
-        node->beat_ms = clock_ms() + BEAT_MS;
+    if (is_heartbeat) {
+        node->heartbeat_ms = clock_ms() + HEARTBEAT_MS;
         send_facts(self);
         log_acknowledged(self);
         sweep_partials(self);
@@ -485,5 +487,5 @@ node_work(struct journal *self)
         if (self->standby)
             send_report(self);
     }
-    return node->beat_ms;
+    return node->heartbeat_ms;
 }

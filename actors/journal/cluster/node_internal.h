@@ -9,7 +9,7 @@
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/primary/primary.h"
 
-enum { BEAT_MS = 200 };
+enum { HEARTBEAT_MS = 200 };
 
 /* The last NODE_REPORT of a standby. */
 struct node_report {
@@ -21,8 +21,8 @@ struct node_report {
 };
 
 struct node {
-    uint64_t beat_ms; /* of the next NODE */
-    uint64_t left;    /* of the last SHARED */
+    uint64_t heartbeat_ms; /* of the next NODE */
+    uint64_t left;         /* of the last SHARED */
     struct partials partials;
     bool is_ahead;             /* as in the last FEED */
     uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */
@@ -112,7 +112,7 @@ struct message_bucket_failure buckets_find_failure(const struct journal *,
 /* standby.c */
 struct standby *standby_new(struct journal *);
 void standby_free(struct standby **);
-void standby_work(struct journal *, bool is_beat);
+void standby_work(struct journal *, bool is_heartbeat);
 uint64_t standby_open_session(const struct standby *); /* 0: no session is open */
 void standby_add_result(struct journal *, struct message_result);
 void standby_note_aside(struct journal *, const char *path, uint64_t size);

@@ -103,7 +103,7 @@ settings_work(struct journal *self)
     }
     bytes_free(&node->settings);
     node->settings = settings;
-    node->beat_ms = 0;
+    node->heartbeat_ms = 0;
     if (self->leader)
         settings_record(self, self->conf->cluster.own, bytes_view(&node->settings));
 }

@@ -40,7 +40,7 @@ enum {
     AGAIN_MS = 100,
     LOST_AGAIN_MS = 10000,
     BACKOFF_MS = 5000, /* after a failure. Meanwhile, a leader without standbys hands over */
-    STUCK_MS = 10000,  /* then the leader gets no more beats */
+    STUCK_MS = 10000,  /* then the leader gets no more heartbeats */
     RESULTS_BYTES = 64 << 10,
 };
 
@@ -456,7 +456,7 @@ take_feed(struct journal *journal, const struct message_feed *m)
                       "knarr cluster status" CMD_END));
     journal->standby->feed = *m;
     journal->node->is_ahead = m->is_ahead;
-    journal->node->beat_ms = 0;
+    journal->node->heartbeat_ms = 0;
 }
 
 /* Take the leader's past. Remember which of this node's rows must be set aside. */
@@ -487,7 +487,7 @@ begin_saving(struct journal *journal, const struct message_shared *m, struct vie
     catalog_note_number(journal->catalog, NODE_TOKEN, self->feed.series);
     catalog_note_bytes(journal->catalog, LEADER_MARKER, bytes_view(&self->marker));
     journal_commit_soon(journal);
-    journal->node->beat_ms = 0;
+    journal->node->heartbeat_ms = 0;
 }
 
 static void
@@ -621,7 +621,7 @@ is_stuck(const struct standby *self)
 }
 
 void
-standby_work(struct journal *journal, bool is_beat)
+standby_work(struct journal *journal, bool is_heartbeat)
 {
     struct standby *self = journal->standby;
 
@@ -638,9 +638,9 @@ standby_work(struct journal *journal, bool is_beat)
     downloads_work(self->downloads);
     if (self->asked == 0)
         ask_again(journal);
-    if ((advance(self) || self->results.length > 0 || is_beat) && !is_stuck(self))
+    if ((advance(self) || self->results.length > 0 || is_heartbeat) && !is_stuck(self))
         send_progress(journal);
-    if (is_beat)
+    if (is_heartbeat)
         advance_base(journal);
     if (self->obstacles > 0 && self->asked == 0)
         host_wake_at(journal->host, self->ask_ms);

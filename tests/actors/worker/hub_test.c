@@ -20,7 +20,7 @@ add_worker(uint64_t instance)
 
     session->backup = memory_copy("copy", 4);
     session->instance = instance;
-    session->received_ms = session->beat_ms = clock_ms();
+    session->received_ms = session->heartbeat_ms = clock_ms();
     body_copy(&session->peer, view_of("somewhere"));
     link_begin(&session->link, instance, 0, -1);
     DL_APPEND(hub.sessions, session);
@@ -54,14 +54,15 @@ static void
 hello_as(const char *from, struct message_hello fields)
 {
     const struct message hello = { .tag = HELLO, .hello = fields };
-    struct parcel parcel = { .has_header = true, .connection = -1 };
+    struct link_message incoming = { .has_header = true, .connection = -1 };
     char packed[256];
 
-    body_copy(&parcel.peer, view_of(from));
-    body_copy(&parcel.header, (struct view){ packed, message_pack(&hello, packed, sizeof packed) });
-    body_init(&parcel.body);
-    session_receive(&hub, &parcel);
-    parcel_clear(&parcel);
+    body_copy(&incoming.peer, view_of(from));
+    body_copy(&incoming.header,
+        (struct view){ packed, message_pack(&hello, packed, sizeof packed) });
+    body_init(&incoming.body);
+    session_receive(&hub, &incoming);
+    link_message_clear(&incoming);
 }
 
 static void
