@@ -7,9 +7,9 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/host.h"
+#include "conf/authorized_keys.h"
 #include "conf/conf.h"
 #include "conf/policy.h"
-#include "conf/roster.h"
 #include "conf/text/schema.h"
 
 #include <errno.h>
@@ -164,13 +164,14 @@ digest_of(const char *text)
 uint64_t
 conf_digest_keys(const char *directory)
 {
-    struct roster roster;
+    struct authorized_keys authorized;
     uint64_t sum = 0;
 
-    roster_read(&roster, directory, NULL);
-    for (const struct roster_key *key = roster.keys; key < roster.keys + roster.count; key++)
+    authorized_keys_read(&authorized, directory, NULL);
+    for (const struct authorized_key *key = authorized.keys;
+         key < authorized.keys + authorized.count; key++)
         sum += key->expires_s == 0 ? digest_of(key->text) : 0;
-    roster_clear(&roster);
+    authorized_keys_clear(&authorized);
     return sum >> 1 | 1;
 }
 

@@ -59,7 +59,8 @@ enum outcome conf_find_own_node(const struct conf *, const char *name, unsigned 
     struct report *);
 char *conf_node_file(const char *file); /* of this ov.conf; the caller frees the path */
 /*
- * Return the directory with the invitations for nodes (conf/roster.h). The caller frees the path.
+ * Return the directory with the invitations for nodes (conf/authorized_keys.h). The caller frees
+ * the path.
  */
 char *conf_node_invitations(const struct conf *);
 /*

@@ -4,7 +4,7 @@
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 
 #include <czmq.h>
 #include <errno.h>
@@ -23,7 +23,8 @@
 bool
 invitation_allows_name(const char *backup)
 {
-    const bool is_reserved = strstr(backup, "..") || strcmp(backup, "server") == 0; /* roster.h */
+    const bool is_reserved =
+        strstr(backup, "..") || strcmp(backup, "server") == 0; /* authorized_keys.h */
 
     return *backup && !strchr(".-", *backup) && backup[strspn(backup, PLAIN)] == '\0' &&
         !is_reserved;
@@ -186,7 +187,7 @@ enum outcome
 invitation_issue(struct invitation *self, const char *directory, uint64_t expires_s, uid_t owner,
     struct report *report)
 {
-    char *file = memory_print("%s/" ROSTER_INVITATION "%s", directory, self->backup);
+    char *file = memory_print("%s/" INVITATION_PREFIX "%s", directory, self->backup);
     zcert_t *pair = zcert_new();
     enum outcome outcome;
 

@@ -4,8 +4,8 @@
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "conf/authorized_keys.h"
 #include "conf/invitation.h"
-#include "conf/roster.h"
 #include "transport/message.h"
 
 #include <fcntl.h>
@@ -24,7 +24,7 @@ worker_keys_directory(const struct conf *conf)
 /* ---- the directory ------------------------------------------------------------------------- */
 
 static const char *
-name_of(const struct roster_key *key)
+name_of(const struct authorized_key *key)
 {
     return strrchr(key->file, '/') + 1;
 }
@@ -37,7 +37,7 @@ describe_server(zcert_t *pair)
 }
 
 static struct message_shared_key
-describe(const struct roster_key *key)
+describe(const struct authorized_key *key)
 {
     return (struct message_shared_key){ view_of(name_of(key)), view_of(key->text), view_of(""),
         key->expires_s };
@@ -48,7 +48,7 @@ worker_keys_collect(const struct conf *conf, struct bytes *set, struct report *r
 {
     const char *directory = worker_keys_directory(conf);
     zcert_t *pair = curve_load(directory, report);
-    struct roster roster;
+    struct authorized_keys authorized;
     enum outcome outcome;
 
     if (!pair)
@@ -56,12 +56,14 @@ worker_keys_collect(const struct conf *conf, struct bytes *set, struct report *r
     message_append(&(struct message){ .tag = SHARED_KEY, .shared_key = describe_server(pair) },
         set);
     zcert_destroy(&pair);
-    roster_read(&roster, directory, NULL);
-    for (size_t i = 0; i < roster.count; i++)
+    authorized_keys_read(&authorized, directory, NULL);
+    for (size_t i = 0; i < authorized.count; i++)
         message_append(
-            &(struct message){ .tag = SHARED_KEY, .shared_key = describe(&roster.keys[i]) }, set);
-    outcome = roster_check(&roster, directory, report); /* the standbys would delete the others */
-    roster_clear(&roster);
+            &(struct message){ .tag = SHARED_KEY, .shared_key = describe(&authorized.keys[i]) },
+            set);
+    outcome = authorized_keys_check(&authorized, directory,
+        report); /* the standbys would delete the others */
+    authorized_keys_clear(&authorized);
     if (outcome == DONE && set->length > SET_BYTES_MAX)
         return report_set(report, REFUSED, CAUSE_CONFIG, "%.200s has too many keys for a cluster",
             directory);
@@ -85,17 +87,18 @@ static enum outcome
 remove_others(const char *directory, struct view set, struct bytes *kept, struct report *report)
 {
     enum outcome outcome;
-    struct roster roster;
+    struct authorized_keys authorized;
 
-    roster_read(&roster, directory, NULL);
-    outcome = roster_check(&roster, directory, report);
-    for (const struct roster_key *key = roster.keys; key < roster.keys + roster.count; key++)
+    authorized_keys_read(&authorized, directory, NULL);
+    outcome = authorized_keys_check(&authorized, directory, report);
+    for (const struct authorized_key *key = authorized.keys;
+         key < authorized.keys + authorized.count; key++)
         if (set_has(set, describe(key)))
             message_append(&(struct message){ .tag = SHARED_KEY, .shared_key = describe(key) },
                 kept);
         else if (disk->unlinkat(AT_FDCWD, key->file, 0) != 0 && errno != ENOENT)
             outcome = report_errno_at(report, errno, key->file, "cannot remove %.200s", key->file);
-    roster_clear(&roster);
+    authorized_keys_clear(&authorized);
     return outcome;
 }
 
@@ -107,7 +110,10 @@ is_key_text(const char *text)
     return strlen(text) == CURVE_TEXT_BYTES - 1 && zmq_z85_decode(bytes, text);
 }
 
-/* Write a key. The former secret of the server stays under another name, which no roster reads. */
+/*
+ * Write a key. The former secret of the server stays under another name, which nobody reads as a
+ * key.
+ */
 static enum outcome
 write_key(const char *directory, const struct message_shared_key *m, struct report *report)
 {
@@ -189,7 +195,7 @@ remove_file(const char *file, struct report *report)
 enum outcome
 worker_keys_save(const struct conf *conf, struct view set, struct report *report)
 {
-    char *file = memory_print("%s" ROSTER_COPY, conf->workspace);
+    char *file = memory_print("%s" WORKER_KEYS_COPY, conf->workspace);
     struct keys *keys = set.length > 0 ? read_cluster_key(conf, report) : NULL;
     enum outcome outcome = set.length > 0 ? REFUSED : remove_file(file, report);
     struct bytes sealed = { NULL, 0, 0 };
@@ -209,7 +215,7 @@ worker_keys_save(const struct conf *conf, struct view set, struct report *report
 enum outcome
 worker_keys_load(const struct conf *conf, struct bytes *set, struct report *report)
 {
-    char *file = memory_print("%s" ROSTER_COPY, conf->workspace);
+    char *file = memory_print("%s" WORKER_KEYS_COPY, conf->workspace);
     struct keys *keys = read_cluster_key(conf, report);
     size_t length = 0;
     char *sealed = keys ? disk_read_file(file, COPY_BYTES_MAX, &length) : NULL;

@@ -1,7 +1,7 @@
 #ifndef ACTORS_ENCRYPTION_WORKER_KEYS_H
 #define ACTORS_ENCRYPTION_WORKER_KEYS_H
 /*
- * worker_keys - the keys of worker_curve_dir (conf/roster.h) on a node of a cluster.
+ * worker_keys - the keys of worker_curve_dir (conf/authorized_keys.h) on a node of a cluster.
  *
  *     the leader's directory ──collect──▶ a set ──save──▶ each node's copy ──apply──▶ its directory
  *

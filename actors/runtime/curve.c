@@ -9,7 +9,7 @@
 #include "base/names/shell.h"
 #include "base/system/log_budget.h"
 #include "base/system/rights.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 #include "transport/peer.h"
 
 #include <fcntl.h>
@@ -146,16 +146,16 @@ note_admitted(const char *text)
 void
 curve_review_clients(const char *directory)
 {
-    struct roster keys = { 0 };
+    struct authorized_keys keys = { 0 };
 
     pthread_mutex_lock(&admitted.reading);
-    roster_refresh(&keys, directory);
+    authorized_keys_refresh(&keys, directory);
     pthread_mutex_lock(&admitted.mutex);
     for (struct admitted_key *key = admitted.keys; key; key = key->hh.next)
-        key->is_revoked = !roster_has(&keys, key->text);
+        key->is_revoked = !authorized_keys_has(&keys, key->text);
     pthread_mutex_unlock(&admitted.mutex);
     pthread_mutex_unlock(&admitted.reading);
-    roster_clear(&keys);
+    authorized_keys_clear(&keys);
 }
 
 bool
@@ -192,10 +192,11 @@ static struct {
 } authenticator = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void
-log_duplicates(const struct roster *keys)
+log_duplicates(const struct authorized_keys *keys)
 {
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *key = &keys->keys[i], *duplicate = roster_find_duplicate(keys, i);
+        const struct authorized_key *key = &keys->keys[i],
+                                    *duplicate = authorized_keys_find_duplicate(keys, i);
 
         if (duplicate && (key->is_new || duplicate->is_new))
             LOG(WARN, "key_twice", "file=%s other=%s", log_quote(duplicate->file),
@@ -204,9 +205,9 @@ log_duplicates(const struct roster *keys)
 }
 
 static void
-roster_free(void **keys)
+authorized_keys_free(void **keys)
 {
-    roster_clear(*keys);
+    authorized_keys_clear(*keys);
     free(*keys);
     *keys = NULL;
 }
@@ -215,29 +216,29 @@ roster_free(void **keys)
  * Return the current keys of a directory. curve_authenticate() has already logged the duplicate keys
  * that existed at the start.
  */
-static const struct roster *
-keys_in(zhashx_t *rosters, const char *directory)
+static const struct authorized_keys *
+keys_in(zhashx_t *key_lists, const char *directory)
 {
-    struct roster *keys = zhashx_lookup(rosters, directory);
+    struct authorized_keys *keys = zhashx_lookup(key_lists, directory);
 
     if (keys) {
-        roster_refresh(keys, directory);
+        authorized_keys_refresh(keys, directory);
         log_duplicates(keys);
         return keys;
     }
     keys = memory_new(sizeof *keys);
-    roster_refresh(keys, directory);
-    zhashx_insert(rosters, directory, keys);
+    authorized_keys_refresh(keys, directory);
+    zhashx_insert(key_lists, directory, keys);
     return keys;
 }
 
 static bool
-admit(zhashx_t *rosters, const char *directory, const char *key, bool is_client)
+admit(zhashx_t *key_lists, const char *directory, const char *key, bool is_client)
 {
     bool is_known;
 
     pthread_mutex_lock(&admitted.reading);
-    is_known = roster_has(keys_in(rosters, directory), key);
+    is_known = authorized_keys_has(keys_in(key_lists, directory), key);
     if (is_known && is_client)
         note_admitted(key);
     pthread_mutex_unlock(&admitted.reading);
@@ -260,7 +261,7 @@ log_refused(const char *directory, const char *address)
  * mechanism, key.
  */
 static void
-answer(zsock_t *zap, zhashx_t *rosters)
+answer(zsock_t *zap, zhashx_t *key_lists)
 {
     char *version, *number, *domain, *address, *identity, *mechanism, peer_key[41] = "";
     const char *directory, *status = "200";
@@ -279,7 +280,7 @@ answer(zsock_t *zap, zhashx_t *rosters)
             *domain == NODES && memcmp(peer_key, domain + KIND_BYTES, KEY_LETTERS) == 0;
 
         is_allowed =
-            is_node || (*directory && admit(rosters, directory, peer_key, *domain == EXPLAINS));
+            is_node || (*directory && admit(key_lists, directory, peer_key, *domain == EXPLAINS));
         snprintf(user_id, sizeof user_id, "%s%s", *domain == NODES ? curve_node_id() : "",
             is_node ? "" : peer_key);
         is_allowed |= *domain == EXPLAINS && streq(peer_key, gateway_key.public);
@@ -303,18 +304,18 @@ static void
 authenticator_main(zsock_t *pipe, void *arg)
 {
     zsock_t *zap = zsock_new(ZMQ_REP);
-    zhashx_t *rosters = zhashx_new();
+    zhashx_t *key_lists = zhashx_new();
     zpoller_t *poller = zpoller_new(pipe, zap, NULL);
     const int port = zsock_bind(zap, ZAP_ENDPOINT);
 
     (void) arg;
     assert(port == 0);
-    zhashx_set_destructor(rosters, roster_free);
+    zhashx_set_destructor(key_lists, authorized_keys_free);
     zsock_signal(pipe, 0);
     while (zpoller_wait(poller, -1) == zap)
-        answer(zap, rosters);
+        answer(zap, key_lists);
     zpoller_destroy(&poller);
-    zhashx_destroy(&rosters);
+    zhashx_destroy(&key_lists);
     zsock_unbind(zap, ZAP_ENDPOINT); /* libzmq closes sockets asynchronously */
     zsock_destroy(&zap);
 }
@@ -348,7 +349,7 @@ curve_authenticate(zsock_t *socket, const char *directory, bool is_silent, zacto
 {
     zcert_t *own = curve_load(directory, report);
     char domain[DOMAIN_BYTES_MAX + 1];
-    struct roster keys = { 0 };
+    struct authorized_keys keys = { 0 };
 
     if (!own)
         return REFUSED;
@@ -358,9 +359,9 @@ curve_authenticate(zsock_t *socket, const char *directory, bool is_silent, zacto
             "%s: the path of a directory of keys has at most %d bytes", directory,
             DOMAIN_BYTES_MAX - KIND_BYTES);
     }
-    roster_refresh(&keys, directory);
+    authorized_keys_refresh(&keys, directory);
     log_duplicates(&keys);
-    roster_clear(&keys);
+    authorized_keys_clear(&keys);
     zcert_apply(own, socket);
     if (!is_silent && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
         strcpy(gateway_key.server, zcert_public_txt(own));

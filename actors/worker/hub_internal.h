@@ -15,8 +15,8 @@
 #include "actors/runtime/connection_limit.h"
 #include "actors/runtime/mailbox.h"
 #include "actors/worker/hub.h"
+#include "conf/authorized_keys.h"
 #include "conf/conf.h"
-#include "conf/roster.h"
 #include "transport/link.h"
 
 #include <czmq.h>
@@ -50,9 +50,9 @@ struct hub {
     char *endpoint;      /* for workers, as bound; or NULL */
     char *invitations;   /* a leader's directory, for nodes */
     char *curve_dir;
-    struct roster keys; /* contents of curve_dir */
-    uint64_t keys_ms;   /* time of the next refresh */
-    char **order;       /* names of backups, in the order of ov.conf */
+    struct authorized_keys keys; /* contents of curve_dir */
+    uint64_t keys_ms;            /* time of the next refresh */
+    char **order;                /* names of backups, in the order of ov.conf */
     size_t order_count;
     pthread_mutex_t order_mutex;
     _Atomic bool was_reloaded;     /* so the keys must be checked before the next message */

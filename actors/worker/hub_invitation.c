@@ -25,8 +25,8 @@ struct key_change {
     struct key_change *next;
     uint64_t ticket;
     struct body peer;
-    char *file;                   /* of a join's new key; NULL: the peer is a command */
-    struct roster_key invitation; /* of a join; without `backup` */
+    char *file;                       /* of a join's new key; NULL: the peer is a command */
+    struct authorized_key invitation; /* of a join; without `backup` */
 };
 
 static struct key_change *
@@ -63,7 +63,7 @@ key_changes_add(struct hub *self, const struct envelope *envelope)
 static void
 undo_join(const struct key_change *change)
 {
-    const struct roster_key *invitation = &change->invitation;
+    const struct authorized_key *invitation = &change->invitation;
     struct report ignored;
 
     if (disk->unlinkat(AT_FDCWD, change->file, 0) == 0)
@@ -106,8 +106,8 @@ key_changes_free(struct hub *self)
 
 /* ---- a join -------------------------------------------------------------------------------- */
 
-static const struct roster_key *
-find_invitation(const struct roster *keys, const char *text)
+static const struct authorized_key *
+find_invitation(const struct authorized_keys *keys, const char *text)
 {
     for (size_t i = 0; i < keys->count; i++)
         if (keys->keys[i].expires_s && streq(keys->keys[i].text, text))
@@ -116,8 +116,8 @@ find_invitation(const struct roster *keys, const char *text)
 }
 
 static enum outcome
-exchange(struct hub *self, const struct roster_key *invitation, const char *key, const char *file,
-    struct report *report)
+exchange(struct hub *self, const struct authorized_key *invitation, const char *key,
+    const char *file, struct report *report)
 {
     uint8_t bytes[CURVE_KEY_BYTES];
 
@@ -125,7 +125,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "an invitation is not a key of a worker; use 'knarr-worker join'");
     /* A copy of the key of a second backup could lock out the worker of that backup. */
-    if (roster_has(&self->keys, key))
+    if (authorized_keys_has(&self->keys, key))
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS, "the key is in use");
     if (disk->unlinkat(AT_FDCWD, invitation->file, 0) != 0)
         return report_errno(report, errno, "the server cannot change its directory %.200s",
@@ -135,7 +135,7 @@ exchange(struct hub *self, const struct roster_key *invitation, const char *key,
 
 static void
 await_members(struct hub *self, const struct link_message *incoming,
-    const struct roster_key *invitation, const char *file)
+    const struct authorized_key *invitation, const char *file)
 {
     struct key_change *change = key_change_new(self, body_view(&incoming->peer));
 
@@ -151,17 +151,17 @@ invitation_receive(struct hub *self, const struct link_message *incoming, const 
     const char *address, const struct message_join *m)
 {
     struct report report = { CAUSE_NONE, "" };
-    const struct roster_key *invitation;
+    const struct authorized_key *invitation;
     char *key, *file;
 
     if (!self->curve_dir || !text)
         return false;
-    roster_refresh(&self->keys, self->curve_dir); /* an old roster would allow a second use */
+    authorized_keys_refresh(&self->keys, self->curve_dir); /* or a second use would work */
     invitation = find_invitation(&self->keys, text);
     if (!invitation || !view_is(m->backup, invitation->backup))
         return false;
     key = view_dup(m->key);
-    file = roster_next_file(self->curve_dir, invitation->backup);
+    file = authorized_keys_next_file(self->curve_dir, invitation->backup);
     if (exchange(self, invitation, key, file, &report) == DONE)
         LOG(INFO, "invitation_used", "backup=%s address=%s key=%s", invitation->backup,
             log_quote(address), log_quote(key));

@@ -51,23 +51,23 @@ keys_end(struct hub *self)
 {
     forget_order(self);
     free(self->order);
-    roster_clear(&self->keys);
+    authorized_keys_clear(&self->keys);
     free(self->curve_dir);
     pthread_mutex_destroy(&self->order_mutex);
 }
 
-static const struct roster *
+static const struct authorized_keys *
 keys_now(struct hub *self)
 {
     if (self->curve_dir && clock_ms() >= self->keys_ms) {
-        roster_refresh(&self->keys, self->curve_dir);
+        authorized_keys_refresh(&self->keys, self->curve_dir);
         self->keys_ms = clock_ms() + FRESH_MS;
     }
     return &self->keys;
 }
 
-static const struct roster_key *
-find(const struct roster *keys, const char *backup, const char *text)
+static const struct authorized_key *
+find(const struct authorized_keys *keys, const char *backup, const char *text)
 {
     for (size_t i = 0; i < keys->count; i++)
         if (streq(keys->keys[i].backup, backup) && streq(keys->keys[i].text, text) &&
@@ -77,10 +77,10 @@ find(const struct roster *keys, const char *backup, const char *text)
 }
 
 /* Return a file with the same key, of a backup that is earlier in ov.conf; or NULL. */
-static const struct roster_key *
-find_first(struct hub *self, const struct roster *keys, const struct roster_key *key)
+static const struct authorized_key *
+find_first(struct hub *self, const struct authorized_keys *keys, const struct authorized_key *key)
 {
-    const struct roster_key *first = NULL;
+    const struct authorized_key *first = NULL;
     bool is_known = false;
 
     pthread_mutex_lock(&self->order_mutex);
@@ -94,7 +94,8 @@ find_first(struct hub *self, const struct roster *keys, const struct roster_key 
 }
 
 static void
-explain(const struct roster_key *key, const struct roster_key *first, char reason[REASON_BYTES])
+explain(const struct authorized_key *key, const struct authorized_key *first,
+    char reason[REASON_BYTES])
 {
     snprintf(reason, REASON_BYTES,
         "%.180s holds the same key as %.180s, so only '%.60s' can use it; make another key with "
@@ -111,8 +112,8 @@ is_node(const struct hub *self, const char *backup)
 bool
 keys_allow(struct hub *self, const char *text, const char *backup, char reason[REASON_BYTES])
 {
-    const struct roster *keys = keys_now(self);
-    const struct roster_key *key, *first;
+    const struct authorized_keys *keys = keys_now(self);
+    const struct authorized_key *key, *first;
 
     snprintf(reason, REASON_BYTES, WRONG_KEY);
     if (is_node(self, backup))
@@ -145,14 +146,14 @@ explain_absence(const struct hub *self, char reason[REASON_BYTES])
 void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
-    const struct roster *keys = keys_now(self);
+    const struct authorized_keys *keys = keys_now(self);
 
     if (is_node(self, backup))
         snprintf(reason, REASON_BYTES, "the node has not connected");
     else
         explain_absence(self, reason);
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *key = &keys->keys[i], *first = NULL;
+        const struct authorized_key *key = &keys->keys[i], *first = NULL;
 
         if (!streq(key->backup, backup))
             continue;

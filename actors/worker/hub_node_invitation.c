@@ -21,7 +21,7 @@
 
 /* Collect the kit from the present ov.conf: the hub outlives a reload. */
 static enum outcome
-exchange(const struct hub *self, const struct roster_key *invitation, struct bytes *kit,
+exchange(const struct hub *self, const struct authorized_key *invitation, struct bytes *kit,
     struct report *report)
 {
     struct conf_problems problems;
@@ -43,8 +43,8 @@ exchange(const struct hub *self, const struct roster_key *invitation, struct byt
 }
 
 static void
-answer(struct hub *self, const struct link_message *incoming, const struct roster_key *invitation,
-    bool is_worker, const char *address)
+answer(struct hub *self, const struct link_message *incoming,
+    const struct authorized_key *invitation, bool is_worker, const char *address)
 {
     struct report report = { .cause = CAUSE_NONE };
     struct bytes kit = { NULL, 0, 0 };
@@ -68,8 +68,8 @@ answer(struct hub *self, const struct link_message *incoming, const struct roste
     link_end(&none);
 }
 
-static const struct roster_key *
-find_invitation(const struct roster *keys, const char *key, struct view node)
+static const struct authorized_key *
+find_invitation(const struct authorized_keys *keys, const char *key, struct view node)
 {
     for (size_t i = 0; i < keys->count; i++)
         if (keys->keys[i].expires_s && streq(keys->keys[i].text, key) &&
@@ -84,11 +84,11 @@ node_invitation_receive(struct hub *self, struct link_message *incoming, const c
 {
     static struct log_budget budget;
     struct envelope *envelope = link_message_open(incoming);
-    const struct roster_key *invitation = NULL;
-    struct roster keys = { 0 };
+    const struct authorized_key *invitation = NULL;
+    struct authorized_keys keys = { 0 };
 
     if (envelope && envelope_message(envelope)->tag == JOIN) {
-        roster_read(&keys, self->invitations, NULL);
+        authorized_keys_read(&keys, self->invitations, NULL);
         invitation = find_invitation(&keys, key, envelope_message(envelope)->join.backup);
     }
     if (invitation)
@@ -96,6 +96,6 @@ node_invitation_receive(struct hub *self, struct link_message *incoming, const c
             address);
     else if (log_budget_take(&budget, address, 1))
         LOG(WARN, "invitation_misused", "address=%s", log_quote(address));
-    roster_clear(&keys);
+    authorized_keys_clear(&keys);
     envelope_close(&envelope);
 }

@@ -168,7 +168,7 @@ require(struct conf_reader *self, json_t *json, const struct json_path *where, c
 
 /*
  * Refuse a name with "..".  The key files of a backup's workers are named NAME and NAME..2
- * (roster.h).
+ * (authorized_keys.h).
  */
 static void
 check_remote_name(struct conf_reader *self, const struct json_path *at_item, const char *name)

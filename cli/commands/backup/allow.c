@@ -7,7 +7,7 @@
 #include "cli/commands/commands.h"
 #include "cli/line/client_keys.h"
 #include "cli/line/options.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 
 #include <czmq.h>
 
@@ -17,7 +17,7 @@ struct key_command {
     const char *directory;
     const char *backup;
     zcert_t *key; /* may be NULL */
-    struct roster roster;
+    struct authorized_keys authorized;
 };
 
 /*
@@ -66,8 +66,8 @@ key_command_init(struct key_command *self, const struct call *call)
         self->key = public_key(call->arguments[1]);
     if (call->count > 1 && !self->key)
         return EXIT_FAILED;
-    roster_read(&self->roster, self->directory, self->backup);
-    if (roster_check(&self->roster, self->directory, &report) != DONE)
+    authorized_keys_read(&self->authorized, self->directory, self->backup);
+    if (authorized_keys_check(&self->authorized, self->directory, &report) != DONE)
         return call_failed("%s", report.text);
     return EXIT_DONE;
 }
@@ -75,7 +75,7 @@ key_command_init(struct key_command *self, const struct call *call)
 static void
 key_command_fini(struct key_command *self)
 {
-    roster_clear(&self->roster);
+    authorized_keys_clear(&self->authorized);
     zcert_destroy(&self->key);
     conf_free(&self->conf);
 }
@@ -104,7 +104,7 @@ add_key(struct key_command *self)
     code = ensure_server_keys(self->directory);
     if (code != EXIT_DONE)
         return code;
-    file = roster_next_file(self->directory, self->backup);
+    file = authorized_keys_next_file(self->directory, self->backup);
     if (zcert_save_public(self->key, file) != 0)
         code = call_failed("%s cannot be written: %s", file, strerror(errno));
     free(file);
@@ -120,9 +120,9 @@ warn_of_duplicate(const struct key_command *self)
 {
     const char *text = zcert_public_txt(self->key);
     const char *own = NULL, *other = NULL;
-    struct roster all;
+    struct authorized_keys all;
 
-    roster_read(&all, self->directory, NULL);
+    authorized_keys_read(&all, self->directory, NULL);
     for (size_t i = 0; i < all.count; i++) {
         if (!streq(all.keys[i].text, text))
             continue;
@@ -135,7 +135,7 @@ warn_of_duplicate(const struct key_command *self)
         call_failed("warning: %s and %s hold the same key, so only the first of the two backups in "
                     "ov.conf can use it",
             other, own);
-    roster_clear(&all);
+    authorized_keys_clear(&all);
 }
 
 enum exit_code
@@ -144,17 +144,18 @@ run_backup_allow(struct call *call)
     struct key_command command;
     enum exit_code code = key_command_init(&command, call);
 
-    if (code == EXIT_DONE && !roster_has(&command.roster, zcert_public_txt(command.key)))
+    if (code == EXIT_DONE &&
+        !authorized_keys_has(&command.authorized, zcert_public_txt(command.key)))
         code = add_key(&command);
     if (code == EXIT_DONE)
         code = workers_share(command.conf, false);
     if (code == EXIT_DONE) {
-        roster_clear(&command.roster);
-        roster_read(&command.roster, command.directory, command.backup);
+        authorized_keys_clear(&command.authorized);
+        authorized_keys_read(&command.authorized, command.directory, command.backup);
         printf("a worker with the secret key for %s may now connect as backup '%s'",
             zcert_public_txt(command.key), command.backup);
-        if (command.roster.count > 1)
-            printf("; %zu keys are allowed for it", command.roster.count);
+        if (command.authorized.count > 1)
+            printf("; %zu keys are allowed for it", command.authorized.count);
         printf("\n");
         warn_of_duplicate(&command);
     }
@@ -170,8 +171,8 @@ remove_keys(const struct key_command *self)
     enum exit_code code = EXIT_DONE;
     bool is_found = false;
 
-    for (size_t i = 0; i < self->roster.count; i++) {
-        const struct roster_key *key = &self->roster.keys[i];
+    for (size_t i = 0; i < self->authorized.count; i++) {
+        const struct authorized_key *key = &self->authorized.keys[i];
 
         if (self->key && !streq(key->text, zcert_public_txt(self->key)))
             continue;

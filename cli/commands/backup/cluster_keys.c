@@ -7,7 +7,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "cli/line/options.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 #include "transport/message.h"
 #include "transport/peer.h"
 
@@ -55,7 +55,7 @@ workers_check_own_keys(const struct conf *conf, struct report *report)
         return report_set(report, REFUSED, CAUSE_NOT_LEADER, "--endpoint names another server");
     if (call_workspace_is_locked(conf))
         return check_leads(report);
-    copy = memory_print("%s" ROSTER_COPY, conf->workspace);
+    copy = memory_print("%s" WORKER_KEYS_COPY, conf->workspace);
     has_copy = access(copy, F_OK) == 0;
     free(copy);
     return has_copy ? report_set(report, REFUSED, CAUSE_NOT_LEADER, "this node is not running")

@@ -11,7 +11,7 @@
 #include "cli/line/options.h"
 #include "cli/output/json.h"
 #include "cli/output/text.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 #include "transport/message.h"
 
 #include <czmq.h>
@@ -125,10 +125,10 @@ print_row(struct listing *self, struct row row)
 static void
 print_rows(struct listing *self, const struct conf *conf, const char *backup)
 {
-    struct roster keys = { 0 };
+    struct authorized_keys keys = { 0 };
 
     if (conf->worker_curve_dir)
-        roster_read(&keys, conf->worker_curve_dir, backup);
+        authorized_keys_read(&keys, conf->worker_curve_dir, backup);
     for (size_t i = 0; i < keys.count; i++)
         print_row(self,
             (struct row){ .backup = keys.keys[i].backup,
@@ -139,7 +139,7 @@ print_rows(struct listing *self, const struct conf *conf, const char *backup)
         if (streq(conf->backups[i].kind, "remote") &&
             (!backup || streq(conf->backups[i].name, backup)))
             print_row(self, (struct row){ .backup = conf->backups[i].name, .key = "", .file = "" });
-    roster_clear(&keys);
+    authorized_keys_clear(&keys);
 }
 
 /* Connect to the hub; NULL without a server.  The socket admits only the server's user and root. */

@@ -2,8 +2,8 @@
 #define CLI_COMMANDS_BACKUP_WORKERS_H
 
 /*
- * workers - decides which worker may have which backup.  The commands change files of conf/roster.h
- * on the server's machine, and a running server notices the change.
+ * workers - decides which worker may have which backup.  The commands change files of
+ * conf/authorized_keys.h on the server's machine, and a running server notices the change.
  */
 
 #include "cli/line/call.h"

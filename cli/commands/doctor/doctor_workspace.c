@@ -11,7 +11,7 @@
 #include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/wal/wal.h"
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,12 +32,12 @@ enum { LEAST_FREE_BYTES = 100 << 20, AMPLE_FREE_BYTES = 1 << 30, LEAST_PERCENT =
 
 /* Return a line for each copied key file; or NULL. */
 static char *
-list_duplicates(const struct roster *keys)
+list_duplicates(const struct authorized_keys *keys)
 {
     char *list = NULL, *longer;
 
     for (size_t i = 0; i < keys->count; i++) {
-        const struct roster_key *duplicate = roster_find_duplicate(keys, i);
+        const struct authorized_key *duplicate = authorized_keys_find_duplicate(keys, i);
 
         if (!duplicate)
             continue;
@@ -52,7 +52,7 @@ list_duplicates(const struct roster *keys)
 static void
 check_directory(struct doctor *self, const char *label, const char *directory, const char *whose)
 {
-    struct roster keys = { 0 };
+    struct authorized_keys keys = { 0 };
     struct report report;
     zcert_t *own;
     char *duplicates;
@@ -60,9 +60,9 @@ check_directory(struct doctor *self, const char *label, const char *directory, c
     if (!directory)
         return;
     own = curve_load(directory, &report);
-    roster_refresh(&keys, directory);
+    authorized_keys_refresh(&keys, directory);
     duplicates = list_duplicates(&keys);
-    if (!own || roster_check(&keys, directory, &report) != DONE)
+    if (!own || authorized_keys_check(&keys, directory, &report) != DONE)
         checks_fail(self->checks, label, remedy_of(report.cause), "%s", report.text);
     else if (duplicates)
         checks_warn(self->checks, label, "remove the copies", "%s", duplicates);
@@ -70,7 +70,7 @@ check_directory(struct doctor *self, const char *label, const char *directory, c
         checks_pass(self->checks, label, "encrypted, for %s whose keys are in %s", whose,
             directory);
     free(duplicates);
-    roster_clear(&keys);
+    authorized_keys_clear(&keys);
     zcert_destroy(&own);
 }
 

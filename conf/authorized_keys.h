@@ -1,8 +1,8 @@
-#ifndef CONF_ROSTER_H
-#define CONF_ROSTER_H
+#ifndef CONF_AUTHORIZED_KEYS_H
+#define CONF_AUTHORIZED_KEYS_H
 
 /*
- * roster - the public keys of workers, and the backup for each key.
+ * authorized_keys - the public keys of workers, and the backup for each key.
  *
  * The directory storage.agfs.knarr.worker_curve_dir has a czmq certificate for each key. A worker
  * with the secret part of the key gets access to the backup:
@@ -24,17 +24,17 @@
 #include <sys/types.h>
 #include <time.h>
 
-#define ROSTER_INVITATION ".invitation.."
+#define INVITATION_PREFIX ".invitation.."
 
 /* Below the workspace of a node; see actors/encryption/worker_keys.h. */
-#define ROSTER_COPY "/.knarr/worker-keys"
+#define WORKER_KEYS_COPY "/.knarr/worker-keys"
 
-struct roster_key {
+struct authorized_key {
     char *file; /* the path */
     char *backup;
     char text[41]; /* the public key, in Z85 */
     bool is_new;   /* since the last refresh */
-    /* Not 0: an invitation, which opens no backup. A roster has no expired invitations. */
+    /* Not 0: an invitation, which opens no backup. Expired ones are left out. */
     uint64_t expires_s;
 
     /* State of the file at the last read. */
@@ -43,28 +43,30 @@ struct roster_key {
     time_t read_s;
 };
 
-struct roster {
-    struct roster_key *keys; /* sorted by file */
+struct authorized_keys {
+    struct authorized_key *keys; /* sorted by file */
     size_t count;
     int error; /* not 0: the listing has failed with this errno, so keys may be missing */
 };
 
 /*
  * Read all keys in the directory, also the key of the server (its backup is ""). Unchanged files
- * are not read again. The first call needs a zeroed roster.
+ * are not read again. The first call needs a zeroed struct.
  */
-void roster_refresh(struct roster *, const char *directory);
+void authorized_keys_refresh(struct authorized_keys *, const char *directory);
 /* Return an earlier file with the same key, or NULL. */
-const struct roster_key *roster_find_duplicate(const struct roster *, size_t key);
+const struct authorized_key *authorized_keys_find_duplicate(const struct authorized_keys *,
+    size_t key);
 
 /* Read the keys for a backup; NULL: for all backups. Empty if there is no such directory. */
-void roster_read(struct roster *, const char *directory, const char *backup);
-/* Fail unless the roster is complete. Call before you act on the absence of a key. */
-enum outcome roster_check(const struct roster *, const char *directory, struct report *);
-bool roster_has(const struct roster *, const char *text);
-void roster_clear(struct roster *);
+void authorized_keys_read(struct authorized_keys *, const char *directory, const char *backup);
+/* Fail unless the list is complete. Call before you act on the absence of a key. */
+enum outcome authorized_keys_check(const struct authorized_keys *, const char *directory,
+    struct report *);
+bool authorized_keys_has(const struct authorized_keys *, const char *text);
+void authorized_keys_clear(struct authorized_keys *);
 
 /* Return the path for a further key of the backup, on the heap. */
-char *roster_next_file(const char *directory, const char *backup);
+char *authorized_keys_next_file(const char *directory, const char *backup);
 
 #endif

@@ -1,4 +1,4 @@
-#include "conf/roster.h"
+#include "conf/authorized_keys.h"
 
 #include "base/clock.h"
 #include "base/disk.h"
@@ -22,7 +22,7 @@ is_secret(struct view file)
 static bool
 is_invitation(const char *name)
 {
-    return strncmp(name, ROSTER_INVITATION, strlen(ROSTER_INVITATION)) == 0;
+    return strncmp(name, INVITATION_PREFIX, strlen(INVITATION_PREFIX)) == 0;
 }
 
 /* Return the backup for a key file; empty for the key of the server. */
@@ -33,21 +33,21 @@ backup_of(const char *file)
     const struct view name = { file, number ? (size_t) (number - file) : strlen(file) };
 
     if (is_invitation(file))
-        return view_of(file + strlen(ROSTER_INVITATION));
+        return view_of(file + strlen(INVITATION_PREFIX));
     return view_is(name, "server") ? view_of("") : name;
 }
 
 static int
 by_file(const void *one, const void *other)
 {
-    return strcmp(((const struct roster_key *) one)->file,
-        ((const struct roster_key *) other)->file);
+    return strcmp(((const struct authorized_key *) one)->file,
+        ((const struct authorized_key *) other)->file);
 }
 
-static const struct roster_key *
-find(const struct roster *self, char *file)
+static const struct authorized_key *
+find(const struct authorized_keys *self, char *file)
 {
-    const struct roster_key wanted = { .file = file };
+    const struct authorized_key wanted = { .file = file };
 
     return self->count == 0
         ? NULL
@@ -60,7 +60,7 @@ find(const struct roster *self, char *file)
  * same step, so the file is read again.
  */
 static bool
-is_unchanged(const struct roster_key *key, const struct stat *found)
+is_unchanged(const struct authorized_key *key, const struct stat *found)
 {
     const bool has_same_time = key && key->changed.tv_sec == found->st_ctim.tv_sec &&
         key->changed.tv_nsec == found->st_ctim.tv_nsec;
@@ -70,7 +70,7 @@ is_unchanged(const struct roster_key *key, const struct stat *found)
 
 /* Read the key from its file.  False for a file without a key, and for an expired invitation. */
 static bool
-load(struct roster_key *key)
+load(struct authorized_key *key)
 {
     zcert_t *found = zcert_load(key->file);
     const bool expires = is_invitation(strrchr(key->file, '/') + 1);
@@ -84,10 +84,11 @@ load(struct roster_key *key)
 }
 
 static void
-add(struct roster *self, const struct roster *before, char *file, struct view backup)
+add(struct authorized_keys *self, const struct authorized_keys *before, char *file,
+    struct view backup)
 {
-    struct roster_key key = { .file = file, .read_s = (time_t) (clock_wall_ns() / 1000000000) };
-    const struct roster_key *known = find(before, file);
+    struct authorized_key key = { .file = file, .read_s = (time_t) (clock_wall_ns() / 1000000000) };
+    const struct authorized_key *known = find(before, file);
     struct stat found;
     bool is_key;
 
@@ -112,16 +113,17 @@ add(struct roster *self, const struct roster *before, char *file, struct view ba
 typedef bool chosen(struct view backup, const char *wanted);
 
 static void
-read_again(struct roster *self, const char *directory, chosen *is_chosen, const char *wanted)
+read_again(struct authorized_keys *self, const char *directory, chosen *is_chosen,
+    const char *wanted)
 {
     const int there = disk->openat(AT_FDCWD, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     int more = -1;
-    struct roster before = *self;
+    struct authorized_keys before = *self;
     void *stream = NULL;
     unsigned char type;
     const char *name;
 
-    *self = (struct roster){ 0 };
+    *self = (struct authorized_keys){ 0 };
     while (there >= 0 && (more = disk->list(there, &stream, &name, &type)) > 0)
         if (!is_secret(view_of(name)) && is_chosen(backup_of(name), wanted))
             add(self, &before, memory_print("%s/%s", directory, name), backup_of(name));
@@ -131,7 +133,7 @@ read_again(struct roster *self, const char *directory, chosen *is_chosen, const 
         disk->close(there);
     if (self->count > 0)
         qsort(self->keys, self->count, sizeof *self->keys, by_file);
-    roster_clear(&before);
+    authorized_keys_clear(&before);
 }
 
 static bool
@@ -149,28 +151,29 @@ is_of(struct view backup, const char *wanted)
 }
 
 void
-roster_refresh(struct roster *self, const char *directory)
+authorized_keys_refresh(struct authorized_keys *self, const char *directory)
 {
     read_again(self, directory, is_any, NULL);
 }
 
 void
-roster_read(struct roster *self, const char *directory, const char *backup)
+authorized_keys_read(struct authorized_keys *self, const char *directory, const char *backup)
 {
-    *self = (struct roster){ 0 };
+    *self = (struct authorized_keys){ 0 };
     read_again(self, directory, is_of, backup);
 }
 
 enum outcome
-roster_check(const struct roster *self, const char *directory, struct report *report)
+authorized_keys_check(const struct authorized_keys *self, const char *directory,
+    struct report *report)
 {
     if (self->error == 0)
         return DONE;
     return report_errno(report, self->error, "cannot list the keys in %.200s", directory);
 }
 
-const struct roster_key *
-roster_find_duplicate(const struct roster *self, size_t key)
+const struct authorized_key *
+authorized_keys_find_duplicate(const struct authorized_keys *self, size_t key)
 {
     for (size_t i = 0; i < key; i++)
         if (streq(self->keys[i].text, self->keys[key].text))
@@ -179,7 +182,7 @@ roster_find_duplicate(const struct roster *self, size_t key)
 }
 
 bool
-roster_has(const struct roster *self, const char *text)
+authorized_keys_has(const struct authorized_keys *self, const char *text)
 {
     for (size_t i = 0; i < self->count; i++)
         if (streq(self->keys[i].text, text))
@@ -188,7 +191,7 @@ roster_has(const struct roster *self, const char *text)
 }
 
 char *
-roster_next_file(const char *directory, const char *backup)
+authorized_keys_next_file(const char *directory, const char *backup)
 {
     char *file = memory_print("%s/%s", directory, backup);
     struct stat found;
@@ -201,12 +204,12 @@ roster_next_file(const char *directory, const char *backup)
 }
 
 void
-roster_clear(struct roster *self)
+authorized_keys_clear(struct authorized_keys *self)
 {
     for (size_t i = 0; i < self->count; i++) {
         free(self->keys[i].file);
         free(self->keys[i].backup);
     }
     free(self->keys);
-    *self = (struct roster){ 0 };
+    *self = (struct authorized_keys){ 0 };
 }
