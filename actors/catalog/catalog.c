@@ -373,12 +373,13 @@ create(struct catalog *self, struct report *report)
 static enum outcome
 identify(struct catalog *self, struct report *report)
 {
-    struct catalog_stamp stamp;
-    const int error = catalog_stamp_read(self->db, &stamp);
+    struct catalog_header header;
+    const int error = catalog_header_read(self->db, &header);
 
     if (error != SQLITE_OK)
         return describe(self, error, report);
-    return stamp.is_empty ? create(self, report) : catalog_stamp_check(&stamp, self->file, report);
+    return header.is_empty ? create(self, report)
+                           : catalog_header_check(&header, self->file, report);
 }
 
 static enum outcome
@@ -514,18 +515,18 @@ enum outcome
 catalog_open_read_only(struct catalog **catalog, const char *directory, struct report *report)
 {
     struct catalog *self = catalog_new(directory, false);
-    struct catalog_stamp stamp = { .is_empty = true };
+    struct catalog_header header = { .is_empty = true };
     int error = catalog_open_unchanged(self->file, &self->db);
     enum outcome outcome;
 
     self->is_read_only = self->may_have_redirected = true;
     if (error == SQLITE_OK)
-        error = catalog_stamp_read(self->db, &stamp);
-    outcome = error == SQLITE_OK ? catalog_stamp_check(&stamp, self->file, report)
+        error = catalog_header_read(self->db, &header);
+    outcome = error == SQLITE_OK ? catalog_header_check(&header, self->file, report)
                                  : describe(self, error, report);
-    if (outcome == DONE && !stamp.is_empty)
+    if (outcome == DONE && !header.is_empty)
         outcome = prepare(self, report);
-    if (outcome == DONE && !stamp.is_empty)
+    if (outcome == DONE && !header.is_empty)
         self->checkpoint_seq = catalog_number(self, CHECKPOINT);
     else
         catalog_close(&self);

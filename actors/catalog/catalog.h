@@ -237,10 +237,10 @@ void catalog_row_delete(struct catalog *, const char *path); /* without a tombst
 typedef bool catalog_follow(void *context, const struct catalog_row *);
 void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);
 /* The same, but faster: only with path, position, seq, kind, size and mtime_ns. */
-void catalog_outline_after(struct catalog *, uint64_t position, catalog_follow *each,
+void catalog_brief_rows_after(struct catalog *, uint64_t position, catalog_follow *each,
     void *context);
 /* The same for the paths below `path`, in path order. */
-void catalog_outline_below(struct catalog *, const char *path, uint64_t position,
+void catalog_brief_rows_below(struct catalog *, const char *path, uint64_t position,
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
 bool catalog_has_uncertain(struct catalog *);

@@ -78,35 +78,35 @@ failed(const char *file, sqlite3 *db, struct report *report)
 }
 
 int
-catalog_stamp_read(sqlite3 *db, struct catalog_stamp *stamp)
+catalog_header_read(sqlite3 *db, struct catalog_header *header)
 {
     static const char sql[] = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema), *"
                               " FROM pragma_application_id, pragma_user_version";
     sqlite3_stmt *statement;
     const int error = sqlite3_prepare_v2(db, sql, -1, &statement, NULL);
 
-    *stamp = (struct catalog_stamp){ .is_empty = false };
+    *header = (struct catalog_header){ .is_empty = false };
     if (error != SQLITE_OK)
         return error;
     if (sqlite3_step(statement) == SQLITE_ROW)
-        *stamp = (struct catalog_stamp){ sqlite3_column_int(statement, 0) != 0,
+        *header = (struct catalog_header){ sqlite3_column_int(statement, 0) != 0,
             sqlite3_column_int(statement, 1), sqlite3_column_int(statement, 2) };
     return sqlite3_finalize(statement);
 }
 
 enum outcome
-catalog_stamp_check(const struct catalog_stamp *stamp, const char *file, struct report *report)
+catalog_header_check(const struct catalog_header *header, const char *file, struct report *report)
 {
-    if (stamp->is_empty)
+    if (header->is_empty)
         return DONE;
-    if (stamp->application != CATALOG_APPLICATION_ID)
+    if (header->application != CATALOG_APPLICATION_ID)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s is some other program's database, not a catalog", file);
-    if (stamp->format != CATALOG_FORMAT)
+    if (header->format != CATALOG_FORMAT)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s has format %d, and this program knows format %d: use the version of knarr that "
             "wrote the file",
-            file, stamp->format, CATALOG_FORMAT);
+            file, header->format, CATALOG_FORMAT);
     return DONE;
 }
 
@@ -114,13 +114,13 @@ enum outcome
 catalog_check_format(const char *directory, struct report *report)
 {
     char *file = memory_print("%s/catalog.db", directory);
-    struct catalog_stamp stamp;
+    struct catalog_header header;
     sqlite3 *db = NULL;
     enum outcome outcome = DONE;
 
     if (size_of(file) > 0 && catalog_open_unchanged(file, &db) == SQLITE_OK &&
-        catalog_stamp_read(db, &stamp) == SQLITE_OK)
-        outcome = catalog_stamp_check(&stamp, file, report);
+        catalog_header_read(db, &header) == SQLITE_OK)
+        outcome = catalog_header_check(&header, file, report);
     sqlite3_close(db);
     free(file);
     return outcome;

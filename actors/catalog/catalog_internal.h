@@ -31,7 +31,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
     "attributes"
-#define OUTLINE "SELECT path, position, seq, kind, size, mtime_ns FROM file"
+#define BRIEF "SELECT path, position, seq, kind, size, mtime_ns FROM file"
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(file.path, ?6) AS BLOB)"
@@ -127,12 +127,12 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_SIZE,                                                                           \
         "SELECT count(*), max(length(path)) FROM file"                                             \
         " WHERE path > ?1 AND path < ?2 AND " MAY_EXIST)                                           \
-    STATEMENT(OUTLINE_TOMBSTONES,                                                                  \
-        OUTLINE " INDEXED BY file_tombstones WHERE " IS_TOMBSTONE                                  \
-                " AND position > ?1 AND path > ?2 AND path < ?3")                                  \
-    STATEMENT(OUTLINE_AFTER, OUTLINE " WHERE position > ?1 ORDER BY position")                     \
-    STATEMENT(OUTLINE_BELOW,                                                                       \
-        OUTLINE " WHERE +position > ?1 AND path > ?2 AND path < ?3 ORDER BY path")                 \
+    STATEMENT(BRIEF_TOMBSTONES,                                                                    \
+        BRIEF " INDEXED BY file_tombstones WHERE " IS_TOMBSTONE                                    \
+              " AND position > ?1 AND path > ?2 AND path < ?3")                                    \
+    STATEMENT(BRIEF_AFTER, BRIEF " WHERE position > ?1 ORDER BY position")                         \
+    STATEMENT(BRIEF_BELOW,                                                                         \
+        BRIEF " WHERE +position > ?1 AND path > ?2 AND path < ?3 ORDER BY path")                   \
     STATEMENT(FAILED_PUT,                                                                          \
         "INSERT OR REPLACE INTO failed VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, "     \
         "?12)")                                                                                    \
@@ -233,14 +233,14 @@ struct finding_sum {
 enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 1 };
 
 /* The program and the format of a database. */
-struct catalog_stamp {
+struct catalog_header {
     bool is_empty;
     int application, format;
 };
 
 int catalog_open_unchanged(const char *file, sqlite3 **); /* changes no byte; see catalog_check.c */
-int catalog_stamp_read(sqlite3 *, struct catalog_stamp *); /* returns SQLite's result code */
-enum outcome catalog_stamp_check(const struct catalog_stamp *, const char *file, struct report *);
+int catalog_header_read(sqlite3 *, struct catalog_header *); /* returns SQLite's result code */
+enum outcome catalog_header_check(const struct catalog_header *, const char *file, struct report *);
 
 struct catalog {
     char *file; /* for error messages */

@@ -76,7 +76,7 @@ catalog_renew_digest(struct catalog *self)
     self->digest = 0;
     self->digest_key = secrets_key_id(self->secrets);
     if (self->digest_key != 0)
-        catalog_outline_after(self, 0, add_share, self);
+        catalog_brief_rows_after(self, 0, add_share, self);
 }
 
 uint64_t
@@ -332,7 +332,7 @@ catalog_rows_after(struct catalog *self, uint64_t position, catalog_follow *each
 }
 
 static void
-visit_outline(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
+visit_brief_rows(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
     catalog_follow *each, void *context)
 {
     char path[PATH_BYTES_MAX + 1];
@@ -353,30 +353,31 @@ visit_outline(struct catalog *self, sqlite3_stmt *statement, uint64_t position,
 }
 
 void
-catalog_outline_after(struct catalog *self, uint64_t position, catalog_follow *each, void *context)
+catalog_brief_rows_after(struct catalog *self, uint64_t position, catalog_follow *each,
+    void *context)
 {
-    visit_outline(self, catalog_begin(self, OUTLINE_AFTER), position, each, context);
+    visit_brief_rows(self, catalog_begin(self, BRIEF_AFTER), position, each, context);
 }
 
 void
-catalog_outline_below(struct catalog *self, const char *path, uint64_t position,
+catalog_brief_rows_below(struct catalog *self, const char *path, uint64_t position,
     catalog_follow *each, void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, OUTLINE_BELOW);
+    sqlite3_stmt *statement = catalog_begin(self, BRIEF_BELOW);
     struct catalog_range range;
 
     catalog_bind_below(statement, 2, &range, path, "");
-    visit_outline(self, statement, position, each, context);
+    visit_brief_rows(self, statement, position, each, context);
 }
 
 void
 catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each, void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, OUTLINE_TOMBSTONES);
+    sqlite3_stmt *statement = catalog_begin(self, BRIEF_TOMBSTONES);
     struct catalog_range range;
 
     catalog_bind_below(statement, 2, &range, below, "");
-    visit_outline(self, statement, 0, each, context);
+    visit_brief_rows(self, statement, 0, each, context);
 }
 
 bool

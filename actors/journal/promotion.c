@@ -59,7 +59,7 @@ find_uploads(struct journal *self, bool ends)
     while (uploads_next(self, after, path)) {
         const uint64_t before = count;
 
-        catalog_outline_below(self->catalog, path, self->lost_position, count_upload, &count);
+        catalog_brief_rows_below(self->catalog, path, self->lost_position, count_upload, &count);
         if (ends && count > before)
             remove_tree(self, path);
     }
@@ -149,7 +149,7 @@ check_rules_applied(struct journal *self, unsigned b, uint64_t position, struct 
     struct search search = { self, b, .found = "" };
 
     if (self->conf->redirects)
-        catalog_outline_after(self->catalog, position, find_unmoved, &search);
+        catalog_brief_rows_after(self->catalog, position, find_unmoved, &search);
     if (!search.found[0])
         return DONE;
     return REFUSE("a rule redirects %s, but the file is still on the primary, and '%s' does not "

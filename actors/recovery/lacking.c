@@ -88,5 +88,5 @@ lacking_note(struct recovery_run *self)
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++)
         if (self->sources[i].has_rows)
             cursor = MIN(cursor, journal_cursor(self->stopped_catalog, self->sources[i].name));
-    catalog_outline_after(self->stopped_catalog, cursor, note_if_unlisted, self);
+    catalog_brief_rows_after(self->stopped_catalog, cursor, note_if_unlisted, self);
 }

@@ -22,7 +22,7 @@
  *     saved.c        keeps all this in the catalog
  *     overwritten.c  the contents of overwritten files that are younger than the snapshot
  *     bursts.c       tells an accident from the day's work, and so finds its time
- *     tallies.c      the number of files with each hash
+ *     hash_counts.c  the number of files with each hash
  */
 
 #include "actors/journal/alarm/bursts.h"

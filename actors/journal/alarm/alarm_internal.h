@@ -9,8 +9,8 @@
  */
 
 #include "actors/journal/alarm/alarm.h"
+#include "actors/journal/alarm/hash_counts.h"
 #include "actors/journal/alarm/overwritten.h"
-#include "actors/journal/alarm/tallies.h"
 
 #include <string.h>
 
@@ -28,8 +28,8 @@ struct alarm {
     uint64_t large_ms; /* since when the loss is large; or 0 */
 
     struct snapshot_head head; /* taken_ns 0: there is no snapshot */
-    struct tallies taken;
-    int32_t *present; /* for each tally; NULL before the first scan */
+    struct hash_counts taken;
+    int32_t *present; /* for each count; NULL before the first scan */
     uint64_t files, lost;
     uint64_t present_files; /* young ones, too */
     uint64_t unhashed;      /* rows of the last scan; each may be one of the lost files */
@@ -41,7 +41,7 @@ struct alarm {
     struct snapshot_scan {
         bool runs, renews, is_provisional;
         char after[PATH_BYTES_MAX + 1];
-        struct tallies found;
+        struct hash_counts found;
         uint64_t unhashed;
     } scan;
 };
@@ -69,7 +69,7 @@ bool alarm_has_snapshot(const struct alarm *);
 /* Return the part of a file's path below the folder. NULL: the file is outside, or excluded. */
 const char *alarm_counted_part(const struct alarm *, const char *path);
 /* Return the number of present files with a content of the snapshot. Before the first scan, guess. */
-int32_t alarm_present_files(const struct alarm *, const struct tally *taken);
+int32_t alarm_present_files(const struct alarm *, const struct hash_count *taken);
 uint64_t alarm_lost_from_snapshot(const struct alarm *);
 struct loss alarm_count_loss(const struct alarm *); /* these, and the young files */
 /* Count a file that comes (+1) or goes (-1). */

@@ -26,7 +26,7 @@ struct change_walk {
 static bool
 is_lost(const struct alarm *self, uint64_t digest)
 {
-    const struct tally *taken = tallies_find(&self->taken, digest);
+    const struct hash_count *taken = hash_counts_find(&self->taken, digest);
 
     return taken && (!self->present || alarm_present_files(self, taken) <= 0);
 }
@@ -77,7 +77,7 @@ static void
 note_damage(const struct change_walk *walk, const struct catalog_row *row, bool is_overwrite)
 {
     struct alarm *self = walk->alarm;
-    const struct tally *taken = tallies_find(&self->taken, digest_of(row->hash));
+    const struct hash_count *taken = hash_counts_find(&self->taken, digest_of(row->hash));
     const bool is_last_copy = taken && alarm_present_files(self, taken) <= 1;
     const struct damage damage = { walk->at_ns,
         is_last_copy || row->kind == CHMOD ? 0 : row->changed_ns,
@@ -104,8 +104,8 @@ static bool
 puts_back(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)
 {
     const struct alarm *self = walk->alarm;
-    const struct tally *taken = tallies_find(&self->taken, new_digest);
-    const bool replaces_young = !tallies_find(&self->taken, digest_of(row->hash));
+    const struct hash_count *taken = hash_counts_find(&self->taken, new_digest);
+    const bool replaces_young = !hash_counts_find(&self->taken, digest_of(row->hash));
 
     if (!taken)
         return seems_to_undo(walk, row);
@@ -226,7 +226,7 @@ folder_alarms_follow(struct journal *journal, const struct op *op)
     for (struct alarm *self = journal->alarms; self && changes_files; self = self->next) {
         struct change_walk walk = { journal, self, op, .at_ns = op_changed_ns(op) };
 
-        if (op->stamp.is_from_leader || !path_overlaps(view_of(op->path), view_of(self->path)))
+        if (op->leader_row.is_from_leader || !path_overlaps(view_of(op->path), view_of(self->path)))
             continue;
         if (self->head.taken_ns > 0 || self->scan.runs)
             follow(&walk);

@@ -1,7 +1,7 @@
 /*
  * saved - keeps a folder's alarm, snapshot and bursts in the catalog.
  *
- * The saved snapshot is a `struct snapshot_head`, the tallies, and the names of the directories.
+ * The saved snapshot is a `struct snapshot_head`, the counts, and the names of the directories.
  */
 
 #include "actors/journal/alarm/alarm_internal.h"
@@ -143,7 +143,7 @@ alarm_save(struct journal *journal, struct alarm *self)
     struct bytes saved = { NULL, 0, 0 };
 
     self->unsaved_growths = 0;
-    self->head.count = tallies_count(&self->taken);
+    self->head.count = hash_counts_length(&self->taken);
     if (self->head.taken_ns > 0)
         bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
     bytes_add(&saved, bytes_view(&self->taken.all));
@@ -161,7 +161,7 @@ void
 folder_alarms_save(struct journal *journal, bool is_last)
 {
     for (struct alarm *self = journal->alarms; self; self = self->next)
-        if (self->unsaved_growths > (is_last ? 0 : tallies_count(&self->taken) / UNSAVED_PART))
+        if (self->unsaved_growths > (is_last ? 0 : hash_counts_length(&self->taken) / UNSAVED_PART))
             alarm_save(journal, self);
         else
             save_bursts(journal, self);
@@ -176,10 +176,10 @@ parse(struct alarm *self, struct view saved, uint64_t taken_ns)
         return;
     memcpy(&head, saved.at, sizeof head);
     saved = view_after(saved, sizeof head);
-    if (head.taken_ns != taken_ns || head.count > saved.length / sizeof(struct tally))
+    if (head.taken_ns != taken_ns || head.count > saved.length / sizeof(struct hash_count))
         return;
     self->head = head;
-    bytes_add(&self->taken.all, (struct view){ saved.at, head.count * sizeof(struct tally) });
+    bytes_add(&self->taken.all, (struct view){ saved.at, head.count * sizeof(struct hash_count) });
     bytes_add(&self->taken.directories, view_after(saved, self->taken.all.length));
 }
 

@@ -23,8 +23,8 @@ static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
 void
 alarm_clear(struct alarm *self)
 {
-    tallies_fini(&self->taken);
-    tallies_fini(&self->scan.found);
+    hash_counts_fini(&self->taken);
+    hash_counts_fini(&self->scan.found);
     overwritten_fini(&self->overwritten);
     free(self->present);
     *self = (struct alarm){ self->next, self->path, .excludes = self->excludes,
@@ -77,10 +77,10 @@ void
 alarm_list_losses(const struct alarm *self, char *list, size_t capacity)
 {
     const struct bytes *names = &self->taken.directories;
-    const struct tally *at = tallies_at(&self->taken);
+    const struct hash_count *at = hash_counts_at(&self->taken);
     int32_t *lost = memory_new((names->length + 1) * sizeof *lost); /* by the name's offset */
 
-    for (size_t i = 0; self->present && i < tallies_count(&self->taken); i++)
+    for (size_t i = 0; self->present && i < hash_counts_length(&self->taken); i++)
         if (self->present[i] <= 0 && at[i].directory < names->length)
             lost[at[i].directory] += at[i].files;
     list[0] = '\0';
@@ -120,21 +120,22 @@ scan_row(void *context, const struct catalog_row *row)
     if (below && digest_of(row->hash) == 0)
         self->scan.unhashed++;
     else if (below)
-        tallies_add(&self->scan.found, (struct tally){ digest_of(row->hash), .files = 1 }, below);
+        hash_counts_add(&self->scan.found, (struct hash_count){ digest_of(row->hash), .files = 1 },
+            below);
 }
 
 static void
-recount(struct alarm *self, const struct tallies *found)
+recount(struct alarm *self, const struct hash_counts *found)
 {
-    const size_t count = tallies_count(&self->taken);
+    const size_t count = hash_counts_length(&self->taken);
 
     self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
     self->files = self->lost = self->present_files = 0;
-    for (size_t i = 0; i < tallies_count(found); i++)
-        self->present_files += (uint64_t) tallies_at(found)[i].files;
+    for (size_t i = 0; i < hash_counts_length(found); i++)
+        self->present_files += (uint64_t) hash_counts_at(found)[i].files;
     for (size_t i = 0; i < count; i++) {
-        const struct tally *taken = &tallies_at(&self->taken)[i];
-        const struct tally *present = tallies_find(found, taken->digest);
+        const struct hash_count *taken = &hash_counts_at(&self->taken)[i];
+        const struct hash_count *present = hash_counts_find(found, taken->digest);
 
         self->present[i] = present ? present->files : 0;
         self->files += (uint64_t) taken->files;
@@ -147,15 +148,15 @@ end_scan(struct journal *journal, struct alarm *self)
 {
     struct snapshot_scan *scan = &self->scan;
 
-    tallies_merge(&scan->found);
+    hash_counts_merge(&scan->found);
     recount(self, &scan->found);
     self->unhashed = scan->unhashed;
     self->may_miss_copies = false;
     if (scan->renews && !alarm_count_loss(self).is_large) {
-        tallies_fini(&self->taken);
+        hash_counts_fini(&self->taken);
         self->taken = scan->found;
         self->head = (struct snapshot_head){ clock_wall_ns(), scan->is_provisional,
-            tallies_count(&self->taken), self->excludes_digest };
+            hash_counts_length(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
         if (overwritten_count(&self->overwritten) == 0) /* an earlier leader has counted them */
@@ -164,7 +165,7 @@ end_scan(struct journal *journal, struct alarm *self)
         alarm_save(journal, self);
         journal_commit_soon(journal);
     } else {
-        tallies_fini(&scan->found);
+        hash_counts_fini(&scan->found);
         bursts_count(&self->bursts, alarm_lost_from_snapshot(self), false);
     }
     *scan = (struct snapshot_scan){ .runs = false };
@@ -193,19 +194,19 @@ folder_alarms_work(struct journal *journal)
 /* ---- changes --------------------------------------------------------------------------------- */
 
 int32_t
-alarm_present_files(const struct alarm *self, const struct tally *taken)
+alarm_present_files(const struct alarm *self, const struct hash_count *taken)
 {
-    return self->present ? self->present[taken - tallies_at(&self->taken)] : taken->files;
+    return self->present ? self->present[taken - hash_counts_at(&self->taken)] : taken->files;
 }
 
 /* Change the numbers of a content's files: in the snapshot, and at present. */
 static void
-adjust(struct alarm *self, struct tally *taken, int32_t files, int32_t present)
+adjust(struct alarm *self, struct hash_count *taken, int32_t files, int32_t present)
 {
     self->lost -= alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
     taken->files += files;
     if (self->present)
-        self->present[taken - tallies_at(&self->taken)] =
+        self->present[taken - hash_counts_at(&self->taken)] =
             MAX(alarm_present_files(self, taken) + present, 0);
     self->lost += alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
 }
@@ -214,28 +215,30 @@ void
 alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int32_t change)
 {
     const char *below = digest_of(hash) != 0 ? alarm_counted_part(self, path) : NULL;
-    struct tally *taken = below ? tallies_find(&self->taken, digest_of(hash)) : NULL;
+    struct hash_count *taken = below ? hash_counts_find(&self->taken, digest_of(hash)) : NULL;
 
     if (below && strcmp(path, self->scan.after) <= 0)
-        tallies_add(&self->scan.found, (struct tally){ digest_of(hash), .files = change }, below);
+        hash_counts_add(&self->scan.found, (struct hash_count){ digest_of(hash), .files = change },
+            below);
     if (below && (change > 0 || self->present_files > 0))
         self->present_files += (uint64_t) change;
     if (taken)
         adjust(self, taken, 0, change);
 }
 
-/* Add a tally without files, in its place. */
-static struct tally *
-insert_tally(struct alarm *self, uint64_t digest, uint32_t directory)
+/* Add a count without files, in its place. */
+static struct hash_count *
+insert_count(struct alarm *self, uint64_t digest, uint32_t directory)
 {
-    const struct tally tally = { digest, 0, directory };
-    const size_t count = tallies_count(&self->taken), at = tallies_place_of(&self->taken, digest);
-    struct tally *all;
+    const struct hash_count entry = { digest, 0, directory };
+    const size_t count = hash_counts_length(&self->taken),
+                 at = hash_counts_index_of(&self->taken, digest);
+    struct hash_count *all;
 
-    bytes_add(&self->taken.all, (struct view){ (const char *) &tally, sizeof tally });
-    all = tallies_at(&self->taken);
+    bytes_add(&self->taken.all, (struct view){ (const char *) &entry, sizeof entry });
+    all = hash_counts_at(&self->taken);
     memmove(all + at + 1, all + at, (count - at) * sizeof *all);
-    all[at] = tally;
+    all[at] = entry;
     if (self->present) {
         self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
         memmove(self->present + at + 1, self->present + at, (count - at) * sizeof *self->present);
@@ -245,13 +248,13 @@ insert_tally(struct alarm *self, uint64_t digest, uint32_t directory)
 }
 
 static void
-remove_tally(struct alarm *self, struct tally *tally)
+remove_count(struct alarm *self, struct hash_count *entry)
 {
-    const size_t at = (size_t) (tally - tallies_at(&self->taken));
-    const size_t later = tallies_count(&self->taken) - at - 1;
+    const size_t at = (size_t) (entry - hash_counts_at(&self->taken));
+    const size_t later = hash_counts_length(&self->taken) - at - 1;
 
-    memmove(tally, tally + 1, later * sizeof *tally);
-    self->taken.all.length -= sizeof *tally;
+    memmove(entry, entry + 1, later * sizeof *entry);
+    self->taken.all.length -= sizeof *entry;
     if (self->present)
         memmove(self->present + at, self->present + at + 1, later * sizeof *self->present);
 }
@@ -259,7 +262,7 @@ remove_tally(struct alarm *self, struct tally *tally)
 void
 alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
 {
-    struct tally *old = tallies_find(&self->taken, old_digest), *grown;
+    struct hash_count *old = hash_counts_find(&self->taken, old_digest), *grown;
     uint32_t directory;
 
     if (!old || alarm_present_files(self, old) > old->files)
@@ -267,9 +270,9 @@ alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
     directory = old->directory;
     adjust(self, old, -1, 0);
     if (old->files == 0)
-        remove_tally(self, old);
-    grown = tallies_find(&self->taken, new_digest);
-    adjust(self, grown ? grown : insert_tally(self, new_digest, directory), +1, 0);
+        remove_count(self, old);
+    grown = hash_counts_find(&self->taken, new_digest);
+    adjust(self, grown ? grown : insert_count(self, new_digest, directory), +1, 0);
     self->unsaved_growths++;
     self->may_miss_copies = true;
     self->bursts.has_grown = true;

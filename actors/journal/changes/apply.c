@@ -41,7 +41,7 @@ apply_to_released(struct journal *self, struct step *step, const struct op *op)
         outcome = make_parent(step, path);
     if (outcome == DONE &&
         step_change(step, (struct change){ .kind = REMOVE_TREE, .path = path }, NULL) != DONE)
-        remainder_remove(self, path, op->content_id);
+        stray_file_remove(self, path, op->content_id);
     if (op->kind == RELEASE)
         fault_point("released");
     return outcome;

@@ -218,7 +218,8 @@ op_examine(struct journal *self, struct step *step)
     struct op *op = step->op;
     enum outcome outcome;
 
-    if (op->stamp.is_from_leader && op->kind != RENAME) /* mirror.c has set an unknown file aside */
+    if (op->leader_row.is_from_leader &&
+        op->kind != RENAME) /* mirror.c has set an unknown file aside */
         return op->kind != MKDIR && step_lookup(step, op->path) == DONE && step->entry.is_directory
             ? examine_tree(self, step)
             : DONE;

@@ -79,7 +79,7 @@ static bool
 must_defer(struct journal *self, const struct op *op)
 {
     /* A standby that catches up may lower a position. See rows_have(). */
-    const bool catches_up = op->stamp.is_from_leader && !op->stamp.is_awaited;
+    const bool catches_up = op->leader_row.is_from_leader && !op->leader_row.is_awaited;
     const bool awaits_checkpoint =
         checkpoint_is_overdue(self) || (self->is_checkpointing && catches_up);
 
@@ -194,7 +194,7 @@ check(struct journal *self, struct op *op, struct report *report)
             "in a cluster, a mode must let the owner read: 400 for a file, 500 for a directory");
     if (self->standby) /* the leader has made the other checks */
         return DONE;
-    if (op->kind == RENAME && crossing_check(self, op, report) != DONE)
+    if (op->kind == RENAME && renames_check(self, op, report) != DONE)
         return RETRY;
     if (op->kind == RELEASE)
         return redirected_check(self, op, report);
@@ -324,7 +324,7 @@ primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
     primary_note_failure(self, op->to ? op->to : op->path, &step->report);
     rows_note_refused(self, op);
-    remainder_note_refused(self, op->to ? op->to : op->path);
+    stray_file_note_refused(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;
     op->report = step->report;
     if (self->refused_seq == 0 || op->seq < self->refused_seq)

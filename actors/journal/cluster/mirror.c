@@ -218,7 +218,7 @@ take_redirect(const struct mirror *self, struct op *op)
     struct catalog_redirected own;
     struct message message = { .tag = REDIRECT };
 
-    bytes_add(&op->stamp.redirect, bytes_view(&self->redirect));
+    bytes_add(&op->leader_row.redirect, bytes_view(&self->redirect));
     message.redirect = op_redirect(op);
     if (message.redirect.holders.length > 0 && !message.redirect.released && !self->offer.inlined &&
         catalog_redirected_get(self->journal->catalog, op->path, &own) && own.is_released &&
@@ -227,8 +227,8 @@ take_redirect(const struct mirror *self, struct op *op)
 
         message.redirect.released = true;
         message_append(&message, &packed);
-        bytes_free(&op->stamp.redirect);
-        op->stamp.redirect = packed;
+        bytes_free(&op->leader_row.redirect);
+        op->leader_row.redirect = packed;
     }
     op->content_id = message.redirect.released ? message.redirect.content_id : 0;
 }
@@ -249,7 +249,7 @@ op_new(const struct mirror *self)
         .size = row->size,
         .mode = (uint32_t) row->mode,
         .mtime_ns = row->mtime_ns,
-        .stamp = { true, row->excluded ? 0 : row->position, row->excluded ? 0 : row->seq,
+        .leader_row = { true, row->excluded ? 0 : row->position, row->excluded ? 0 : row->seq,
             row->changed_ns, kind, .is_awaited = self->offer.awaited } };
     body_init(&op->body);
     content_hash_from(op->hash, row->hash);
@@ -373,14 +373,15 @@ has_redirect(struct catalog *catalog, const struct op *op)
 static bool
 has_row(const struct own_file *own, const struct op *op)
 {
-    const bool has_stamp = own->row.position == op->stamp.position && own->row.seq == op->stamp.seq;
+    const bool has_numbers =
+        own->row.position == op->leader_row.position && own->row.seq == op->leader_row.seq;
     const bool has_state = op->kind == REMOVE_TREE
         ? own->row.kind == REMOVE
         : own->has_attributes && own->row.mode == op->mode;
 
-    if (op->stamp.position == 0)
+    if (op->leader_row.position == 0)
         return own->row.position == 0;
-    return has_stamp && has_state && own->is_intact;
+    return has_numbers && has_state && own->is_intact;
 }
 
 /* Return true if the row is from a change that the operator has given up. */
@@ -397,7 +398,7 @@ must_set_aside(const struct mirror *self, const struct op *op, const struct own_
     return decide_standby_sets_aside((struct standby_file_facts){
         .is_intact = own->is_intact,
         .has_same_content = own->has_content,
-        .is_older = own->row.seq < op->stamp.seq &&
+        .is_older = own->row.seq < op->leader_row.seq &&
             (self->offer.awaited || !is_given_up(self->journal->catalog, &own->row)),
         .is_removed =
             op->kind == REMOVE_TREE || (op->kind == RELEASE && op_redirect(op).holders.length == 0),
@@ -432,7 +433,7 @@ prepare(struct mirror *self, struct op *op, bool *is_needed, struct report *repo
     if (self->failure.text[0]) {
         *report = self->failure;
         *is_needed = self->is_last_attempt && self->failure.cause != CAUSE_NONE &&
-            (own.has_file || own.row.position != op->stamp.position);
+            (own.has_file || own.row.position != op->leader_row.position);
         op->kind = own.is_intact && own.has_attributes ? CHMOD : REMOVE_TREE;
         outcome = self->offer.awaited ? RETRY : DONE;
     }

@@ -225,7 +225,7 @@ ask_again(struct journal *journal)
     struct standby *self = journal->standby;
 
     if (self->own < self->own_end && self->read.cursor >= self->feed.since) {
-        catalog_outline_after(journal->catalog, self->own, ask_about_own, journal);
+        catalog_brief_rows_after(journal->catalog, self->own, ask_about_own, journal);
         self->own = self->asked < ASKED_MAX ? self->own_end : self->own;
     } else if (self->retries && clock_ms() >= self->ask_ms) {
         self->ask_ms = clock_ms() + AGAIN_MS;

@@ -16,7 +16,7 @@ op_free(struct op **op)
     free((*op)->to);
     free((*op)->stage);
     free((*op)->attributes);
-    bytes_free(&(*op)->stamp.redirect);
+    bytes_free(&(*op)->leader_row.redirect);
     body_clear(&(*op)->body);
     free(*op);
     *op = NULL;
@@ -52,7 +52,7 @@ op_decrypt_attributes(const struct journal *self, const struct op *op, struct at
 struct message_redirect
 op_redirect(const struct op *op)
 {
-    struct view packed = bytes_view(&op->stamp.redirect);
+    struct view packed = bytes_view(&op->leader_row.redirect);
     struct message message;
 
     if (packed.length > 0 && message_next(&packed, &message) && message.tag == REDIRECT)
@@ -69,8 +69,9 @@ op_renames_directory(const struct op *op)
 uint64_t
 op_changed_ns(const struct op *op)
 {
-    return op->stamp.changed_ns > 0 || op->stamp.is_from_leader ? op->stamp.changed_ns
-                                                                : clock_wall_ns();
+    return op->leader_row.changed_ns > 0 || op->leader_row.is_from_leader
+        ? op->leader_row.changed_ns
+        : clock_wall_ns();
 }
 
 struct op *
@@ -134,13 +135,13 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .content_id = op->content_id,
             .attributes = op_attributes(op),
             .sets_attributes = op->sets_attributes,
-            .is_from_leader = op->stamp.is_from_leader,
-            .position = op->stamp.position,
-            .row_seq = op->stamp.seq,
+            .is_from_leader = op->leader_row.is_from_leader,
+            .position = op->leader_row.position,
+            .row_seq = op->leader_row.seq,
             .changed_ns = op_changed_ns(op),
-            .row_kind = op->stamp.kind,
-            .awaited = op->stamp.is_awaited,
-            .redirect = bytes_view(&op->stamp.redirect),
+            .row_kind = op->leader_row.kind,
+            .awaited = op->leader_row.is_awaited,
+            .redirect = bytes_view(&op->leader_row.redirect),
         },
     };
     struct attributes hash;
@@ -178,9 +179,9 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
     op->sets_attributes = m->sets_attributes;
-    op->stamp = (struct stamp){ m->is_from_leader, m->position, m->row_seq, m->changed_ns,
+    op->leader_row = (struct leader_row){ m->is_from_leader, m->position, m->row_seq, m->changed_ns,
         (enum change_kind) m->row_kind, .is_awaited = m->awaited };
-    bytes_add(&op->stamp.redirect, m->redirect);
+    bytes_add(&op->leader_row.redirect, m->redirect);
     op_set_attributes(op, m->attributes);
     body_copy(&op->body, body);
     return op;

@@ -21,7 +21,7 @@ struct journal;
 enum record_type { RECORD_PROMISE = 1, RECORD_ABORT = 2, RECORD_ACKNOWLEDGED = 3 };
 
 /* The leader's numbers for the row of a change at a standby. */
-struct stamp {
+struct leader_row {
     bool is_from_leader; /* else only `changed_ns` counts */
     uint64_t position;   /* 0: the leader has no row, so ours goes */
     uint64_t seq, changed_ns;
@@ -53,8 +53,8 @@ struct op {
     size_t attribute_bytes;
     bool sets_attributes, lacks_base, creates, has_base; /* as in COMMIT */
     struct fingerprint base;
-    struct stamp stamp;   /* at a standby; else only the time of a replayed change */
-    struct report report; /* the reason for an abort */
+    struct leader_row leader_row; /* at a standby; else only the time of a replayed change */
+    struct report report;         /* the reason for an abort */
     enum outcome outcome;
     uint64_t etag; /* of the object that the change has made in a bucket; or 0 */
 };
@@ -67,7 +67,7 @@ void op_free(struct op **);
 void op_set_attributes(struct op *, struct view attributes);
 struct view op_attributes(const struct op *);
 void op_decrypt_attributes(const struct journal *, const struct op *, struct attributes *plain);
-struct message_redirect op_redirect(const struct op *); /* of the stamp; or zeros */
+struct message_redirect op_redirect(const struct op *); /* of `leader_row`; or zeros */
 bool op_renames_directory(const struct op *);
 uint64_t op_changed_ns(const struct op *); /* now; but a replayed change keeps its time */
 

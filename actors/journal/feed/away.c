@@ -154,12 +154,12 @@ away_find_sole_copy(struct journal *self, uint64_t away, const char *path,
         return false;
     if (known->epoch != self->epoch || known->away != away)
         *known = (struct sole_copy_search){ self->epoch, away, .position = 0 };
-    catalog_outline_after(self->catalog, known->position, search_row, &search);
+    catalog_brief_rows_after(self->catalog, known->position, search_row, &search);
     if (!uri[0] || !path[1])
         return uri[0];
     uri[0] = '\0';
     search.position = &ignored;
     if (!catalog_row_get(self->catalog, path, &top) || search_row(&search, &top))
-        catalog_outline_below(self->catalog, path, known->position, search_row, &search);
+        catalog_brief_rows_below(self->catalog, path, known->position, search_row, &search);
     return uri[0];
 }

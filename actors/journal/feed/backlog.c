@@ -218,7 +218,7 @@ feed_backlog(struct journal *self, unsigned b)
     *backlog = (struct backlog){ .balance = balance };
     if (!self->backups[b].receives)
         return backlog;
-    catalog_outline_after(self->catalog, feed->record.cursor, count_row, &count);
+    catalog_brief_rows_after(self->catalog, feed->record.cursor, count_row, &count);
     if (feed->failed > 0)
         catalog_failed_each(self->catalog, self->ids[b], "/", count_failed, &count);
     backlog->rows += HASH_COUNT(feed->suspects);

@@ -140,7 +140,7 @@ pin_tree(struct journal *self, struct pinning pinning, const char *path)
         return;
     pin_file(&pinning, &row);
     if (row.kind == MKDIR && (kind == RENAME || kind == REMOVE_TREE))
-        catalog_outline_below(self->catalog, path, self->feeds->at[pinning.backup].record.cursor,
+        catalog_brief_rows_below(self->catalog, path, self->feeds->at[pinning.backup].record.cursor,
             pin_file, &pinning);
 }
 

@@ -205,7 +205,7 @@ journal_count_pending(struct catalog *catalog, uint32_t backup)
     const struct place_record record = place_record_load(catalog, backup);
     uint64_t count = catalog_failed_keep(catalog, backup, EVERY_SESSION);
 
-    catalog_outline_after(catalog, record.cursor, count_row, &count);
+    catalog_brief_rows_after(catalog, record.cursor, count_row, &count);
     if (count == 0 && record.listed != record.series)
         return 1; /* the search for files without a row is still to come */
     return count;
@@ -303,7 +303,7 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     /* A backup that is older than the catalog may have any file, and must get its changes. */
     if (is_new && leaves_older && (row.retired || !backup->is_marked)) {
         record->older_seq = journal_done_seq(self) + 1;
-        catalog_outline_after(self->catalog, 0, count_older, &(struct older){ self, b });
+        catalog_brief_rows_after(self->catalog, 0, count_older, &(struct older){ self, b });
     }
     feed->failed = catalog_failed_keep(self->catalog, self->ids[b],
         is_valid(self, b, record->series) && !backup->is_fresh ? EVERY_SESSION : 0);

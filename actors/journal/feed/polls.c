@@ -274,14 +274,14 @@ is_listed(const struct poll *poll, struct view path)
 
 /* Add the row, unless the client cannot know the path. False: the file is not hashed yet. */
 static bool
-add_change(struct poll *poll, const struct catalog_row *outline)
+add_change(struct poll *poll, const struct catalog_row *brief)
 {
-    const struct catalog_row row = shown_row(poll->journal, outline->path);
+    const struct catalog_row row = shown_row(poll->journal, brief->path);
     const struct view path = view_of(row.path);
 
     if (inspection_will_hash(poll->journal, &row)) /* the hash may give it no new position */
         return false;
-    if (row.kind == REMOVE && outline->position <= poll->cursor.since)
+    if (row.kind == REMOVE && brief->position <= poll->cursor.since)
         return true;
     if (path_is_in_buckets(path))
         add_object(poll, row);
@@ -291,17 +291,17 @@ add_change(struct poll *poll, const struct catalog_row *outline)
 }
 
 static bool
-visit_row(void *context, const struct catalog_row *outline)
+visit_row(void *context, const struct catalog_row *brief)
 {
     struct poll *poll = context;
 
     if (poll->visits++ == VISITS_MAX || poll->count == PAGE_ENTRIES ||
         poll->entries.length >= PAGE_BYTES)
         poll->stop = IS_FULL;
-    else if (is_listed(poll, view_of(outline->path)) && !add_change(poll, outline))
+    else if (is_listed(poll, view_of(brief->path)) && !add_change(poll, brief))
         poll->stop = AWAITS_HASH;
     else
-        poll->cursor.position = outline->position;
+        poll->cursor.position = brief->position;
     return poll->stop == AT_END;
 }
 
@@ -312,7 +312,7 @@ fill_page(struct journal *self, struct poll *poll)
     poll->stop = AT_END;
     poll->visits = 0;
     poll->head = catalog_head(self->catalog);
-    catalog_outline_after(self->catalog, poll->cursor.position, visit_row, poll);
+    catalog_brief_rows_after(self->catalog, poll->cursor.position, visit_row, poll);
     if (poll->stop == AT_END) /* the last rows may have been dropped */
         poll->cursor.position = MAX(poll->cursor.position, poll->head);
     cursor_date(self, &poll->cursor);

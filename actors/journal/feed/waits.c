@@ -663,7 +663,7 @@ lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const stru
         find_obstacle(self, wait, b).is_found;
 
     if (!lacks && feed->record.cursor < wait->position)
-        catalog_outline_below(self->catalog, top->path, feed->record.cursor, note_any, &lacks);
+        catalog_brief_rows_below(self->catalog, top->path, feed->record.cursor, note_any, &lacks);
     return lacks;
 }
 

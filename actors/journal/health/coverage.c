@@ -77,7 +77,7 @@ search_rows(struct search *search)
     if (self->health->coverage.epoch != self->epoch)
         self->health->coverage = (struct coverage){ .epoch = self->epoch };
     if (search->wants_excluded ? rules_may_exclude_everywhere(self->conf) : may_leave_out(self))
-        catalog_outline_after(self->catalog, *search->after, search_row, search);
+        catalog_brief_rows_after(self->catalog, *search->after, search_row, search);
     return search->is_found;
 }
 

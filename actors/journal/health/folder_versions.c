@@ -114,7 +114,7 @@ version_gap_find(struct journal *self, const struct conf_folder *folder, struct 
     }
     if (gap->needs_search) {
         gap->files[0] = '\0';
-        catalog_outline_after(self->catalog, gap->after, try_row, &sampling);
+        catalog_brief_rows_after(self->catalog, gap->after, try_row, &sampling);
     }
     return *gap->files;
 }

@@ -632,7 +632,7 @@ end_pass(struct journal *self)
 {
     struct config_apply *work = self->config_apply;
 
-    if (work->is_clean && !remainders_may_exist(self)) {
+    if (work->is_clean && !stray_files_may_exist(self)) {
         work->is_done = true;
         journal_touch(self);
         return;
@@ -681,7 +681,7 @@ renew_rows(struct journal *self)
         renewal.last = self->lost_position;
         renewal.until = work->end_position = catalog_head(self->catalog);
     }
-    catalog_outline_after(self->catalog, renewal.last, add_path, &renewal);
+    catalog_brief_rows_after(self->catalog, renewal.last, add_path, &renewal);
     for (size_t at = 0; at < renewal.paths.length; at += strlen(renewal.paths.at + at) + 1)
         if (catalog_row_get(self->catalog, renewal.paths.at + at, &row)) {
             row.position = 0;

@@ -220,7 +220,7 @@ offload_work(struct journal *self)
     offload_tasks_expire(self);
     has_more = !self->standby && consider_some(self);
     has_more |= holders_search(self);
-    has_more |= remainders_work(self);
+    has_more |= stray_files_work(self);
     redirects->backoff_ms = redirects->backoff_ms ? 2 * redirects->backoff_ms : BACKOFF_MIN_MS;
     if (redirects->backoff_ms > BACKOFF_MAX_MS)
         redirects->backoff_ms = BACKOFF_MAX_MS;

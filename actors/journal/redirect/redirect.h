@@ -42,11 +42,11 @@
  * actors/backup/redirect/target.h tells how a holder keeps its side of this. The files here are:
  *
  *     redirected.c    keeps the table of these files in step with each change
- *     crossing.c      a renamed directory brings its files under other rules
+ *     renames.c       a renamed directory brings its files under other rules
  *     offload.c       content leaves the primary
  *     recall.c        content returns; a damaged file is repaired in the same way
  *     holders.c       backups confirm their copies, and former targets give theirs up
- *     remainders.c    removes files that are left at released paths
+ *     stray_files.c   removes files that are left at released paths
  *     config_apply.c  existing files move to match new rules
  *     locate.c        tells the reader where to find content
  *     maps.c          writes the same table in OpenViking's format
@@ -73,9 +73,9 @@ void offload_soon(struct journal *); /* check the open files in this turn */
 /* Generate an id for content that no change has written. It is new, and higher than any seq. */
 uint64_t content_id_generate(struct journal *);
 
-/* redirected.c and crossing.c */
-enum outcome redirected_check(struct journal *, struct op *, struct report *); /* of a RELEASE */
-enum outcome crossing_check(struct journal *, const struct op *, struct report *); /* of a RENAME */
+/* redirected.c and renames.c */
+enum outcome redirected_check(struct journal *, struct op *, struct report *);    /* of a RELEASE */
+enum outcome renames_check(struct journal *, const struct op *, struct report *); /* of a RENAME */
 void redirected_note(struct journal *, const struct op *); /* the primary has applied the change */
 
 /* offload.c and tasks.c */
@@ -106,11 +106,11 @@ void holders_take_result(struct journal *, unsigned backup, const char *path,
 void holders_change_disk(struct journal *, unsigned backup);
 void holders_save(struct journal *); /* right before a checkpoint commits: drop former holders */
 
-/* remainders.c */
+/* stray_files.c */
 /* Remove the primary's file at a released path, and retry until it is gone. */
-void remainder_remove(struct journal *, const char *path, uint64_t content_id);
+void stray_file_remove(struct journal *, const char *path, uint64_t content_id);
 /* Do the same after a failed change, if the path is released. */
-void remainder_note_refused(struct journal *, const char *path);
+void stray_file_note_refused(struct journal *, const char *path);
 
 /* config_apply.c */
 void config_apply_open(struct journal *); /* at a start, and after a reload */

@@ -61,7 +61,7 @@ struct redirects {
     uint64_t due_ms;        /* time of the next check; UINT64_MAX: no file is open */
     uint64_t backoff_ms;    /* the last delay between checks */
     uint64_t after;         /* the last open file that we have considered */
-    uint64_t clear_after;   /* how far remainders_work() got; UINT64_MAX: done */
+    uint64_t clear_after;   /* how far stray_files_work() got; UINT64_MAX: done */
     struct map *maps;       /* directories whose map is out of date */
     uint64_t released_seq;  /* the last change that took content from a path */
     struct recall *later;   /* wait for the end of a checkpoint; see recall.c */
@@ -110,10 +110,10 @@ bool offload_task_is_under_way(const struct journal *, enum offload_task_kind, u
 void offload_forget_request(struct journal *, uint64_t content_id);
 void offload_free(struct journal *);
 
-/* remainders.c */
-/* Return true while a remainder awaits its removal, or the search after a start is unfinished. */
-bool remainders_may_exist(const struct journal *);
-bool remainders_work(struct journal *); /* one batch; true if more remains */
+/* stray_files.c */
+/* Return true while a stray file awaits its removal, or the search after a start is unfinished. */
+bool stray_files_may_exist(const struct journal *);
+bool stray_files_work(struct journal *); /* one batch; true if more remains */
 
 /* config_apply.c */
 void config_apply_verified(struct journal *, const struct offload_task *,
@@ -127,8 +127,8 @@ void config_apply_rewritten(struct journal *, const struct offload_task *,
 void recall_ended(struct journal *, const struct offload_task *, const struct message_result *);
 void recalls_free(struct journal *);
 
-/* crossing.c */
-void crossing_note(struct journal *, const struct op *); /* after a rename */
+/* renames.c */
+void renames_note(struct journal *, const struct op *); /* after a rename */
 
 /* locate.c */
 void locates_free(struct journal *);

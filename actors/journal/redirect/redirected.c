@@ -10,7 +10,7 @@
  *                                        offload.c will move it
  *     RELEASE                          the primary no longer has the content
  *     RENAME of a redirected file,     the row moves, and keeps its content id
- *       or of a directory                (see also crossing.c)
+ *       or of a directory                (see also renames.c)
  *     any other change                 the row is deleted
  *
  * The content id is the seq of the change that wrote the content. That makes it unique, and
@@ -160,12 +160,12 @@ note_rename(struct journal *self, const struct op *op)
     forget_tree(self, op->to);
     maps_moved(self, op->path, op->to);
     catalog_redirected_move(self->catalog, op->path, op->to);
-    crossing_note(self, op);
+    renames_note(self, op);
 }
 
 /* On a standby, take over the leader's row of a file. */
 static void
-note_stamped(struct journal *self, const struct op *op)
+note_from_leader(struct journal *self, const struct op *op)
 {
     const struct message_redirect m = op_redirect(op);
     const char *path = op->to ? op->to : op->path;
@@ -195,11 +195,11 @@ note_stamped(struct journal *self, const struct op *op)
 void
 redirected_note(struct journal *self, const struct op *op)
 {
-    self->redirects->are_used |= op->content_id != 0 || op->stamp.redirect.length > 0;
+    self->redirects->are_used |= op->content_id != 0 || op->leader_row.redirect.length > 0;
     if (!self->redirects->are_used)
         return;
-    if (op->stamp.is_from_leader && !op_renames_directory(op)) {
-        note_stamped(self, op);
+    if (op->leader_row.is_from_leader && !op_renames_directory(op)) {
+        note_from_leader(self, op);
         return;
     }
     if (op->content_id != 0 && op->seq > self->redirects->released_seq)

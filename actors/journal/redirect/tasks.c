@@ -153,7 +153,7 @@ offload_tasks_expire(struct journal *self)
         if (task->until_ms == 0 || task->until_ms > now_ms)
             continue;
         if (task->kind == CLEARING_PATH)
-            remainder_remove(self, task->path, task->content_id);
+            stray_file_remove(self, task->path, task->content_id);
         offload_task_end(self, task);
     }
 }

@@ -413,7 +413,7 @@ edits_set_aside(struct journal *journal, const struct logged_change *first, stru
     self->stored = encrypted_unwrap(primary_place(journal, NULL));
     self->flushed_seq = first->seq - 1;
     for (const struct logged_change *logged = first; logged; logged = logged->hh.next)
-        if (!logged->op->stamp.is_from_leader)
+        if (!logged->op->leader_row.is_from_leader)
             add_record(self, logged);
     for (const struct recorded_path *at = self->paths; at && outcome == DONE; at = at->hh.next)
         if (at->is_overwritten && !path_is_internal(view_of(at->path)))

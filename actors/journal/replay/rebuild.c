@@ -126,7 +126,7 @@ bool
 journal_next_hidden_row(struct catalog *catalog, struct hidden_row *hidden)
 {
     hidden->path[0] = '\0';
-    catalog_outline_after(catalog, hidden->position, find_hidden_row, hidden);
+    catalog_brief_rows_after(catalog, hidden->position, find_hidden_row, hidden);
     return hidden->path[0];
 }
 

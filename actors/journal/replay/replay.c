@@ -216,7 +216,8 @@ note_all_again(struct journal *self, struct report *report)
         }
         if (logged->is_aborted) {
             rows_note_refused(self, op);
-            has_refusals |= !op->stamp.is_from_leader; /* a standby's rows have the leader's seqs */
+            has_refusals |=
+                !op->leader_row.is_from_leader; /* a standby's rows have the leader's seqs */
         } else if (!rows_have(self, op)) {
             rows_note(self, op);
             redirected_note(self, op);

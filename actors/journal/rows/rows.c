@@ -73,8 +73,9 @@ rows_have(struct journal *self, const struct op *op)
     struct catalog_row row;
 
     catalog_row_get(self->catalog, op->path, &row);
-    if (op->stamp.is_from_leader) /* no checkpoint has a later change that is not awaited */
-        return op->stamp.is_awaited && op->stamp.position > 0 && row.position >= op->stamp.position;
+    if (op->leader_row.is_from_leader) /* no checkpoint has a later change that is not awaited */
+        return op->leader_row.is_awaited && op->leader_row.position > 0 &&
+            row.position >= op->leader_row.position;
     return row.seq >= op->seq;
 }
 
@@ -216,11 +217,11 @@ rows_note(struct journal *self, const struct op *op)
     findings_follow(self, op);
     unverified_follow(self, op);
     folder_alarms_follow(self, op);
-    if (op->kind != RELEASE || op->stamp.is_from_leader)
+    if (op->kind != RELEASE || op->leader_row.is_from_leader)
         self->newest_seq =
-            MAX(self->newest_seq, op->stamp.is_from_leader ? op->stamp.seq : op->seq);
-    if (op->stamp.is_from_leader) {
-        rows_note_stamped(self, op);
+            MAX(self->newest_seq, op->leader_row.is_from_leader ? op->leader_row.seq : op->seq);
+    if (op->leader_row.is_from_leader) {
+        rows_note_from_leader(self, op);
         return;
     }
     if (op->kind == RELEASE) {

@@ -5,7 +5,7 @@
  * rows - keeps the catalog's row of each path equal to the primary. This part touches no file.
  *
  *     rows.c         the rows follow each change
- *     stamps.c       the same on a standby
+ *     leader_rows.c  the same on a standby
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
  *     unverified.c   the files whose right bytes only a backup may have; see unverified.h
@@ -33,8 +33,9 @@ void rows_mark_uncertain(struct journal *, const char *path);
 void rows_note_touched(struct journal *, const char *path, uint64_t seq, uint64_t mtime_ns);
 void rows_renew(struct journal *, struct catalog_row); /* a new position, after its parents */
 
-/* stamps.c */
-void rows_note_stamped(struct journal *, const struct op *); /* rows_note() for a stamped change */
+/* leader_rows.c */
+void rows_note_from_leader(struct journal *,
+    const struct op *); /* rows_note() for a change from the leader */
 
 /* inspection.c */
 void inspection_open(struct journal *);

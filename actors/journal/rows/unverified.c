@@ -91,7 +91,7 @@ unverified_follow(struct journal *self, const struct op *op)
         return;
     catalog_scan_get(self->catalog, 0, &saved);
     search = (struct old_file_search){ saved.since_s, clock_wall_ns() / SECOND_NS, false };
-    catalog_outline_below(self->catalog, op->path, 0, find_old_file, &search);
+    catalog_brief_rows_below(self->catalog, op->path, 0, find_old_file, &search);
     if (!search.is_found)
         return;
     if (strcmp(op->to, saved.after) < 0)

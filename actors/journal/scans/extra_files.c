@@ -171,7 +171,7 @@ extras_give_up_missing(struct journal *self)
     catalog_forget_numbers(self->catalog, LACKING_FROM);
     do {
         hidden.paths.length = 0;
-        catalog_outline_after(self->catalog, hidden.after, add_hidden_row, &hidden);
+        catalog_brief_rows_after(self->catalog, hidden.after, add_hidden_row, &hidden);
         for (size_t at = 0; at < hidden.paths.length; at += strlen(hidden.paths.at + at) + 1) {
             catalog_redirected_forget(self->catalog, hidden.paths.at + at);
             catalog_row_put(self->catalog,

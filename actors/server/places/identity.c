@@ -412,7 +412,7 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
         if ((conf_durable_receivers(next) >> b & 1) && !rules_has_excludes(next, b))
             covered = MAX(covered, files.cursors[b]);
     }
-    catalog_outline_after(catalog, covered, count_uncovered, &files);
+    catalog_brief_rows_after(catalog, covered, count_uncovered, &files);
     if (files.count == 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,

@@ -443,7 +443,7 @@ a_held_file_stays_a_finding_if_its_prune_is_interrupted(void)
 
 /* The release and the first further attempt both fail to remove the primary's file. */
 static void
-the_removal_of_a_remainder_spares_a_new_file(void)
+the_removal_of_a_stray_file_spares_a_new_file(void)
 {
     still_clock_begin();
     begin_before_the_release();
@@ -532,8 +532,8 @@ static const struct test tests[] = {
     { "a file on the primary needs no recall", a_file_on_the_primary_needs_no_recall },
     { "a held file stays a finding if its prune is interrupted",
         a_held_file_stays_a_finding_if_its_prune_is_interrupted },
-    { "the removal of a remainder spares a new file",
-        the_removal_of_a_remainder_spares_a_new_file },
+    { "the removal of a stray file spares a new file",
+        the_removal_of_a_stray_file_spares_a_new_file },
     { "a write does not wait for the release that it blocks",
         a_write_does_not_wait_for_the_release_that_it_blocks },
     { "a write does not wait for targets that refuse their file",

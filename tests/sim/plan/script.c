@@ -291,7 +291,7 @@ choose_path_rules(struct settings *settings, uint64_t seed)
  * renames find a free name.
  */
 static void
-add_crossings(struct script *self, uint64_t seed)
+add_renames_across_rules(struct script *self, uint64_t seed)
 {
     static const char *const names[2][4] = { { "/t0", "/t1", "/t2", "/t4" },
         { "/t0/s0", "/t0/s1", "/t0/s2", "/t1/s2" } };
@@ -430,7 +430,7 @@ add_specials(struct script *self, uint64_t seed, const struct scenario *scenario
     if (scenario->has_logs)
         add_appends(self, seed);
     if (scenario->rules_paths)
-        add_crossings(self, seed);
+        add_renames_across_rules(self, seed);
     add_large(self, seed);
     add_rotations(self, seed, plan);
     add_operations(self, seed, scenario);

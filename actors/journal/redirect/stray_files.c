@@ -1,5 +1,5 @@
 /*
- * remainders - removes files that are left on the primary at released paths.
+ * stray_files - removes files that are left on the primary at released paths.
  *
  * No client sees such a file, so it would take up space for ever. A crash can leave one behind:
  *
@@ -8,10 +8,10 @@
  *     3. The catalog says again that the file is released, but the content is still there.
  *
  * That is why we go through all released files after each start. A bucket can also leave a
- * remainder, if it fails to remove released content or carries out a failed write late.
+ * stray file, if it fails to remove released content or carries out a failed write late.
  *
  * This serves invariant 4.
- * Test: the scene remainder_of_a_recall.
+ * Test: the scene stray_file_of_a_recall.
  */
 
 #include "actors/journal/redirect/redirect_internal.h"
@@ -20,12 +20,12 @@
  * Return true if the step's content is still released at its path. We ask again after every wait,
  * because otherwise:
  *
- *     1. The removal of a remainder fails, and we schedule another attempt.
+ *     1. The removal of a stray file fails, and we schedule another attempt.
  *     2. A recall or a client's write puts a real file at the path.
  *     3. The next attempt removes that file.
  *
  * This serves invariant 5.
- * Test: the_removal_of_a_remainder_spares_a_new_file, in offload_test.c.
+ * Test: the_removal_of_a_stray_file_spares_a_new_file, in offload_test.c.
  */
 static bool
 is_still_released(struct journal *self, const struct step *step)
@@ -37,7 +37,7 @@ is_still_released(struct journal *self, const struct step *step)
 }
 
 static enum outcome
-remove_remainder(struct journal *self, struct step *step)
+remove_stray_file(struct journal *self, struct step *step)
 {
     const enum outcome outcome =
         is_still_released(self, step) ? step_set_unknown_aside(self, step) : DONE;
@@ -48,20 +48,20 @@ remove_remainder(struct journal *self, struct step *step)
 }
 
 void
-remainder_remove(struct journal *self, const char *path, uint64_t content_id)
+stray_file_remove(struct journal *self, const char *path, uint64_t content_id)
 {
     offload_task_start(self, CLEARING_PATH,
-        (struct step){ .run = remove_remainder, .path = path, .content_id = content_id });
+        (struct step){ .run = remove_stray_file, .path = path, .content_id = content_id });
 }
 
 void
-remainder_note_refused(struct journal *self, const char *path)
+stray_file_note_refused(struct journal *self, const char *path)
 {
     struct catalog_redirected redirected;
 
     if (self->redirects->are_used && catalog_redirected_get(self->catalog, path, &redirected) &&
         redirected.is_released)
-        remainder_remove(self, path, redirected.content_id);
+        stray_file_remove(self, path, redirected.content_id);
 }
 
 static void
@@ -71,11 +71,11 @@ clear_if_released(void *context, const struct catalog_redirected *redirected)
 
     self->redirects->clear_after = redirected->content_id;
     if (redirected->is_released)
-        remainder_remove(self, redirected->path, redirected->content_id);
+        stray_file_remove(self, redirected->path, redirected->content_id);
 }
 
 bool
-remainders_work(struct journal *self)
+stray_files_work(struct journal *self)
 {
     if (self->redirects->clear_after == UINT64_MAX)
         return false;
@@ -89,7 +89,7 @@ remainders_work(struct journal *self)
 }
 
 bool
-remainders_may_exist(const struct journal *self)
+stray_files_may_exist(const struct journal *self)
 {
     if (!self->redirects->are_used)
         return false;

@@ -1,22 +1,22 @@
-#include "actors/journal/alarm/tallies.h"
+#include "actors/journal/alarm/hash_counts.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-struct tally *
-tallies_at(const struct tallies *self)
+struct hash_count *
+hash_counts_at(const struct hash_counts *self)
 {
     return (void *) self->all.at;
 }
 
 size_t
-tallies_count(const struct tallies *self)
+hash_counts_length(const struct hash_counts *self)
 {
-    return self->all.length / sizeof(struct tally);
+    return self->all.length / sizeof(struct hash_count);
 }
 
 void
-tallies_fini(struct tallies *self)
+hash_counts_fini(struct hash_counts *self)
 {
     bytes_free(&self->all);
     bytes_free(&self->directories);
@@ -25,20 +25,20 @@ tallies_fini(struct tallies *self)
 static int
 by_digest(const void *a, const void *b)
 {
-    const struct tally *one = a, *other = b;
+    const struct hash_count *one = a, *other = b;
 
     return (one->digest > other->digest) - (one->digest < other->digest);
 }
 
 size_t
-tallies_place_of(const struct tallies *self, uint64_t digest)
+hash_counts_index_of(const struct hash_counts *self, uint64_t digest)
 {
     size_t low = 0;
 
-    for (size_t high = tallies_count(self); low < high;) {
+    for (size_t high = hash_counts_length(self); low < high;) {
         const size_t middle = low + (high - low) / 2;
 
-        if (tallies_at(self)[middle].digest < digest)
+        if (hash_counts_at(self)[middle].digest < digest)
             low = middle + 1;
         else
             high = middle;
@@ -46,18 +46,18 @@ tallies_place_of(const struct tallies *self, uint64_t digest)
     return low;
 }
 
-struct tally *
-tallies_find(const struct tallies *self, uint64_t digest)
+struct hash_count *
+hash_counts_find(const struct hash_counts *self, uint64_t digest)
 {
-    const size_t place = tallies_place_of(self, digest);
+    const size_t place = hash_counts_index_of(self, digest);
 
-    return place < tallies_count(self) && tallies_at(self)[place].digest == digest
-        ? &tallies_at(self)[place]
+    return place < hash_counts_length(self) && hash_counts_at(self)[place].digest == digest
+        ? &hash_counts_at(self)[place]
         : NULL;
 }
 
 void
-tallies_add(struct tallies *self, struct tally tally, const char *below)
+hash_counts_add(struct hash_counts *self, struct hash_count entry, const char *below)
 {
     const struct view name = { below, strcspn(below, "/") };
     const bool is_in_directory = below[name.length] == '/';
@@ -71,21 +71,21 @@ tallies_add(struct tallies *self, struct tally tally, const char *below)
         bytes_add(&self->directories, name);
         bytes_add(&self->directories, (struct view){ "", 1 });
     }
-    tally.directory = is_in_directory ? self->last_directory : 0;
-    bytes_add(&self->all, (struct view){ (const char *) &tally, sizeof tally });
+    entry.directory = is_in_directory ? self->last_directory : 0;
+    bytes_add(&self->all, (struct view){ (const char *) &entry, sizeof entry });
 }
 
 void
-tallies_merge(struct tallies *self)
+hash_counts_merge(struct hash_counts *self)
 {
-    struct tally *at = tallies_at(self);
-    const size_t count = tallies_count(self);
+    struct hash_count *at = hash_counts_at(self);
+    const size_t count = hash_counts_length(self);
     size_t kept = 0;
 
     if (count > 0)
         qsort(at, count, sizeof *at, by_digest);
     for (size_t i = 0; i < count;) {
-        struct tally sum = at[i++];
+        struct hash_count sum = at[i++];
 
         while (i < count && at[i].digest == sum.digest)
             sum.files += at[i++].files;

@@ -1,5 +1,5 @@
 /*
- * crossing - handles the rename of a directory that brings its files under other rules.
+ * renames - handles the rename of a directory that brings its files under other rules.
  *
  * The rename does not wait for any content to move. Each backup gets the new rows, and takes or
  * drops its copies as it would after the rename of a single file. We note the remaining work in the
@@ -25,7 +25,7 @@
 
 enum { PAGE_ROWS = 256 };
 
-struct crossing {
+struct rename_search {
     struct journal *journal;
     const struct op *op;
     char last[PATH_BYTES_MAX + 1]; /* the last path that was found */
@@ -40,13 +40,13 @@ may_cross(const struct journal *self, const struct op *op)
 static void
 find_without_holder(void *context, const struct catalog_redirected *file)
 {
-    struct crossing *crossing = context;
+    struct rename_search *search = context;
     const bool lacks_holder = file->is_released && file->holders.length == 0;
     const bool has_generated_id = file->content_id > CONTENT_ID_GENERATED;
 
     if (lacks_holder && has_generated_id &&
-        path_overlaps(view_of(file->path), view_of(crossing->op->path)))
-        strcpy(crossing->last, file->path);
+        path_overlaps(view_of(file->path), view_of(search->op->path)))
+        strcpy(search->last, file->path);
 }
 
 /*
@@ -62,36 +62,36 @@ find_without_holder(void *context, const struct catalog_redirected *file)
  * Test: an_imported_file_is_not_renamed_before_its_holder_confirms_it, in redirect_story.py.
  */
 enum outcome
-crossing_check(struct journal *self, const struct op *op, struct report *report)
+renames_check(struct journal *self, const struct op *op, struct report *report)
 {
-    struct crossing crossing = { self, op, "" };
+    struct rename_search search = { self, op, "" };
     struct catalog_redirected file;
 
     if (op->content_id != 0 && catalog_redirected_get(self->catalog, op->path, &file))
-        find_without_holder(&crossing, &file);
+        find_without_holder(&search, &file);
     if (op->is_directory && self->redirects->are_used)
         catalog_redirected_files(self->catalog, OPEN_REDIRECTED, CONTENT_ID_GENERATED, INT32_MAX,
-            find_without_holder, &crossing);
-    if (!crossing.last[0])
+            find_without_holder, &search);
+    if (!search.last[0])
         return DONE;
     return report_set(report, RETRY, CAUSE_BUSY,
         "no backup has confirmed the redirected file %s yet. Try again when its backups answer",
-        path_excerpt(crossing.last).text);
+        path_excerpt(search.last).text);
 }
 
 /* Note the work for one file of the renamed directory, if its targets have changed. */
 static void
 follow_row(void *context, const struct catalog_row *row)
 {
-    struct crossing *crossing = context;
-    struct journal *self = crossing->journal;
-    char *former = memory_print("%s%s", crossing->op->path, row->path + strlen(crossing->op->to));
+    struct rename_search *search = context;
+    struct journal *self = search->journal;
+    char *former = memory_print("%s%s", search->op->path, row->path + strlen(search->op->to));
     const uint64_t former_targets = rules_redirect_targets(self->conf, former, row->size);
     struct catalog_redirected file;
     struct report ignored; /* a failure breaks the catalog */
 
     free(former);
-    strcpy(crossing->last, row->path);
+    strcpy(search->last, row->path);
     if (row->kind == MKDIR ||
         rules_redirect_targets(self->conf, row->path, row->size) == former_targets)
         return;
@@ -104,13 +104,13 @@ follow_row(void *context, const struct catalog_row *row)
 }
 
 void
-crossing_note(struct journal *self, const struct op *op)
+renames_note(struct journal *self, const struct op *op)
 {
-    struct crossing crossing = { self, op, "" };
+    struct rename_search search = { self, op, "" };
 
     if (!may_cross(self, op))
         return;
-    while (catalog_rows(self->catalog, op->to, crossing.last, PAGE_ROWS, follow_row, &crossing) ==
+    while (catalog_rows(self->catalog, op->to, search.last, PAGE_ROWS, follow_row, &search) ==
         PAGE_ROWS)
         ;
     offload_soon(self);

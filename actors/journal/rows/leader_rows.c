@@ -1,5 +1,5 @@
 /*
- * stamps - the rows of a standby, which get the leader's positions and numbers.
+ * leader_rows - the rows of a standby, which get the leader's positions and numbers.
  */
 
 #include "actors/journal/rows/findings.h"
@@ -8,8 +8,8 @@
 #include <string.h>
 
 /*
- * Move or remove the rows of a tree, and turn `row` into the tombstone of its top. The stamp has
- * the last position of the change. With equal rows, the earlier positions come out as at the
+ * Move or remove the rows of a tree, and turn `row` into the tombstone of its top. The leader's row
+ * has the last position of the change. With equal rows, the earlier positions come out as at the
  * leader. The leader offers all these rows afterwards, which repairs any difference.
  */
 static void
@@ -29,30 +29,30 @@ note_tree(struct catalog *catalog, const struct op *op, struct catalog_row *row)
         catalog_tree_remove(catalog,
             &(struct catalog_tree){ op->path, op->to, row->seq, row->changed_ns });
     catalog_set_counter(catalog, counter);
-    *row = (struct catalog_row){ op->path, op->stamp.position, row->seq, row->changed_ns,
+    *row = (struct catalog_row){ op->path, op->leader_row.position, row->seq, row->changed_ns,
         .kind = REMOVE };
 }
 
 void
-rows_note_stamped(struct journal *self, const struct op *op)
+rows_note_from_leader(struct journal *self, const struct op *op)
 {
-    const struct stamp *stamp = &op->stamp;
-    struct catalog_row row = { op->path, stamp->position, stamp->seq, stamp->changed_ns,
-        .kind = stamp->kind, .size = op->size, .mtime_ns = op->mtime_ns, .mode = op->mode,
-        .is_append = op->is_tail };
+    const struct leader_row *leader_row = &op->leader_row;
+    struct catalog_row row = { op->path, leader_row->position, leader_row->seq,
+        leader_row->changed_ns, .kind = leader_row->kind, .size = op->size,
+        .mtime_ns = op->mtime_ns, .mode = op->mode, .is_append = op->is_tail };
     struct attributes attributes;
 
-    if (stamp->position == 0) {
+    if (leader_row->position == 0) {
         catalog_row_delete(self->catalog, op->path);
         return;
     }
     op_decrypt_attributes(self, op, &attributes);
     row.attributes = attributes_view(&attributes);
     memcpy(row.hash, op->hash, sizeof row.hash);
-    catalog_reach(self->catalog, stamp->position);
-    if (stamp->is_awaited && (op->kind == RENAME || op->kind == REMOVE_TREE))
+    catalog_reach(self->catalog, leader_row->position);
+    if (leader_row->is_awaited && (op->kind == RENAME || op->kind == REMOVE_TREE))
         note_tree(self->catalog, op, &row);
     catalog_row_put(self->catalog, &row);
-    if (stamp->kind == PUT && op->kind == REMOVE_TREE)
+    if (leader_row->kind == PUT && op->kind == REMOVE_TREE)
         finding_note(self, 0, op->path, FINDING_MISSING, op->size);
 }

@@ -1,0 +1,40 @@
+#ifndef ACTORS_JOURNAL_ALARM_HASH_COUNTS_H
+#define ACTORS_JOURNAL_ALARM_HASH_COUNTS_H
+
+/*
+ * hash_counts - how many files of a folder have each content. The catalog stores this form of a
+ * snapshot.
+ */
+
+#include "base/bytes.h"
+
+#include <stdint.h>
+
+/* The files with one content. */
+struct hash_count {
+    uint64_t digest; /* the start of the hash */
+    int32_t files;
+    uint32_t directory; /* of one of these files: an offset in `directories` */
+};
+
+struct hash_counts {
+    struct bytes all;         /* sorted by digest, except during a scan */
+    struct bytes directories; /* at the top of the folder; each name ends with a NUL */
+    uint32_t last_directory;
+};
+
+struct hash_count *hash_counts_at(const struct hash_counts *);
+size_t hash_counts_length(const struct hash_counts *);
+void hash_counts_fini(struct hash_counts *);
+
+/* Add a file. Those directly in the folder share the first name, ".". */
+void hash_counts_add(struct hash_counts *, struct hash_count, const char *below);
+/* Sort, add up the counts of each content, and drop those without a file. */
+void hash_counts_merge(struct hash_counts *);
+
+/* These two need sorted counts. */
+struct hash_count *hash_counts_find(const struct hash_counts *, uint64_t digest); /* or NULL */
+/* Return the index of the first count whose digest is not lower. */
+size_t hash_counts_index_of(const struct hash_counts *, uint64_t digest);
+
+#endif
