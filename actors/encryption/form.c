@@ -243,7 +243,7 @@ form_check_guard(const struct conf *conf, unsigned index, struct blocking stored
         .encrypted = { .keys = conf->keys,
             .is_plain = !backup->is_encrypted,
             .allows_other = conf->allows_plain } };
-    struct place place = { .shape = SHAPE_ENCRYPTED };
+    struct place place = { .encryption = ENCRYPTION_ALL };
 
     if (blocking_read(stored, &reading, report) != DONE ||
         !cipher_is_encrypted((struct view){ guard, reading.got }))
@@ -251,5 +251,5 @@ form_check_guard(const struct conf *conf, unsigned index, struct blocking stored
     place.has_other_key =
         place_try_keys(&args.encrypted, PLACE_GUARD, (struct view){ guard, reading.got },
             &place.has_old_guard, report) != DONE;
-    return place_check_shape(&place, &args, report);
+    return place_check_encryption(&place, &args, report);
 }

@@ -31,9 +31,9 @@ look_for_encryption(const struct conf *conf, const struct conf_backend *backend,
     backend_args_of(conf, backend, &args);
     args.is_reader = true;
     outcome = timed_place_call(kind, &args, NULL, timeout_ms, &place, report);
-    if (outcome == DONE && place.shape == SHAPE_UNKNOWN && !place.is_empty)
-        outcome = place_read_shape(kind, &args, &place, report);
-    *is_encrypted = place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED;
+    if (outcome == DONE && place.encryption == ENCRYPTION_UNKNOWN && !place.is_empty)
+        outcome = place_read_encryption(kind, &args, &place, report);
+    *is_encrypted = place.encryption == ENCRYPTION_ALL || place.encryption == ENCRYPTION_MIXED;
     return outcome;
 }
 

@@ -170,7 +170,7 @@ open_target(struct offline_recovery *self, struct report *report)
     if (outcome == DONE)
         outcome = place_inspect_timed(s->conf, primary, PRIMARY_TIMEOUT_MS, &target->place, report);
     if (outcome == DONE)
-        outcome = place_check_shape(&target->place, &target->args, report);
+        outcome = place_check_encryption(&target->place, &target->args, report);
     if (outcome == DONE)
         outcome = primary_lock(s->conf, &s->conf->primary, &s->workspace, report);
     if (outcome == DONE)
@@ -261,7 +261,7 @@ mark_promoted(struct offline_recovery *self, const struct conf *conf,
 
     backend_args_of(conf, backup, &args);
     if (place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, report) != DONE ||
-        (self->options->at_ns == 0 && place_check_shape(&place, &args, report) != DONE))
+        (self->options->at_ns == 0 && place_check_encryption(&place, &args, report) != DONE))
         return REFUSED;
     if (!place.marker.name[0])
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s of a backup",
@@ -429,7 +429,7 @@ open_promoted(struct offline_recovery *self, struct report *report)
 
     memcpy(self->target.marker.id, place.marker.id, PLACE_ID_BYTES);
     if (outcome == DONE)
-        outcome = place_check_shape(&place, &self->target.args, report);
+        outcome = place_check_encryption(&place, &self->target.args, report);
     if (outcome == DONE)
         outcome = promotion_lock(s->conf, backup, &s->workspace, report);
     return outcome == DONE ? load_workspace(self, report) : outcome;

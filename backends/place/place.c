@@ -69,10 +69,10 @@ redirected_id(struct view path)
 
 /* ---- the guard ----------------------------------------------------------------------- */
 
-static enum shape
-shape_wanted(const struct backend_args *args)
+static enum place_encryption
+wanted_encryption(const struct backend_args *args)
 {
-    return is_encrypting(&args->encrypted) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+    return is_encrypting(&args->encrypted) ? ENCRYPTION_ALL : ENCRYPTION_NONE;
 }
 
 enum outcome
@@ -93,15 +93,15 @@ place_try_keys(const struct encrypted_args *args, const char *path, struct view 
     return outcome;
 }
 
-/* Find the shape from the guard: an empty file that is encrypted only in an encrypted place. */
+/* Read the guard: an empty file that is encrypted only in an encrypted place. */
 static enum outcome
 read_guard(struct place *place, const struct backend_args *args, struct view guard,
     struct report *report)
 {
     enum outcome outcome;
 
-    place->shape = cipher_is_encrypted(guard) ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
-    if (place->shape != SHAPE_ENCRYPTED || (!args->encrypted.keys && !args->encrypted.holder))
+    place->encryption = cipher_is_encrypted(guard) ? ENCRYPTION_ALL : ENCRYPTION_NONE;
+    if (place->encryption != ENCRYPTION_ALL || (!args->encrypted.keys && !args->encrypted.holder))
         return DONE;
     outcome = place_try_keys(&args->encrypted, PLACE_GUARD, guard, &place->has_old_guard, report);
     place->has_other_key = outcome == REFUSED;
@@ -197,14 +197,15 @@ inspect(const struct backend_kind *kind, struct backend *backend, const struct b
         outcome = read_guard(place, args, (struct view){ guard, got }, report);
     /* A backup that has had changes needs no listing. */
     place->is_empty =
-        args->is_primary || place->marker.seq == 0 || place->shape != shape_wanted(args);
+        args->is_primary || place->marker.seq == 0 || place->encryption != wanted_encryption(args);
     if (outcome == DONE && place->is_empty)
         outcome = find_whether_empty(kind, backend, args, place, report);
     if (outcome != DONE && report->cause == CAUSE_NOT_FOUND && !args->bucket)
         outcome = DONE; /* a worker without its directory */
     /* A power cut may have emptied the guard. In an empty place, ignore such a guard. */
-    if (place->is_empty && place->shape == SHAPE_PLAIN && shape_wanted(args) == SHAPE_ENCRYPTED)
-        place->shape = SHAPE_UNKNOWN;
+    if (place->is_empty && place->encryption == ENCRYPTION_NONE &&
+        wanted_encryption(args) == ENCRYPTION_ALL)
+        place->encryption = ENCRYPTION_UNKNOWN;
     return outcome;
 }
 
@@ -293,38 +294,39 @@ remove_guard(const struct backend_kind *kind, struct backend *backend, struct re
 }
 
 /*
- * Write the guard for the configured shape, if the files have that shape. Without a guard,
- * OpenViking reads every file to find the shape. knarr does the same, also if the guard differs
+ * Write the guard for the configured encryption, if the files agree with it. Without a guard,
+ * OpenViking reads every file to find out. knarr does the same, also if the guard differs
  * from the configuration, because the files may have changed since.
  */
 static enum outcome
 put_guard(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
     const struct backend_args *args, struct place *place, struct report *report)
 {
-    const enum shape wanted = shape_wanted(args);
-    const bool was_plain = place->shape == SHAPE_PLAIN;
+    const enum place_encryption wanted = wanted_encryption(args);
+    const bool was_plain = place->encryption == ENCRYPTION_NONE;
     struct bytes guard = { NULL, 0, 0 };
     enum outcome outcome = DONE;
 
-    if (may_exist(kind, backend, PLACE_GUARD) && place->shape == wanted && !place->has_old_guard)
+    if (may_exist(kind, backend, PLACE_GUARD) && place->encryption == wanted &&
+        !place->has_old_guard)
         return DONE;
     if (!place->is_empty && !place->has_old_guard)
-        outcome = place_find_shape(kind, backend, fiber, args, place, report);
+        outcome = place_find_encryption(kind, backend, fiber, args, place, report);
     /* Under a plain guard, files with a foreign key are content that clients have stored. */
     if (was_plain && place->has_other_key) {
         place->has_other_key = false;
         if (!args->encrypted.allows_other)
-            place->shape = SHAPE_PLAIN;
+            place->encryption = ENCRYPTION_NONE;
     }
     if (outcome != DONE || place->has_other_key)
         return outcome;
-    if (place->shape != SHAPE_UNKNOWN && place->shape != wanted)
+    if (place->encryption != ENCRYPTION_UNKNOWN && place->encryption != wanted)
         return args->encrypted.allows_other ? remove_guard(kind, backend, report) : DONE;
-    if (wanted == SHAPE_ENCRYPTED && args->encrypted.holder)
+    if (wanted == ENCRYPTION_ALL && args->encrypted.holder)
         bytes_add(&guard, args->encrypted.holder->guard);
-    else if (wanted == SHAPE_ENCRYPTED)
+    else if (wanted == ENCRYPTION_ALL)
         cipher_encrypt(args->encrypted.keys, PLACE_GUARD, view_of(""), &guard);
-    place->shape = wanted;
+    place->encryption = wanted;
     outcome = put(kind, backend, PLACE_GUARD, (struct view){ guard.at, guard.length }, report);
     bytes_free(&guard);
     return outcome;
@@ -435,27 +437,28 @@ place_mark(const struct backend_kind *kind, struct fiber *fiber, const struct ba
 }
 
 enum outcome
-place_check_shape(const struct place *place, const struct backend_args *args, struct report *report)
+place_check_encryption(const struct place *place, const struct backend_args *args,
+    struct report *report)
 {
-    const enum shape wanted = shape_wanted(args);
+    const enum place_encryption wanted = wanted_encryption(args);
     const bool reads_both =
         (args->encrypted.keys || args->encrypted.holder) && args->encrypted.allows_other;
 
-    if (place->shape == SHAPE_ENCRYPTED && wanted == SHAPE_ENCRYPTED && place->has_other_key)
+    if (place->encryption == ENCRYPTION_ALL && wanted == ENCRYPTION_ALL && place->has_other_key)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: the files in %.200s are encrypted with another root key than the configured one: "
             "bring their key back",
             args->name, args->place);
-    if (place->shape == SHAPE_UNKNOWN || place->shape == wanted || reads_both)
+    if (place->encryption == ENCRYPTION_UNKNOWN || place->encryption == wanted || reads_both)
         return DONE;
-    if (place->shape == SHAPE_MIXED)
+    if (place->encryption == ENCRYPTION_MIXED)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: some files in %.200s are encrypted, and some are not%s", args->name, args->place,
-            wanted == SHAPE_PLAIN
+            wanted == ENCRYPTION_NONE
                 ? "; " ADVICE "set \"legacy_plaintext\": \"allow\" in storage.agfs.knarr, restart "
                   "the server, and run " CMD "knarr config apply --wait" CMD_END
                 : "; " ADVICE PLAIN_FILES_REMEDY);
-    if (wanted == SHAPE_PLAIN)
+    if (wanted == ENCRYPTION_NONE)
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s: the files in %.200s are encrypted, but encryption is off in the configuration: "
             "set encryption.enabled to true, with the key that encrypted them",

@@ -31,14 +31,14 @@ const char *redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_i
 uint64_t redirected_id(struct view path); /* with or without a suffix; 0: any other path */
 
 /* Whether the files are encrypted: according to the guard or, without a guard, to all files. */
-enum shape { SHAPE_UNKNOWN, SHAPE_PLAIN, SHAPE_ENCRYPTED, SHAPE_MIXED };
+enum place_encryption { ENCRYPTION_UNKNOWN, ENCRYPTION_NONE, ENCRYPTION_ALL, ENCRYPTION_MIXED };
 
 struct place {
     struct marker marker;
     bool is_empty; /* has only knarr's own files and the files that systems put on every disk */
     bool has_seq;  /* a primary with a complete PLACE_SEQ */
     uint64_t seq;  /* from that file */
-    enum shape shape;
+    enum place_encryption encryption;
     bool has_other_key; /* encrypted with an unknown key */
     bool has_old_guard; /* encrypted with a retired root key */
 };
@@ -63,8 +63,8 @@ enum outcome place_try_keys(const struct encrypted_args *, const char *path, str
  * the id of `wanted`.
  *
  * If the guard is missing or differs from the configuration, all files are inspected. The place
- * gets the configured guard only if the files match the configuration, or no file shows a shape.
- * That can take long, so the fiber, if there is one, pauses after each file.
+ * gets the configured guard only if the files match the configuration, or no file shows whether it
+ * is encrypted. That can take long, so the fiber, if there is one, pauses after each file.
  */
 enum outcome place_mark(const struct backend_kind *, struct fiber *, const struct backend_args *,
     const struct marker *wanted, struct place *, struct report *);
@@ -75,13 +75,17 @@ enum outcome place_report_replaced(const struct backend_args *, struct report *)
 /* True for a name that systems or knarr put at the top of every place. */
 bool place_is_own_name(const char *name);
 
-/* Check the shape against the configuration. REFUSED explains the problem and the solution. */
-enum outcome place_check_shape(const struct place *, const struct backend_args *, struct report *);
+/*
+ * Check how the files are encrypted against the configuration. REFUSED explains the problem and the
+ * solution.
+ */
+enum outcome place_check_encryption(const struct place *, const struct backend_args *,
+    struct report *);
 /* Returns REFUSED: the place has plain files, and should have encrypted files. */
 enum outcome place_refuse_plain(const struct backend_args *, struct report *);
 
-/* place_shape.c: find the shape from all files of a place without a guard. */
-enum outcome place_find_shape(const struct backend_kind *, struct backend *, struct fiber *,
+/* place_encryption.c: find out from all its files whether a place without a guard is encrypted. */
+enum outcome place_find_encryption(const struct backend_kind *, struct backend *, struct fiber *,
     const struct backend_args *, struct place *, struct report *);
 
 #endif

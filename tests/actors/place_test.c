@@ -72,7 +72,7 @@ the_guard_of_openviking_stays_and_a_lost_guard_is_written_again(void)
     check(mark(&place) == DONE && access(guard, F_OK) == 0);
     file = fopen(guard, "w");
     check(file && fputs("OVE1", file) >= 0 && fclose(file) == 0);
-    check(mark(&place) == DONE && place.shape == SHAPE_ENCRYPTED);
+    check(mark(&place) == DONE && place.encryption == ENCRYPTION_ALL);
     file = fopen(guard, "r");
     check(file && fgets(text, sizeof text, file) && strcmp(text, "OVE1") == 0);
     fclose(file);

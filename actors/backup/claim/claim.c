@@ -216,7 +216,7 @@ mark_place(struct backup *self, struct backend_args args, const struct marker *w
     struct records records = { self, .manifest.omits_history = true, .outcome = DONE };
     enum outcome outcome;
 
-    if (place->shape == SHAPE_UNKNOWN && !args.encrypted.holder) {
+    if (place->encryption == ENCRYPTION_UNKNOWN && !args.encrypted.holder) {
         args.encrypted.is_recorded = is_plain_copy;
         args.encrypted.records = &records;
     }
@@ -271,7 +271,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
         place->marker = wanted;
         outcome = DONE;
     }
-    return outcome == DONE ? place_check_shape(place, &self->args.backend, report) : outcome;
+    return outcome == DONE ? place_check_encryption(place, &self->args.backend, report) : outcome;
 }
 
 static enum outcome
@@ -339,7 +339,7 @@ check_and_claim(struct backup *self, struct report *report)
     claim->is_promoted = verdict == PLACE_PROMOTED;
     claim->is_absent = verdict == PLACE_UNUSABLE && !place.marker.id[0];
     claim->is_foreign = verdict == PLACE_UNUSABLE || claim->is_promoted;
-    if (!claim->is_foreign && verdict != PLACE_AHEAD && place.shape == SHAPE_PLAIN)
+    if (!claim->is_foreign && verdict != PLACE_AHEAD && place.encryption == ENCRYPTION_NONE)
         claim_note_plain(self, place.marker.id);
     outcome =
         claim->is_foreign || verdict == PLACE_AHEAD ? RETRY : take_place(self, &place, report);

@@ -673,7 +673,7 @@ identity_accept(const struct conf *conf, const char *directory, const char *name
 }
 
 enum outcome
-place_read_shape(const struct backend_kind *kind, const struct backend_args *args,
+place_read_encryption(const struct backend_kind *kind, const struct backend_args *args,
     struct place *place, struct report *report)
 {
     struct backend *backend;
@@ -681,7 +681,7 @@ place_read_shape(const struct backend_kind *kind, const struct backend_args *arg
 
     if (outcome != DONE)
         return outcome;
-    outcome = place_find_shape(kind, backend, NULL, args, place, report);
+    outcome = place_find_encryption(kind, backend, NULL, args, place, report);
     kind->close(&backend);
     return outcome;
 }

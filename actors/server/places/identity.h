@@ -29,8 +29,8 @@ const struct conf_backend *place_find_backup(const struct conf *, const char *na
 enum outcome place_open_reader(const struct conf *, const struct conf_backend *,
     const struct backend_kind *, struct backend **, struct report *);
 
-/* Open a place for place_find_shape(), which reads the beginning of each file. */
-enum outcome place_read_shape(const struct backend_kind *, const struct backend_args *,
+/* Open a place for place_find_encryption(), which reads the beginning of each file. */
+enum outcome place_read_encryption(const struct backend_kind *, const struct backend_args *,
     struct place *, struct report *);
 
 /* Call place_inspect() or place_mark() for a configured place, with a timeout (timed_place.h). */

@@ -344,8 +344,8 @@ static bool
 seems_encrypted(const struct startup *self, const struct place *found)
 {
     return !self->conf->encrypts && !self->conf->allows_plain &&
-        self->place.shape == SHAPE_UNKNOWN &&
-        (found->shape == SHAPE_ENCRYPTED || found->shape == SHAPE_MIXED);
+        self->place.encryption == ENCRYPTION_UNKNOWN &&
+        (found->encryption == ENCRYPTION_ALL || found->encryption == ENCRYPTION_MIXED);
 }
 
 /* Get arguments with which the catalog tells the plain files. No other thread may use them. */
@@ -619,7 +619,7 @@ static enum outcome
 check_encryption(struct startup *self, struct report *report)
 {
     const struct conf *conf = self->conf;
-    const bool is_unguarded = self->place.shape == SHAPE_UNKNOWN && !self->place.is_empty;
+    const bool is_unguarded = self->place.encryption == ENCRYPTION_UNKNOWN && !self->place.is_empty;
     const bool gets_new_key = conf->primary.is_encrypted && !conf->keys;
     struct catalog *catalog = NULL;
     struct backend_args args;
@@ -631,13 +631,14 @@ check_encryption(struct startup *self, struct report *report)
     args_with_records(conf, catalog, &args);
     args.is_reader = true;
     if (is_unguarded && !conf->allows_plain)
-        outcome = place_read_shape(place_kind(conf->primary.kind), &args, &self->place, report);
+        outcome =
+            place_read_encryption(place_kind(conf->primary.kind), &args, &self->place, report);
     catalog_close(&catalog);
     if (outcome != DONE)
         return outcome;
-    if (gets_new_key && self->place.shape == SHAPE_PLAIN && !conf->allows_plain)
+    if (gets_new_key && self->place.encryption == ENCRYPTION_NONE && !conf->allows_plain)
         return place_refuse_plain(&args, report);
-    return place_check_shape(&self->place, &args, report);
+    return place_check_encryption(&self->place, &args, report);
 }
 
 enum outcome
@@ -694,7 +695,7 @@ primary_begin(const struct conf *conf, struct workspace *workspace, bool is_prom
         if (outcome == DONE)
             outcome = begin_run(&self, action == START_UNRECORDED, primary, report);
         if (outcome == DONE)
-            outcome = place_check_shape(&self.place, &args, report);
+            outcome = place_check_encryption(&self.place, &args, report);
         if (outcome == DONE)
             outcome = primary_lock(conf, &conf->primary, workspace,
                 report); /* a new directory exists only now */

@@ -74,7 +74,8 @@ find_workspace(const char *primary, const struct marker *marker)
 
 /* Return settings with the old workspace and primary, and with our root keys; or NULL. */
 static struct conf *
-make_settings(const struct conf *ours, const char *workspace, const char *primary, enum shape shape)
+make_settings(const struct conf *ours, const char *workspace, const char *primary,
+    enum place_encryption encryption)
 {
     char *text =
         edit_literal(json_pack("{s{ss s{ss s{ss sb}}}}", "storage", "workspace", workspace, "agfs",
@@ -90,17 +91,17 @@ make_settings(const struct conf *ours, const char *workspace, const char *primar
     free(text);
     if (!conf)
         return NULL;
-    conf->keys = shape == SHAPE_PLAIN ? NULL : ours->keys;
+    conf->keys = encryption == ENCRYPTION_NONE ? NULL : ours->keys;
     conf->encrypts = conf->primary.is_encrypted = conf->keys != NULL;
-    conf->allows_plain = conf->encrypts && shape != SHAPE_ENCRYPTED;
+    conf->allows_plain = conf->encrypts && encryption != ENCRYPTION_ALL;
     return conf;
 }
 
 static enum outcome
-replay(const struct conf *ours, const char *workspace, const char *primary, enum shape shape,
-    struct report *report)
+replay(const struct conf *ours, const char *workspace, const char *primary,
+    enum place_encryption encryption, struct report *report)
 {
-    struct conf *conf = make_settings(ours, workspace, primary, shape);
+    struct conf *conf = make_settings(ours, workspace, primary, encryption);
 
     if (!conf)
         return report_set(report, REFUSED, CAUSE_CONFIG, "its path cannot be used");
@@ -177,7 +178,7 @@ replay_in_child(void *name)
     workspace = find_workspace(backup->place, &place.marker);
     if (!workspace || strcmp(workspace, conf->workspace) == 0)
         return keep_stages(conf, backup);
-    if (replay(conf, workspace, backup->place, place.shape, &report) != DONE)
+    if (replay(conf, workspace, backup->place, place.encryption, &report) != DONE)
         return print_failure(workspace, report.text,
             options.yes ? ""
                         : "\nFix that, and repeat the command. To give those writes up, add --yes");
@@ -230,12 +231,12 @@ replay_in_child_of_worker(void *context)
     workspace = find_workspace(primary, &place.marker);
     if (!workspace)
         return keep_stages(worker, worker->backups);
-    if (place.shape == SHAPE_ENCRYPTED || place.shape == SHAPE_MIXED) {
+    if (place.encryption == ENCRYPTION_ALL || place.encryption == ENCRYPTION_MIXED) {
         settings = admin_load(NULL, true, &(enum exit_code){ EXIT_DONE });
         if (!settings || !settings->keys)
             return refuse_worker(worker, workspace, "its root key is missing", true);
     }
-    if (replay(settings, workspace, primary, place.shape, &report) != DONE)
+    if (replay(settings, workspace, primary, place.encryption, &report) != DONE)
         return refuse_worker(worker, workspace, report.text, false);
     return EXIT_DONE;
 }

@@ -354,13 +354,13 @@ check_identity(struct tested *self)
 }
 
 static void
-check_shape(struct tested *self)
+check_encryption(struct tested *self)
 {
     char label[CHECK_LABEL_BYTES];
     struct report report;
 
     label_of(self, "encryption", label);
-    if (place_check_shape(&self->result->place, &self->args, &report) != DONE)
+    if (place_check_encryption(&self->result->place, &self->args, &report) != DONE)
         checks_fail(self->doctor->checks, label,
             "follow the advice above, or use another directory or bucket", "%s", report.text);
     else
@@ -411,7 +411,7 @@ check_open_place(struct tested *self)
         return;
     if (place_inspect(self->kind, &self->args, &self->result->place, &report) == DONE) {
         check_identity(self);
-        check_shape(self);
+        check_encryption(self);
     } else {
         checks_fail(self->doctor->checks, label_of(self, "identity", label),
             remedy_at_place(self, report.cause), "%s", report.text);

@@ -30,8 +30,8 @@ struct exporting {
     const struct conf *conf;
     struct workspace workspace;
     struct known_primary known;
-    struct catalog *catalog; /* or NULL */
-    enum shape shape;        /* of the primary */
+    struct catalog *catalog;          /* or NULL */
+    enum place_encryption encryption; /* of the primary */
     struct metafile_home primary;
     uint64_t redirected, last_content_id;
 };
@@ -64,7 +64,7 @@ open_primary(struct exporting *self, struct report *report)
         return outcome;
     if (!self->catalog || !place.marker.id[0] || strcmp(place.marker.id, self->known.id) != 0)
         return refuse_unfinished(report);
-    self->shape = place.shape;
+    self->encryption = place.encryption;
     backend_args_of(conf, &conf->primary, &args);
     return metafile_open(&self->primary, backend_kind_of(conf, &conf->primary), &args, report);
 }
@@ -127,9 +127,9 @@ check_redirects(struct exporting *self, struct report *report)
 static enum outcome
 check_encryption_record(const struct exporting *self, struct report *report)
 {
-    const enum shape wanted = self->conf->encrypts ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+    const enum place_encryption wanted = self->conf->encrypts ? ENCRYPTION_ALL : ENCRYPTION_NONE;
 
-    return self->shape == wanted ? DONE : refuse_unfinished(report);
+    return self->encryption == wanted ? DONE : refuse_unfinished(report);
 }
 
 /*

@@ -154,7 +154,8 @@ complete_settings(struct recovery *self, const struct conf *old)
     conf->allows_plain = self->is_unverified;
     conf->keys = conf->encrypts || conf->allows_plain ? keys_hold(self->keys) : NULL;
     conf->backups[0].is_read_only = true;
-    conf->backups[0].is_encrypted = self->draft.encrypts && self->place.shape != SHAPE_PLAIN;
+    conf->backups[0].is_encrypted =
+        self->draft.encrypts && self->place.encryption != ENCRYPTION_NONE;
     origin_share_bucket(self, conf);
     if (conf->backups[0].bucket && !self->configured)
         take_escaping(self, old, conf->backups[0].bucket);

@@ -53,7 +53,9 @@ take_place(struct recovery *self)
     return location_find(draft, self->location, &self->report);
 }
 
-/* A primary without a guard, as during `knarr key encrypt`, shows its shape only by its files. */
+/*
+ * A primary without a guard, as during `knarr key encrypt`, shows its encryption only by its files.
+ */
 static enum outcome
 inspect(struct recovery *self)
 {
@@ -61,11 +63,13 @@ inspect(struct recovery *self)
         PRIMARY_TIMEOUT_MS, &self->place, &self->report);
     struct backend_args args;
 
-    if (outcome != DONE || !recovery_has_primary(self) || self->place.shape != SHAPE_UNKNOWN)
+    if (outcome != DONE || !recovery_has_primary(self) ||
+        self->place.encryption != ENCRYPTION_UNKNOWN)
         return outcome;
     backend_args_of(self->probe, backup_of(self), &args);
     args.is_reader = true;
-    return place_read_shape(place_kind(backup_of(self)->kind), &args, &self->place, &self->report);
+    return place_read_encryption(place_kind(backup_of(self)->kind), &args, &self->place,
+        &self->report);
 }
 
 /* Suggest the usual directory below the place, if that directory has a marker. */
@@ -137,16 +141,16 @@ origin_open(struct recovery *self)
  * trusts them no more than a guard, which anybody can forge. `conf` may be NULL.
  */
 static void
-assume_shape(struct recovery *self, const struct conf *conf)
+assume_encryption(struct recovery *self, const struct conf *conf)
 {
     const struct conf_backend *backup = conf ? settings_find_backup(self, conf) : NULL;
 
-    if (self->place.shape != SHAPE_UNKNOWN || !backup)
+    if (self->place.encryption != ENCRYPTION_UNKNOWN || !backup)
         return;
     if (conf->allows_plain)
-        self->place.shape = SHAPE_MIXED;
+        self->place.encryption = ENCRYPTION_MIXED;
     else
-        self->place.shape = backup->is_encrypted ? SHAPE_ENCRYPTED : SHAPE_PLAIN;
+        self->place.encryption = backup->is_encrypted ? ENCRYPTION_ALL : ENCRYPTION_NONE;
 }
 
 /* Return the backup that --to reads from; or NULL, with the reason in the report. */
@@ -200,7 +204,7 @@ origin_take_configured(struct recovery *self, const struct conf *conf,
     draft->encrypts = conf->encrypts;
     outcome = open_draft(self);
     if (outcome == DONE)
-        assume_shape(self, conf);
+        assume_encryption(self, conf);
     return outcome;
 }
 
@@ -300,7 +304,7 @@ find_local_key(struct recovery *self, const struct conf *present, const struct k
 {
     char *beside = draft_key_file(self->file), *usual = places_absolute("~/.openviking/master.key");
     const char *const files[] = { present ? present->key_file : NULL, beside, usual };
-    const bool is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
+    const bool is_encrypted = self->place.encryption == ENCRYPTION_ALL;
     struct report ignored;
 
     for (size_t i = 0; i < sizeof files / sizeof *files && !self->keys; i++)
@@ -314,7 +318,7 @@ find_local_key(struct recovery *self, const struct conf *present, const struct k
 static enum outcome
 find_key(struct recovery *self, const struct conf *present, const struct kit_list *kits)
 {
-    const bool is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
+    const bool is_encrypted = self->place.encryption == ENCRYPTION_ALL;
 
     if (self->uses_vault || self->vault_settings)
         return fetch_from_vault(self);
@@ -375,8 +379,8 @@ warn_of_kit(const struct recovery *self, const struct kit_list *kits, const stru
 static enum outcome
 unlock(struct recovery *self, const struct conf *present, struct blocking place)
 {
-    const bool is_encrypted = self->place.shape == SHAPE_ENCRYPTED;
-    const bool has_no_guard = self->place.shape == SHAPE_UNKNOWN;
+    const bool is_encrypted = self->place.encryption == ENCRYPTION_ALL;
+    const bool has_no_guard = self->place.encryption == ENCRYPTION_UNKNOWN;
     struct kit_list kits = { .count = 0 };
     struct report failure = { CAUSE_NONE, "" };
     enum outcome outcome =
@@ -403,7 +407,7 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     if (has_no_guard && self->kit.settings) {
         struct conf *old = settings_of_old_server(self);
 
-        assume_shape(self, old);
+        assume_encryption(self, old);
         conf_free(&old);
     }
     utf8_make_printable(remedy_plain(failure.text));
@@ -423,8 +427,9 @@ unlock_primary(struct recovery *self, const struct conf *present)
 {
     const enum outcome outcome = find_key(self, present, &(struct kit_list){ .count = 0 });
 
-    self->draft.encrypts = self->place.shape == SHAPE_ENCRYPTED || self->place.shape == SHAPE_MIXED;
-    self->is_unverified |= self->place.shape == SHAPE_MIXED;
+    self->draft.encrypts =
+        self->place.encryption == ENCRYPTION_ALL || self->place.encryption == ENCRYPTION_MIXED;
+    self->is_unverified |= self->place.encryption == ENCRYPTION_MIXED;
     if (outcome != DONE || !self->draft.encrypts)
         return outcome;
     return self->keys ? check_guard(self)
@@ -462,7 +467,7 @@ find_encrypted_backup(const struct recovery *self, const struct conf *conf)
         if (!backup_has_worker(backup) && !backup->is_volatile &&
             strcmp(backup->name, self->draft.name) != 0 &&
             place_inspect_timed(conf, backup, PRIMARY_TIMEOUT_MS, &place, &ignored) == DONE &&
-            place.shape == SHAPE_ENCRYPTED)
+            place.encryption == ENCRYPTION_ALL)
             return backup->name;
     }
     return NULL;

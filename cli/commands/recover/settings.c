@@ -472,9 +472,9 @@ write_minimal(struct recovery *self, const char *workspace)
     if (draft->port < 0)
         draft->port = self->is_service ? HTTP_PORT : (int) listener_free_port(HTTP_PORT);
     outcome = draft_text(draft, &self->text, &self->report);
-    if (outcome == DONE && draft->encrypts && self->place.shape == SHAPE_PLAIN)
+    if (outcome == DONE && draft->encrypts && self->place.encryption == ENCRYPTION_NONE)
         outcome = set_json(self, "storage.agfs.backups.items[0].encryption.enabled", json_false());
-    if (outcome == DONE && self->is_unverified && self->place.shape == SHAPE_MIXED)
+    if (outcome == DONE && self->is_unverified && self->place.encryption == ENCRYPTION_MIXED)
         outcome = set_json(self, "storage.agfs.knarr.legacy_plaintext", json_string("allow"));
     return outcome;
 }

@@ -1,5 +1,5 @@
 /*
- * place_shape - finds out whether the files of a place without a guard are encrypted. As in
+ * place_encryption - finds out whether the files of a place without a guard are encrypted. As in
  * OpenViking, empty files, locks, queue files and server information are ignored.
  */
 
@@ -18,9 +18,9 @@ is_recorded_plain(const struct encrypted_args *args, const char *path, const str
         args->is_recorded(args->records, path, stored->size, stored->mtime_ns);
 }
 
-/* Add one file to the place's shape. A file with the magic bytes by chance has no valid header. */
+/* Take one more file into account. A file with the magic bytes by chance has no valid header. */
 static enum outcome
-add_file_shape(const struct backend_kind *kind, struct backend *backend,
+add_file_encryption(const struct backend_kind *kind, struct backend *backend,
     const struct backend_args *args, const char *path, struct place *place, struct report *report)
 {
     char header[CIPHER_HEADER];
@@ -29,7 +29,7 @@ add_file_shape(const struct backend_kind *kind, struct backend *backend,
         .length = sizeof header,
         .shows_damage = true };
     enum outcome outcome = backend_read(kind, backend, &beginning, report);
-    enum shape found = SHAPE_PLAIN;
+    enum place_encryption found = ENCRYPTION_NONE;
     bool is_retired;
     struct report ignored;
     uint64_t size;
@@ -43,16 +43,18 @@ add_file_shape(const struct backend_kind *kind, struct backend *backend,
             &is_retired, report);
         if (outcome == RETRY)
             return RETRY;
-        found = SHAPE_ENCRYPTED;
+        found = ENCRYPTION_ALL;
         place->has_other_key =
-            (place->shape == SHAPE_UNKNOWN || place->has_other_key) && outcome != DONE;
+            (place->encryption == ENCRYPTION_UNKNOWN || place->has_other_key) && outcome != DONE;
     }
-    place->shape = place->shape == SHAPE_UNKNOWN || place->shape == found ? found : SHAPE_MIXED;
+    place->encryption = place->encryption == ENCRYPTION_UNKNOWN || place->encryption == found
+        ? found
+        : ENCRYPTION_MIXED;
     return DONE;
 }
 
 static bool
-shows_shape(const struct walk *walk)
+shows_encryption(const struct walk *walk)
 {
     const struct view path = view_of(walk->path);
     const bool has_content = !walk->entry.is_directory && walk->entry.size > 0;
@@ -71,25 +73,25 @@ is_settled(const struct backend_args *args, const struct place *place)
 {
     const bool is_being_encrypted = args->encrypted.allows_other && is_encrypting(&args->encrypted);
 
-    return place->shape == SHAPE_MIXED ||
-        (place->shape == SHAPE_PLAIN && is_being_encrypted && !args->is_reader);
+    return place->encryption == ENCRYPTION_MIXED ||
+        (place->encryption == ENCRYPTION_NONE && is_being_encrypted && !args->is_reader);
 }
 
 enum outcome
-place_find_shape(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
+place_find_encryption(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
     const struct backend_args *args, struct place *place, struct report *report)
 {
     struct walk *walk = memory_new(sizeof *walk);
     enum outcome outcome = DONE;
     enum walk_step step;
 
-    place->shape = SHAPE_UNKNOWN;
+    place->encryption = ENCRYPTION_UNKNOWN;
     place->has_other_key = false;
     walk_init(walk, kind, backend, "/");
     do {
         step = walk_next(walk);
-        if (step == WALK_ENTRY && shows_shape(walk))
-            outcome = add_file_shape(kind, backend, args, walk->path, place, report);
+        if (step == WALK_ENTRY && shows_encryption(walk))
+            outcome = add_file_encryption(kind, backend, args, walk->path, place, report);
         fiber_pause(fiber);
         if (fiber_is_cancelled(fiber))
             outcome = report_set(report, RETRY, CAUSE_BUSY, "%s: is stopping", args->name);
