@@ -482,7 +482,7 @@ destination_put_file(struct attempt *attempt)
 {
     if (limits_refuse_collision(attempt))
         return false;
-    if (!in_place_vouches(attempt))
+    if (!in_place_is_trusted(attempt))
         return keeps_present_file(attempt) || put_on_primary(attempt);
     attempt->writes = false;
     note_redirect(attempt, ON_PRIMARY, NO_CONTENT_ID);
@@ -524,7 +524,7 @@ destination_put_directory(struct attempt *attempt)
     enum outcome outcome;
 
     attempt_fill_row(attempt);
-    if (in_place_vouches(attempt)) {
+    if (in_place_is_trusted(attempt)) {
         put_directory_row(attempt);
         return;
     }

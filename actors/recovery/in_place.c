@@ -163,7 +163,7 @@ in_place_aside_name(const struct recovery_run *self, const char *path)
     return aside_name(path, last ? last->id : 0);
 }
 
-/* ---- vouching -------------------------------------------------------------------------------- */
+/* ---- trusting the manifest ------------------------------------------------------------------- */
 
 static bool
 is_applied(const struct item *item, const struct message_item *version)
@@ -209,23 +209,23 @@ learn_hash(struct attempt *attempt, const struct item *item)
 }
 
 bool
-in_place_vouches(struct attempt *attempt)
+in_place_is_trusted(struct attempt *attempt)
 {
     struct recovery_run *run = attempt->run;
     const struct message_item *version = attempt->version;
     struct item item = { .path = NULL };
     struct entry entry;
-    bool vouches = run_is_in_place(run) &&
+    bool is_trusted = run_is_in_place(run) &&
         inventory_get_entry(run->inventory, attempt->path, &entry) &&
         manifest_get(&run->sources[SOURCE_BACKUPS].manifest, attempt->path, &item) &&
         is_applied(&item, version);
 
-    if (vouches && version->kind == MKDIR)
-        vouches = entry.is_directory;
-    else if (vouches)
-        vouches = is_as_recorded(&item, version, &entry) && learn_hash(attempt, &item);
+    if (is_trusted && version->kind == MKDIR)
+        is_trusted = entry.is_directory;
+    else if (is_trusted)
+        is_trusted = is_as_recorded(&item, version, &entry) && learn_hash(attempt, &item);
     item_fini(&item);
-    return vouches;
+    return is_trusted;
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */

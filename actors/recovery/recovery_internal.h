@@ -603,7 +603,7 @@ enum outcome in_place_check(struct recovery_run *, struct report *); /* before a
 enum outcome in_place_list(struct recovery_run *, struct fiber *, uint64_t needed_bytes,
     struct report *);
 /* Return true if the manifest vouches for the path. The attempt's row is then complete. */
-bool in_place_vouches(struct attempt *);
+bool in_place_is_trusted(struct attempt *);
 /* Return the name under which a promotion sets a file aside. The caller frees it. */
 char *in_place_aside_name(const struct recovery_run *, const char *path);
 /* Hide all rows, and take the last walk. Its callback shows each row whose file it finds. */
