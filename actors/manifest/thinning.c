@@ -36,59 +36,60 @@ thinning_keeps_snapshot(uint64_t period_ns)
 }
 
 uint64_t
-thinning_term_end_ns(const struct retention *r, uint64_t end_ns)
+thinning_retention_end_ns(const struct retention *r, uint64_t end_ns)
 {
-    return MAX(end_ns + r->term_ns, r->is_suspended ? r->now_ns + HOUR_NS : 0);
+    return MAX(end_ns + r->keep_ns, r->is_suspended ? r->now_ns + HOUR_NS : 0);
 }
 
 /* Return the end of the hour that every item gets, if there is space. */
 static uint64_t
 first_hour(const struct retention *r, uint64_t end_ns)
 {
-    return r->is_full ? 0 : end_ns + MIN(HOUR_NS, r->term_ns);
+    return r->is_full ? 0 : end_ns + MIN(HOUR_NS, r->keep_ns);
 }
 
 uint64_t
 thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns)
 {
     if (period_ns >= DAY_NS)
-        return thinning_term_end_ns(r, end_ns);
-    return period_ns >= HOUR_NS ? end_ns + MIN(2 * DAY_NS, r->term_ns) : first_hour(r, end_ns);
+        return thinning_retention_end_ns(r, end_ns);
+    return period_ns >= HOUR_NS ? end_ns + MIN(2 * DAY_NS, r->keep_ns) : first_hour(r, end_ns);
 }
 
 /*
  * A full place may never reach another point, so there even the point in force keeps a version only
- * for the term.
+ * for the retention.
  */
 uint64_t
 thinning_of_version(const struct retention *r, const struct version_facts *f)
 {
-    const uint64_t term_end_ns = thinning_term_end_ns(r, f->end_ns), soon_ns = r->now_ns + HOUR_NS;
+    const uint64_t retention_end_ns = thinning_retention_end_ns(r, f->end_ns),
+                   soon_ns = r->now_ns + HOUR_NS;
     const bool is_day_over = r->now_ns / DAY_NS > f->end_ns / DAY_NS;
     uint64_t until_ns = first_hour(r, f->end_ns);
 
     if (f->is_of_snapshot) { /* the next point may free the version */
-        const bool is_needed = r->is_full ? f->is_in_force && r->now_ns < term_end_ns
+        const bool is_needed = r->is_full ? f->is_in_force && r->now_ns < retention_end_ns
                                           : f->is_in_force || !f->is_passed;
 
         return is_needed ? r->now_ns + 1 : 0;
     }
     if (f->is_left_out || f->is_first || (f->is_last && is_day_over))
-        until_ns = term_end_ns;
+        until_ns = retention_end_ns;
     else if (f->is_last || f->is_in_force) /* a later version or point may change that */
-        until_ns = MIN(soon_ns, term_end_ns);
+        until_ns = MIN(soon_ns, retention_end_ns);
     return f->is_passed || r->is_full ? until_ns : MAX(until_ns, soon_ns);
 }
 
 uint64_t
 thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f)
 {
-    const uint64_t term_end_ns = thinning_term_end_ns(r, f->end_ns);
+    const uint64_t retention_end_ns = thinning_retention_end_ns(r, f->end_ns);
 
     if (f->is_of_snapshot) /* no point has a tombstone */
         return f->is_passed ? 0 : r->now_ns + 1;
     if (f->ends_kept_row || !f->is_passed)
-        return r->now_ns + 1 + MIN(DAY_NS, r->term_ns);
+        return r->now_ns + 1 + MIN(DAY_NS, r->keep_ns);
     /* At either end of a path's rows, a tombstone is the only trace of the missing versions. */
-    return f->is_oldest || f->is_newest ? term_end_ns : first_hour(r, f->end_ns);
+    return f->is_oldest || f->is_newest ? retention_end_ns : first_hour(r, f->end_ns);
 }

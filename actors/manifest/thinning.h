@@ -12,8 +12,8 @@
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
  *
- * Nothing stays longer than keep_days, the term, except for the last recovery point. So with a term
- * of zero, a version ends as soon as a recovery point has passed it.
+ * Nothing stays longer than keep_days, the retention, except for the last recovery point. So with a
+ * retention of zero, a version ends as soon as a recovery point has passed it.
  *
  * So after an attack, a busy path loses at most an hour's work, or a day's work if two days pass
  * before anybody notices.
@@ -44,14 +44,17 @@ uint64_t thinning_use_between(uint64_t earlier_ns, uint64_t now_ns);
 uint64_t thinning_since_ns(uint64_t claimed_ns, uint64_t last_point_ns, uint64_t now_ns);
 
 struct retention {
-    uint64_t term_ns; /* keep_days */
+    uint64_t keep_ns; /* keep_days */
     uint64_t now_ns;
     bool is_full;
-    bool is_suspended; /* a loss is not accepted yet: the term does not end */
+    bool is_suspended; /* a loss is not accepted yet: the retention does not end */
 };
 
-/* Return the end of the term of an item. A suspended term ends in an hour at the earliest. */
-uint64_t thinning_term_end_ns(const struct retention *, uint64_t end_ns);
+/*
+ * Return the end of the retention of an item. A suspended retention ends in an hour at the
+ * earliest.
+ */
+uint64_t thinning_retention_end_ns(const struct retention *, uint64_t end_ns);
 
 /* Return the longest of day, hour and second that has ended between these times; or 0. */
 uint64_t thinning_period_ns(uint64_t begin_ns, uint64_t end_ns);

@@ -76,7 +76,7 @@ backup_is_volatile(const struct backup *self)
     return !backup_has(self, IS_PERSISTENT);
 }
 
-/* False for a term of zero: a version then ends as soon as a recovery point has passed it. */
+/* False for a retention of zero: a version then ends as soon as a recovery point has passed it. */
 static inline bool
 backup_keeps_versions(const struct backup *self)
 {

@@ -21,8 +21,8 @@
  * A recovery brings back few tombstones or none, and may return to an earlier state. To make up for
  * that, the server tells each new series up to which seq it can account for all changes. A copy
  * from before that change is *explained*: if the catalog has no file for it, or only an older one,
- * we retire the copy without an alarm. It stays as a version, or is set aside if the term is zero.
- * Any other file without a row is *held*: it stays at its path, and we report it.
+ * we retire the copy without an alarm. It stays as a version, or is set aside if the retention is
+ * zero. Any other file without a row is *held*: it stays at its path, and we report it.
  *
  * A former primary has files, but its manifest is missing or out of date. So a record counts there
  * only if the file still has the recorded bytes. If a client's change overtakes the comparison, the

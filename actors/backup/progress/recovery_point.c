@@ -10,7 +10,7 @@
  *
  * A recovery point is a state that the primary did have. It begins as a *candidate*:
  *
- *     the catalog is read to its end ──▶ a candidate ──all its files are durable──▶ the recovery point
+ *     the catalog is read to its end ──▶ a candidate ──its files are durable──▶ the recovery point
  *                                            └─ a version of that candidate is skipped: dropped
  *
  * Only files delay a recovery point, because for a directory or a tombstone, the row in the

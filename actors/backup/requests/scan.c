@@ -201,8 +201,9 @@ check_marker_on_disk(struct backup *self, struct fiber *fiber)
 
 /*
  * Describe an internal path. The manifest has its own check, and repairs itself. We skip the priors
- * if the term is zero, because they then come and go faster than we could read them. The expiry then
- * looks for files without an item, which a crash leaves between a prior and its record in the log.
+ * if the retention is zero, because they then come and go faster than we could read them. The
+ * expiry then looks for files without an item, which a crash leaves between a prior and its record
+ * in the log.
  */
 static void
 expect_internal(struct backup *self, struct fiber *fiber, struct view path, const struct item *item,

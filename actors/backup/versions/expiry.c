@@ -6,8 +6,8 @@
  * while an old row needs it, and becomes due when that row is removed.
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
- * It frees no other version within its term, and none that an alarm's undo needs. Content that a
- * renamed or failed file may need stays even with a term of zero.
+ * It frees no other version within its retention, and none that an alarm's undo needs. Content that
+ * a renamed or failed file may need stays even with a retention of zero.
  */
 #include "actors/backup/versions/versions.h"
 
@@ -82,7 +82,7 @@ expiry_note_removal(struct backup *self, const struct item *prior)
 struct retention
 expiry_retention(struct backup *self)
 {
-    return (struct retention){ .term_ns = self->manifest.head.keep_days * DAY_NS,
+    return (struct retention){ .keep_ns = self->manifest.head.keep_days * DAY_NS,
         .now_ns = backup_use_ns(self),
         .is_full = self->point.lacks_room,
         .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
@@ -97,12 +97,12 @@ next_review_ns(const struct retention *r)
 
 /*
  * Return the time up to which reviews are due. Most items are first due an hour after their end, so
- * a full place and a term of zero look an hour ahead.
+ * a full place and a retention of zero look an hour ahead.
  */
 static uint64_t
 horizon_ns(const struct retention *r)
 {
-    return r->now_ns + (r->is_full || r->term_ns == 0 ? HOUR_NS : 0);
+    return r->now_ns + (r->is_full || r->keep_ns == 0 ? HOUR_NS : 0);
 }
 
 /*
@@ -315,11 +315,11 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     if (own != CONTENT_MISSING && alarms_need_row(bytes_view(&self->prune.alarms), &old->row))
         return r->now_ns + HOUR_NS;
     if (own != CONTENT_MISSING) {
-        const bool is_within_term = r->now_ns < thinning_term_end_ns(r, facts.end_ns);
+        const bool is_retained = r->now_ns < thinning_retention_end_ns(r, facts.end_ns);
 
-        facts.is_first = is_within_term &&
+        facts.is_first = is_retained &&
             is_outermost(self, path, &old->row, own, history_row_before, &may_change);
-        facts.is_last = is_within_term && !facts.is_first &&
+        facts.is_last = is_retained && !facts.is_first &&
             is_outermost(self, path, &old->row, own, history_row_after, &may_change);
     } else if (!facts.is_passed &&
         (is_unfinished(self, path) || has_unfinished_name(self, &old->row))) {
@@ -349,7 +349,10 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
     return thinning_of_tombstone(r, &facts);
 }
 
-/* Call when an old row goes. Its content may go next, and after its term the history begins later. */
+/*
+ * Call when an old row goes. Its content may go next, and after its retention the history begins
+ * later.
+ */
 static void
 release_row(struct backup *self, const struct item *old, bool is_expired)
 {
@@ -373,7 +376,7 @@ remove_row(struct backup *self, const struct retention *r, const struct item *ol
         point_give_up(self);
     if (is_in_force(head, &old->row))
         head->point_arrival = 0;
-    release_row(self, old, thinning_term_end_ns(r, old->row.end_use_ns) <= r->now_ns);
+    release_row(self, old, thinning_retention_end_ns(r, old->row.end_use_ns) <= r->now_ns);
     manifest_forget(&self->manifest, old->path);
 }
 
@@ -417,7 +420,7 @@ expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
  * clock back:
  *
  *     1. The place is full for days, so no segment records the time of use.
- *     2. The term of a version ends, and we free its content.
+ *     2. The retention of a version ends, and we free its content.
  *     3. We crash. Those days now count as one, and a scan reports the version as damaged.
  *
  * Invariant V3 in versions.h: only real damage is reported.
@@ -522,12 +525,12 @@ review_content(struct job *job, const struct retention *r, const struct item *pr
 {
     struct backup *self = job->backup;
     const bool may_have_lost_row = prior->row.end_ns <= self->manifest.head.complete_ns;
-    const uint64_t term_end_ns = thinning_term_end_ns(r, prior->row.end_use_ns);
+    const uint64_t retention_end_ns = thinning_retention_end_ns(r, prior->row.end_use_ns);
 
     if (expiry_is_needed_by_row(&self->manifest, prior))
         return NEVER_NS;
-    if (may_have_lost_row && r->now_ns < term_end_ns)
-        return term_end_ns;
+    if (may_have_lost_row && r->now_ns < retention_end_ns)
+        return retention_end_ns;
     if (disposal_of(self, prior, false) == FILE_LEAVE)
         return r->now_ns + HOUR_NS;
     if (!expiry_free_content(job, prior, false))
@@ -606,17 +609,18 @@ expiry_review_all(struct job *job)
 }
 
 /*
- * Remove the old rows that a term of zero has ended, because a longer term cannot keep them:
+ * Remove the old rows that a retention of zero has ended, because a longer retention cannot keep
+ * them:
  *
  *     1. We free a version. That is not worth a segment, so the manifest still lists it.
- *     2. The session ends without another segment, and the next one has a term of 30 days.
+ *     2. The session ends without another segment, and the next one has a retention of 30 days.
  *     3. The version would now count as kept, and a scan would report it as damaged.
  *
  * Invariant V3 in versions.h: only real damage is reported.
- * Test: a_longer_term_brings_no_freed_version_back, in backup_history_test.c.
+ * Test: a_longer_retention_brings_no_freed_version_back, in backup_history_test.c.
  */
 void
-expiry_finish_zero_term(struct backup *self)
+expiry_finish_zero_retention(struct backup *self)
 {
     struct item_pages pages = { ITEMS_BELOW, .directory = OLD_ROWS };
     struct item *old = &pages.item;

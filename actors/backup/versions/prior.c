@@ -50,7 +50,7 @@ end_now(struct backup *self, uint64_t until)
  *     3. No old row has that hash, so the file would go after an hour, and its version with it.
  *
  * Invariant V2 in versions.h: no version goes early.
- * Test: a_content_file_that_no_row_has_used_stays_for_the_term, in backup_history_test.c.
+ * Test: a_content_file_that_no_row_has_used_stays_for_the_retention, in backup_history_test.c.
  */
 static bool
 has_hash_of_row(const struct copy *copy)
@@ -64,7 +64,8 @@ prior_retire(struct backup *self, const struct item *file, uint64_t until)
     struct item_end end = end_now(self, until);
     struct item prior;
 
-    if (!has_hash_of_row(&file->copy)) /* no old row may find the file, so it stays for the term */
+    if (!has_hash_of_row(
+            &file->copy)) /* no old row may find the file, so it stays for the retention */
         end.time_ns = UNKNOWN_NS;
     prior = item_retire(file, end);
     manifest_put(&self->manifest, &prior, 0);
@@ -444,8 +445,8 @@ has_old_row(struct manifest *manifest, const struct copy *copy, bool except_form
 
 /*
  * Return true if the row may go on although we could not make its prior. An object that a bucket
- * cannot copy must not stall its path. A disk gives a version up only if it is full, and its term
- * is zero.
+ * cannot copy must not stall its path. A disk gives a version up only if it is full, and its
+ * retention is zero.
  */
 static bool
 may_go_without_prior(const struct job *job, enum outcome outcome, const struct report *report)
@@ -456,10 +457,10 @@ may_go_without_prior(const struct job *job, enum outcome outcome, const struct r
 }
 
 /*
- * Keep a version, unless the expiry would free it at once. With a term of zero, it would do so in
- * two cases. One is that the recovery point has passed the version, which saves a bucket the COPY
- * of a removed file. The other is a full place, where a removal must free its space before the next
- * segment can fit.
+ * Keep a version, unless the expiry would free it at once. With a retention of zero, it would do so
+ * in two cases. One is that the recovery point has passed the version, which saves a bucket the
+ * COPY of a removed file. The other is a full place, where a removal must free its space before the
+ * next segment can fit.
  */
 static enum outcome
 keep_version(struct job *job, const struct item *old, struct report *report)
@@ -627,7 +628,7 @@ identify_unlisted(struct job *job, const char *name, struct copy *copy)
     return job->old.row.origin;
 }
 
-/* Give a prior its item again. We do not know when it ended, so it stays for a whole term. */
+/* Give a prior its item again. We do not know when it ended, so it stays for a whole retention. */
 static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
 {

@@ -419,9 +419,9 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 /* ---- points --------------------------------------------------------------------------------- */
 
 /*
- * Keep the point that was in force so far, unless the term is zero, or no second has ended since it
- * began. The last point before an outage tells when the outage began, so it gets its first hour in
- * any case.
+ * Keep the point that was in force so far, unless the retention is zero, or no second has ended
+ * since it began. The last point before an outage tells when the outage began, so it gets its first
+ * hour in any case.
  */
 static void
 end_point(struct backup *self)
@@ -446,12 +446,12 @@ is_first_after(const struct message_segment *head, const struct point_candidate 
 }
 
 /*
- * Put a point in force. The very first one counts as the end of a day, and so stays for the term,
- * because the first versions need a base. The same goes for the first point with OpenViking's
- * snapshot, and for every point while the term is zero, since the operator may set one at any time.
- * The first point of a series stays, too: only it shows that the rows left behind are gone.
- * And so does the first point without a missing file that the server has given up, because no
- * tombstone follows such a row either.
+ * Put a point in force. The very first one counts as the end of a day, and so stays for the
+ * retention, because the first versions need a base. The same goes for the first point with
+ * OpenViking's snapshot, and for every point while the retention is zero, since the operator may
+ * set one at any time. The first point of a series stays, too: only it shows that the rows left
+ * behind are gone. And so does the first point without a missing file that the server has given up,
+ * because no tombstone follows such a row either.
  */
 static void
 begin_point(struct backup *self, const struct point_candidate *reached)

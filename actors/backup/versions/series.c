@@ -85,7 +85,7 @@ series_begin(struct backup *self, const struct message_feed *m)
     struct message_segment *head = &self->manifest.head;
 
     if (head->keep_days == 0 && self->args.backend.keep_days > 0)
-        expiry_finish_zero_term(self);
+        expiry_finish_zero_retention(self);
     if (!backup_is_volatile(self))
         head->keep_days = MAX(head->keep_days, self->args.backend.keep_days);
     if (self->manifest.has_gap) /* the kept points may lack rows */

@@ -11,7 +11,7 @@
  *     V1  Keep first, then replace. We destroy the copy of a version only when its old row and its
  *         content are durable, and the row leads to that content.
  *     V2  No version goes early. It stays until a recovery point includes the change that has ended
- *         it, and for as long as actors/manifest/thinning.h promises, which is at most the *term*,
+ *         it, and for as long as actors/manifest/thinning.h promises, which is at most the retention period,
  *         keep_days. Its row stays while its content may exist, and content stays while a row
  *         needs it.
  *     V3  Only real damage is reported. Even after a crash, a scan accepts a good prior, and does
@@ -161,7 +161,9 @@ void prior_retire(struct backup *, const struct item *file, uint64_t until);
 enum outcome priors_adopt_unlisted(struct job *, struct report *);
 
 /* expiry.c */
-/* Advance the clock of actors/manifest/thinning.h, and return its time together with the term. */
+/*
+ * Advance the clock of actors/manifest/thinning.h, and return its time together with the retention.
+ */
 struct retention expiry_retention(struct backup *);
 bool expiry_has_reviews(struct backup *, const struct retention *); /* true if an item is due */
 void expiry_review_all(struct job *);                               /* review all due items */
@@ -174,7 +176,7 @@ void expiry_give_up_content(struct backup *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 /* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);
-void expiry_finish_zero_term(struct backup *); /* call before the term rises from zero */
+void expiry_finish_zero_retention(struct backup *); /* call before the retention rises from zero */
 void expiry_want_adoption(struct backup *); /* look for priors without an item before any review */
 void expiry_note_vanished(struct backup *); /* the same, but only once in a session */
 void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has ended a version */

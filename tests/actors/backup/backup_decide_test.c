@@ -333,14 +333,14 @@ an_explained_file_becomes_a_version_or_is_set_aside(void)
         const char *reason;
     } rows[] = {
         { WITHOUT_ROW, 0, 11, 30, FILE_DESTROY, "a client has removed the file" },
-        { WITHOUT_ROW, 0, 11, 0, FILE_SET_ASIDE, "a term of zero" },
+        { WITHOUT_ROW, 0, 11, 0, FILE_SET_ASIDE, "a retention of zero" },
         { WITHOUT_ROW | FOREIGN, 0, 11, 30, FILE_HOLD, "another program has edited the copy" },
         { TOMBSTONE | FOREIGN, 20, 11, 30, FILE_SET_ASIDE, "a removed file's copy is damaged" },
         { TOMBSTONE | FOREIGN | LATER_TIME, 20, 11, 30, FILE_HOLD, "or it has been edited" },
         { WITHOUT_ROW, 0, 10, 30, FILE_HOLD, "the recovery has not seen the change" },
         { TOMBSTONE | ANNOUNCED | NO_COPY, 20, 11, 30, FILE_SET_ASIDE, "an unrecorded upload" },
         { LATER_TIME, 5, 11, 30, FILE_DESTROY, "the operator has gone back" },
-        { LATER_TIME, 5, 11, 0, FILE_SET_ASIDE_NEWER, "the same with a term of zero" },
+        { LATER_TIME, 5, 11, 0, FILE_SET_ASIDE_NEWER, "the same with a retention of zero" },
         { LATER_TIME, 5, 10, 30, FILE_SET_ASIDE_NEWER, "the recovery has missed the version" },
     };
 
@@ -414,7 +414,7 @@ an_archived_object_goes_only_if_nothing_is_lost(void)
 }
 
 static void
-versioning_replaces_a_copy_only_for_the_whole_term(void)
+versioning_replaces_a_copy_only_for_the_whole_retention(void)
 {
     static const struct {
         enum versioning versioning;
@@ -489,8 +489,8 @@ static const struct test tests[] = {
         an_explained_file_becomes_a_version_or_is_set_aside },
     { "renamed content stays until the new name has the content",
         renamed_content_stays_until_the_new_name_has_the_content },
-    { "versioning replaces a copy only for the whole term",
-        versioning_replaces_a_copy_only_for_the_whole_term },
+    { "versioning replaces a copy only for the whole retention",
+        versioning_replaces_a_copy_only_for_the_whole_retention },
     { "a prior goes after the recovery point or in a full place",
         a_prior_goes_after_the_recovery_point_or_in_a_full_place },
     { "an archived object goes only if nothing is lost",

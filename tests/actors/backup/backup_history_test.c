@@ -71,11 +71,11 @@ a_jump_of_the_clock_and_a_lower_setting_end_no_version(void)
 }
 
 static void
-with_a_term_of_zero_a_version_ends_at_the_next_recovery_point(void)
+with_a_retention_of_zero_a_version_ends_at_the_next_recovery_point(void)
 {
     struct item old;
 
-    begin_with_term(0);
+    begin_with_keep_days(0);
     has_later_rows = true;
     change("/a", "new");
     pass_days(1);
@@ -88,11 +88,13 @@ with_a_term_of_zero_a_version_ends_at_the_next_recovery_point(void)
     end_backup();
 }
 
-/* The files from before the term need a point that lasts, or --at would find no base for them. */
+/*
+ * The files from before the retention need a point that lasts, or --at would find no base for them.
+ */
 static void
-the_last_point_before_a_term_is_set_stays_for_that_term(void)
+the_last_point_before_a_retention_is_set_stays_for_that_retention(void)
 {
-    begin_with_term(0);
+    begin_with_keep_days(0);
     pass(SECOND_NS);
     stop_backup();
     backup_keep_days = 4;
@@ -109,7 +111,7 @@ a_comparison_keeps_a_version_whose_item_a_crash_has_lost(void)
 {
     const uint64_t series = offered_series;
 
-    begin_with_term(0);
+    begin_with_keep_days(0);
     check(offer_pulls(++position, "/b", "first"));
     stop_backup();
     check(in_place("printf first >b && touch -d @1 b"));
@@ -405,7 +407,7 @@ a_former_primary_keeps_its_rows_although_its_marker_does_not_fit(void)
 
 /* The server names the worker as a former target, and later as no target. No change follows. */
 static void
-redirected_content_stays_for_the_term(void)
+redirected_content_stays_for_the_retention(void)
 {
     struct message_item row = row_at(2, "/x", PUT);
 
@@ -453,7 +455,7 @@ an_expired_tombstone_is_not_kept_again_behind_an_older_row(void)
     struct message_item again;
     struct item last;
 
-    begin_with_term(1);
+    begin_with_keep_days(1);
     check(offer_pulls(++position, "/b", "first"));
     supply_content("wrong");
     check(result_of(position) != DONE);
@@ -574,7 +576,7 @@ a_prune_by_age_spares_a_young_content_file_without_a_row(void)
 }
 
 static void
-a_content_file_that_no_row_has_used_stays_for_the_term(void)
+a_content_file_that_no_row_has_used_stays_for_the_retention(void)
 {
     begin_with_unused_content_file();
     pass_days(2);
@@ -610,11 +612,11 @@ a_row_ends_with_the_first_series_that_lacks_it(void)
     end_backup();
 }
 
-/* See expiry_finish_zero_term(). */
+/* See expiry_finish_zero_retention(). */
 static void
-a_longer_term_brings_no_freed_version_back(void)
+a_longer_retention_brings_no_freed_version_back(void)
 {
-    begin_with_term(0);
+    begin_with_keep_days(0);
     change("/a", "new");
     skipped_ns += SECOND_NS;
     send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
@@ -651,13 +653,14 @@ the_row_of_a_missing_file_keeps_the_hash_of_its_copy(void)
 static const struct test tests[] = {
     { "a row ends with the first series that lacks it",
         a_row_ends_with_the_first_series_that_lacks_it },
-    { "a longer term brings no freed version back", a_longer_term_brings_no_freed_version_back },
+    { "a longer retention brings no freed version back",
+        a_longer_retention_brings_no_freed_version_back },
     { "the row of a missing file keeps the hash of its copy",
         the_row_of_a_missing_file_keeps_the_hash_of_its_copy },
     { "a prune by age spares a young content file without a row",
         a_prune_by_age_spares_a_young_content_file_without_a_row },
-    { "a content file that no row has used stays for the term",
-        a_content_file_that_no_row_has_used_stays_for_the_term },
+    { "a content file that no row has used stays for the retention",
+        a_content_file_that_no_row_has_used_stays_for_the_retention },
     { "a former primary keeps its rows although its marker does not fit",
         a_former_primary_keeps_its_rows_although_its_marker_does_not_fit },
     { "a file of a former primary is not taken for its outdated record",
@@ -671,12 +674,12 @@ static const struct test tests[] = {
     { "an expired tombstone is not kept again behind an older row",
         an_expired_tombstone_is_not_kept_again_behind_an_older_row },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
-    { "redirected content stays for the term, whatever its row says",
-        redirected_content_stays_for_the_term },
-    { "with a term of zero, a version ends at the next recovery point",
-        with_a_term_of_zero_a_version_ends_at_the_next_recovery_point },
-    { "the last point before a term is set stays for that term",
-        the_last_point_before_a_term_is_set_stays_for_that_term },
+    { "redirected content stays for the retention, whatever its row says",
+        redirected_content_stays_for_the_retention },
+    { "with a retention of zero, a version ends at the next recovery point",
+        with_a_retention_of_zero_a_version_ends_at_the_next_recovery_point },
+    { "the last point before a retention is set stays for that retention",
+        the_last_point_before_a_retention_is_set_stays_for_that_retention },
     { "a comparison keeps a version whose item a crash has lost",
         a_comparison_keeps_a_version_whose_item_a_crash_has_lost },
     { "a held file becomes a version when a client replaces it",

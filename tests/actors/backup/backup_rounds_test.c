@@ -7,11 +7,11 @@
 static const struct message_offer awaited = { .awaited = true },
                                   awaited_inlined = { .awaited = true, .inlined = true };
 
-/* Begin with a term of zero. The time stands still, so only an awaited row starts a round. */
+/* Begin with a retention of zero. The time stands still, so only an awaited row starts a round. */
 static void
 begin_without_timers(void)
 {
-    begin_with_term(0);
+    begin_with_keep_days(0);
     send_to_backup((struct message){ .tag = RETRY_NOW }, view_of(""));
     while (reported.saved < 1)
         receive_report();

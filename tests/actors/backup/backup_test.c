@@ -400,7 +400,7 @@ needed_content_survives_a_rename_that_the_catalog_has_forgotten(void)
     end_backup();
 }
 
-/* A full disk with a term of zero gives up an ordinary version, but not this content. */
+/* A full disk with a retention of zero gives up an ordinary version, but not this content. */
 static void
 a_full_disk_keeps_content_whose_rename_the_catalog_has_forgotten(void)
 {

@@ -16,7 +16,7 @@ expect(bool found, bool wanted, const char *reason)
     check(found == wanted);
 }
 
-/* A term of 30 days, some hours after NOON. */
+/* A retention of 30 days, some hours after NOON. */
 static struct retention
 after(unsigned hours, bool is_full)
 {
@@ -50,7 +50,7 @@ a_point_stays_by_the_period_that_has_ended_in_its_time(void)
         const char *reason;
     } rows[] = {
         { NOON - DAY_NS, NOON, 719, true, true, "a day's end" },
-        { NOON - DAY_NS, NOON, 720, false, false, "after the term" },
+        { NOON - DAY_NS, NOON, 720, false, false, "after the retention" },
         { NOON - 1, NOON, 47, true, true, "an hour's end" },
         { NOON - 1, NOON, 48, false, false, "after two days" },
         { NOON, NOON + SECOND_NS, 1, false, true, "any other point" },
@@ -68,7 +68,7 @@ a_point_stays_by_the_period_that_has_ended_in_its_time(void)
 }
 
 static void
-the_first_and_last_versions_of_a_day_stay_for_the_term(void)
+the_first_and_last_versions_of_a_day_stay_for_the_retention(void)
 {
     static const struct {
         struct version_facts facts;
@@ -80,14 +80,14 @@ the_first_and_last_versions_of_a_day_stay_for_the_term(void)
         { { NOON, .is_passed = true }, 0, true, false, "without space" },
         { { NOON, .is_passed = true }, 1, false, false, "after an hour" },
         { { NOON, true, .is_first = true }, 719, true, true, "a first version" },
-        { { NOON, true, .is_first = true }, 720, false, false, "after the term" },
+        { { NOON, true, .is_first = true }, 720, false, false, "after the retention" },
         { { NOON, true, .is_last = true }, 2, true, true, "the last version so far" },
         { { NOON, true, .is_last = true }, 719, true, true, "a last version" },
         { { NOON, true, .is_left_out = true }, 719, true, true, "a recovery has left it out" },
         { { NOON, .is_passed = false }, 900, false, true, "a future point may have the row" },
         { { NOON, .is_passed = false }, 0, true, false, "a full place waits for no point" },
         { { NOON, .is_in_force = true }, 719, true, true, "but keeps its last point" },
-        { { NOON, .is_in_force = true }, 720, true, false, "for the term" },
+        { { NOON, .is_in_force = true }, 720, true, false, "for the retention" },
         { { NOON, true, .is_first = true, .is_of_snapshot = true }, 0, false, false,
             "a snapshot has no time of its own" },
         { { NOON, .is_of_snapshot = true }, 900, false, true,
@@ -117,9 +117,9 @@ a_tombstone_stays_with_the_version_before(void)
         { { NOON, .is_passed = true }, 1, false, "a busy path" },
         { { NOON, .is_passed = false }, 900, true, "no point has the removal" },
         { { NOON, true, .is_newest = true }, 719, true, "the only trace of earlier versions" },
-        { { NOON, true, .is_newest = true }, 720, false, "after the term" },
+        { { NOON, true, .is_newest = true }, 720, false, "after the retention" },
         { { NOON, true, .is_oldest = true }, 719, true, "the only trace of the path's first life" },
-        { { NOON, true, .is_oldest = true }, 720, false, "the oldest row, after the term" },
+        { { NOON, true, .is_oldest = true }, 720, false, "the oldest row, after the retention" },
         { { NOON, true, true, true, .is_of_snapshot = true }, 0, false, "a piece of a snapshot" },
         { { NOON, .is_of_snapshot = true }, 900, true, "no point has the removal of the piece" },
     };
@@ -132,7 +132,7 @@ a_tombstone_stays_with_the_version_before(void)
 }
 
 static void
-no_term_ends_during_a_loss(void)
+no_retention_ends_during_a_loss(void)
 {
     const struct version_facts last = { NOON, true, .is_last = true };
     const struct tombstone_facts newest = { NOON, true, .is_newest = true };
@@ -201,10 +201,10 @@ static const struct test tests[] = {
         a_claimed_time_counts_only_between_the_last_point_and_now },
     { "a point stays by the period that has ended in its time",
         a_point_stays_by_the_period_that_has_ended_in_its_time },
-    { "the first and last versions of a day stay for the term",
-        the_first_and_last_versions_of_a_day_stay_for_the_term },
+    { "the first and last versions of a day stay for the retention",
+        the_first_and_last_versions_of_a_day_stay_for_the_retention },
     { "a tombstone stays with the version before", a_tombstone_stays_with_the_version_before },
-    { "no term ends during a loss", no_term_ends_during_a_loss },
+    { "no retention ends during a loss", no_retention_ends_during_a_loss },
     { "a copy stays if an old row may need it", a_copy_stays_if_an_old_row_may_need_it },
     { "a prune covers only its tree and its time", a_prune_covers_only_its_tree_and_its_time },
 };

@@ -22,7 +22,7 @@ wall_ns(void)
 }
 
 void
-begin_with_term(uint64_t days)
+begin_with_keep_days(uint64_t days)
 {
     static const struct clock_source source = { monotonic_ns, wall_ns };
 
@@ -37,7 +37,7 @@ begin_with_term(uint64_t days)
 void
 begin(void)
 {
-    begin_with_term(4);
+    begin_with_keep_days(4);
 }
 
 void

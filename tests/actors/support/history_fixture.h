@@ -12,7 +12,7 @@ extern uint64_t position;                      /* of the last row */
 
 uint64_t monotonic_ns(void);
 /* /a has the content "old". */
-void begin_with_term(uint64_t days);
+void begin_with_keep_days(uint64_t days);
 void begin(void);
 void change(const char *path, const char *content);
 void append(const char *path, const char *whole);
