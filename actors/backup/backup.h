@@ -2,7 +2,9 @@
 #define ACTORS_BACKUP_BACKUP_H
 /*
  * backup - the actor that makes one place equal to the catalog. docs/reference/glossary.md explains
- * the terms, such as row, item, copy and series.
+ * the terms, such as row, item, copy and series. Besides rows, the actor takes *tasks* from the
+ * journal, such as removing a file that has no row, and *accesses* from other actors, which read or
+ * list its place.
  *
  *     receives  ASSIGN KIT TUNE FEED OFFER OFFERED RETRY_NOW TASK   from the journal
  *               PIECE                                               from the reader and the verifier
@@ -102,15 +104,15 @@ enum result_kind {
     RESULT_FAILED,     /* a failed path of an earlier session */
     RESULT_TASK,
     RESULT_EXTRA_FILE, /* a file that is set aside */
-    RESULT_NEWER_FILE, /* the same, just now, and the file was newer than its row */
+    RESULT_NEWER_FILE, /* a file that was set aside just now, because it was newer than its row */
     RESULT_STAGE,      /* of a COPY_STAGE */
 };
 
 enum task_kind {
     TASK_REMOVE,          /* a file without a row, and its empty parents without a row */
-    TASK_REMOVE_EMPTY,    /* the same for an empty directory */
+    TASK_REMOVE_EMPTY,    /* like TASK_REMOVE, for an empty directory */
     TASK_REPAIR_VERSION,  /* verify a prior, and replace wrong content */
-    TASK_GIVE_UP_VERSION, /* the same, but remove wrong content that has no other copy */
+    TASK_GIVE_UP_VERSION, /* like the repair, but remove wrong content that has no other copy */
     TASK_REMOVE_SPECIAL,  /* a link or a special file, and its empty parents without a row */
     TASK_SET_ASIDE,       /* like TASK_REMOVE, but the file is set aside */
     TASK_END_RESCUE, /* a lost primary has no unreplicated files left; the path does not matter */
@@ -120,9 +122,9 @@ enum pull_kind {
     PULL_CONTENT,
     PULL_PRESENCE,     /* no bytes: the primary has a readable file at the path */
     PULL_VERIFICATION, /* no bytes: the primary's file has the hash */
-    PULL_SAME_CONTENT, /* the same, and the item's copy has that content in another form */
-    PULL_MORE,
-    PULL_CANCEL, /* the ticket 0 means all transfers */
+    PULL_SAME_CONTENT, /* also check that the item's copy has that content in another form */
+    PULL_MORE,         /* further credit for a running transfer */
+    PULL_CANCEL,       /* the ticket 0 means all transfers */
 };
 
 /* The values below ACCESS_LOOKUP are those of enum change_kind. */

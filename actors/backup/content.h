@@ -1,6 +1,12 @@
 #ifndef ACTORS_BACKUP_CONTENT_H
 #define ACTORS_BACKUP_CONTENT_H
-/* content - the bytes of a job's file. content.c tells where they come from, and what checks them. */
+/*
+ * content - reads, verifies and writes the bytes of the file that a backup's job works on.
+ *
+ * A file's bytes come with the offer, from another copy in the same place, or from the server. They
+ * are checked before the file is complete, so wrong bytes never replace a copy; content.c tells
+ * how. All functions run in the job's fiber, and may wait. "The row" is job->item.row.
+ */
 #include "actors/backup/core/core.h"
 
 /*
@@ -27,7 +33,10 @@ void content_record(struct job *, struct fingerprint stored);
 enum outcome content_link(struct job *, const char *from, char *to, struct report *);
 /* Write the file at the job's path again, with its own bytes and metadata instead of the row's. */
 enum outcome content_rewrite_as_it_is(struct job *, struct report *);
-/* Each of these writes the row's file, and sets job->item.copy. */
+/*
+ * Each of the next three writes the row's file, and sets job->item.copy. The bytes come from the
+ * offer, are read from a file in the place, or are copied by the place itself.
+ */
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
 enum outcome content_copy(struct job *, const struct item *right, struct report *);
@@ -36,11 +45,14 @@ bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);
 /* True if some copy, under any name, may have the row's content. */
 bool content_may_be_here(const struct job *);
+/* Append the new bytes to the copy. False: the caller must transfer the whole file. */
 bool content_extend(struct job *, const struct entry *prefix, enum outcome *, struct report *);
+/* Write the row's file with bytes from the server. */
 enum outcome content_fetch(struct job *, struct report *);
 /* Fetch an old row from another backup. The job's row gives the file its mode. `base` is as in a change. */
 enum outcome content_fetch_old(struct job *, const struct item *old, const char *base,
     struct report *);
+/* Fetch the row's content to another path, and describe the result in the copy. */
 enum outcome content_fetch_to(struct job *, const char *target, struct copy *, struct report *);
 
 #endif

@@ -85,15 +85,15 @@ struct catalog_failed {
 /* One path in a backup's index. The numbers select and order items; 0 keeps an item out. */
 struct catalog_item {
     const char *path;
-    uint64_t content, seq;             /* of the copy */
-    uint64_t wanted, due_ms, position; /* of a failed path */
+    uint64_t content, seq;             /* of the copy: a key made from its hash, and its seq */
+    uint64_t wanted, due_ms, position; /* of a failed path; `wanted` is the key of the row's hash */
     uint64_t lack;                     /* 1 + seq, if the path delays a recovery point */
     enum cause cause;
-    struct view origin; /* of an old row; else empty */
+    struct view origin; /* of an old row: the client's path; else empty */
     uint64_t arrival;   /* of an old row */
     uint64_t version,
         chain;           /* the content that an old row needs, or that a file offers to old rows */
-    uint64_t review_ns;  /* of a prior or a kept point */
+    uint64_t review_ns;  /* when the expiry looks at this item again */
     uint64_t content_id; /* of a present row that names the backup, or of its content file */
     struct view packed;
 };
@@ -165,10 +165,10 @@ uint64_t catalog_number(struct catalog *, const char *name); /* 0 if unset */
 enum outcome catalog_set_number(struct catalog *, const char *name, uint64_t, struct report *);
 void catalog_note_number(struct catalog *, const char *name,
     uint64_t); /* a failure breaks the catalog */
-/* The same for bytes. The caller frees the result, which is empty if unset. */
+/* Named texts and bytes. The caller frees the result, which is empty if unset. */
 char *catalog_text(struct catalog *, const char *name);
 void catalog_note_bytes(struct catalog *, const char *name, struct view);
-/* The same for bytes of any length that tell about content, and so are encrypted like the hashes. */
+/* Named bytes of any length that tell about content, and so are encrypted like the hashes. */
 struct bytes catalog_secret(struct catalog *, const char *name);
 void catalog_note_secret(struct catalog *, const char *name, struct view);
 /* Visit the nonzero numbers whose names start with `beginning`. `rest` omits that prefix. */
@@ -236,10 +236,13 @@ void catalog_row_delete(struct catalog *, const char *path); /* without a tombst
 /* Visit rows and tombstones after a position, in order, until `each` returns false. */
 typedef bool catalog_follow(void *context, const struct catalog_row *);
 void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);
-/* The same, but faster: only with path, position, seq, kind, size and mtime_ns. */
+/*
+ * Like catalog_rows_after(), but faster, because the rows have only path, position, seq, kind, size
+ * and mtime_ns.
+ */
 void catalog_brief_rows_after(struct catalog *, uint64_t position, catalog_follow *each,
     void *context);
-/* The same for the paths below `path`, in path order. */
+/* Visit such brief rows below `path`, in path order. */
 void catalog_brief_rows_below(struct catalog *, const char *path, uint64_t position,
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
@@ -282,7 +285,10 @@ void catalog_rows_clear(struct catalog *, uint64_t cursor);
  */
 void catalog_change_begin(struct catalog *, const char *path, const char *to);
 void catalog_change_end(struct catalog *);
-/* Hide the rows up to this position from files.h and catalog_tree_remove(). */
+/*
+ * After a recovery, hide the rows up to this position, whose files are missing, from files.h and
+ * catalog_tree_remove().
+ */
 void catalog_hide_lost(struct catalog *, uint64_t position);
 
 void catalog_rename_put(struct catalog *, const char *source, const char *target, uint64_t seq);
@@ -320,10 +326,11 @@ uint64_t catalog_failed_keep(struct catalog *, uint32_t backup, uint64_t session
 void catalog_failed_each(struct catalog *, uint32_t backup, const char *path,
     bool (*each)(void *context, const struct catalog_failed *), void *context);
 
+/* Which items a search finds. The names in backquotes are fields of struct item_search. */
 enum item_query {
     ITEMS_AT,         /* the path */
     ITEMS_BELOW,      /* the path, in path order */
-    ITEMS_VERSIONS,   /* the same, but only the content of versions */
+    ITEMS_VERSIONS,   /* below the path, but only the content of versions */
     ITEMS_FAILED,     /* below the path, in path order */
     ITEMS_DUE,        /* at `number`, the earliest first */
     ITEMS_WITH,       /* the content `number`, from `seq` on, in that order */
@@ -335,10 +342,10 @@ enum item_query {
     ITEMS_LATER,     /* the old rows of the path after `arrival`, the oldest first */
     ITEMS_EARLIER,   /* the old rows of the path before `arrival`, the newest first */
     ITEMS_ROWS_WITH, /* the old rows with the version `number` after `arrival`, the oldest first */
-    ITEMS_PRIORS_WITH, /* the files with the version `number` */
-    ITEMS_CHAIN_ROWS,  /* the same two for the chain `number` */
-    ITEMS_CHAIN_COPIES,
-    ITEMS_TO_REVIEW, /* up to the time `number`, the earliest first */
+    ITEMS_PRIORS_WITH,  /* the files with the version `number` */
+    ITEMS_CHAIN_ROWS,   /* the old rows of the chain `number` */
+    ITEMS_CHAIN_COPIES, /* the files of that chain */
+    ITEMS_TO_REVIEW,    /* up to the time `number`, the earliest first */
 };
 
 struct item_search {

@@ -2,7 +2,8 @@
 #define ACTORS_CATALOG_FILES_H
 
 /*
- * files - the catalog as clients see it, for the threads of the router and the reader.
+ * files - looks up and lists files in the catalog, as clients see them. Unlike catalog.h, which
+ * belongs to the journal, these functions are for the threads of the router and the reader.
  *
  * The rows show every answered change, and a rename or the removal of a tree whole or not at all.
  * A call waits for such a change, and for a commit of the catalog. Only the calling job waits: the
@@ -46,8 +47,9 @@ enum outcome files_find(struct catalog *, struct fiber *, const char *path, stru
     struct attributes *, struct report *);
 
 /*
- * For encrypted_args. It waits for no change, so the catalog's owner may call it, too. During a
- * commit, it blocks the calling thread.
+ * Return true if the path's row has this size and time; a callback for struct encrypted_args. It
+ * waits for no change, so the catalog's owner may call it, too. During a commit, it blocks the
+ * calling thread.
  */
 bool files_is_recorded(void *catalog, const char *path, uint64_t size, uint64_t mtime_ns);
 

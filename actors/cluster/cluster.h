@@ -1,7 +1,11 @@
 #ifndef ACTORS_CLUSTER_CLUSTER_H
 #define ACTORS_CLUSTER_CLUSTER_H
 /*
- * cluster - what etcd knows about a cluster, and what follows for a node.
+ * cluster - elects the leader of a cluster through etcd.
+ *
+ * Each server of a cluster is a *node*. The leader serves the clients, and the others, the
+ * standbys, follow it. A *member* is a node that has every acknowledged change. etcd holds these
+ * keys:
  *
  *     /knarr/NAME/record       the members: the nodes that have every acknowledged change
  *     /knarr/NAME/leader       the name of the leader; goes with the leader's lease
@@ -40,7 +44,7 @@ struct record {
     uint64_t members[NODES_MAX]; /* the tokens; 0: no member */
     unsigned successor;          /* should lead next; or NO_NODE */
     bool is_forced;              /* the operator has chosen the only member */
-    bool is_first;               /* that member acknowledges alone, until the members change */
+    bool is_first;               /* the only member acknowledges alone, until the members change */
     uint64_t promotion;          /* as in MEMBERS */
 };
 

@@ -63,7 +63,10 @@ struct keys *form_keys_of_hash(struct keys *, const char *path,
 void form_free_keys(struct keys **); /* from form_keys_of_hash() */
 /* Convert attributes of either form. */
 void form_attributes(const struct form *, const char *path, struct view, struct attributes *stored);
-/* Return the label of plain attributes for an ITEM. Equal attributes have equal labels. */
+/*
+ * Return the label of plain attributes: a short hash, by which a backup compares them without a
+ * key.
+ */
 uint64_t form_label(const struct form *, const char *path, struct view plain);
 
 /* ---- the guard: an empty file that shows the form and the key of its place ---- */

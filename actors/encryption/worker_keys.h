@@ -1,7 +1,8 @@
 #ifndef ACTORS_ENCRYPTION_WORKER_KEYS_H
 #define ACTORS_ENCRYPTION_WORKER_KEYS_H
 /*
- * worker_keys - the keys of worker_curve_dir (conf/authorized_keys.h) on a node of a cluster.
+ * worker_keys - copies the workers' keys to every node of a cluster, so that a worker can connect
+ * to whichever node leads. The keys lie in the directory worker_curve_dir (conf/authorized_keys.h).
  *
  *     the leader's directory ──collect──▶ a set ──save──▶ each node's copy ──apply──▶ its directory
  *

@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_CHECKPOINT_H
 
 /*
- * checkpoint - let the journal release old records.
+ * checkpoint - makes the primary and the catalog durable, so that the journal can drop its old
+ * records.
  *
  *     rotate ──▶ flush the primary ────────▶ save the cursors, commit the catalog,
  *                          ▲          │      release the segments before

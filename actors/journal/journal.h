@@ -28,10 +28,10 @@
  *                                                   ▼
  *                                                rows ──▶ OFFER to the backups
  *
- * A change is applied only after its PROMISE record is durable. If the primary refuses the change,
- * an ABORT record is made durable before the client gets the error. So a replay never repeats the
- * change. Records are needed until a checkpoint has flushed the primary and committed the
- * catalog.
+ * A change is applied only after its record in the log, the PROMISE, is durable. If the primary
+ * refuses the change, an ABORT record is made durable before the client gets the error. So a replay
+ * never repeats the change. Records are needed until a checkpoint has flushed the primary and
+ * committed the catalog.
  *
  * Applying a record again is harmless. A record describes a state, not an action, and its content
  * is in the record or staged until the checkpoint. The exception is the RENAME of a directory,

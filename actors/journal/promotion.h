@@ -2,10 +2,11 @@
 #define ACTORS_JOURNAL_PROMOTION_H
 
 /*
- * promotion - tells whether a backup has everything that the catalog expects of a primary.
+ * promotion - tells the supervisor whether a backup is fit to become the primary. It asks twice:
  *
- *     PROMOTE    while clients write      nothing stands in the way    PROMOTABLE, or a refusal
- *     CATCH_UP   after the router's stop  and nothing is pending       CAUGHT_UP
+ *     question   when                      what must hold                  answer
+ *     PROMOTE    while clients write       nothing stands in the way       PROMOTABLE, or a refusal
+ *     CATCH_UP   after the router's stop   also, the backup lacks no row   CAUGHT_UP
  *
  * The journal keeps no state between these messages. The supervisor asks again until its time is
  * up (actors/server/promotion.h).

@@ -2,7 +2,7 @@
 #define ACTORS_JOURNAL_RELOAD_H
 
 /*
- * reload - the journal changes to the next configuration, while changes continue.
+ * reload - switches the journal to the next configuration, while clients go on writing.
  *
  *     RECONFIGURE ──▶ a checkpoint ──▶ the change ──RECONFIGURE──▶ verifier ▶ reader ▶ router
  *                  the supervisor ◀── the journal ◀──RECONFIGURED──────────────────────┘

@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_SESSIONS_H
 
 /*
- * sessions - passes the events of a backup to each part that they concern.
+ * sessions - receives a backup's messages, and passes them to each part of the journal that they
+ * concern. A session lasts from the opening of the backup's place until it closes:
  *
  *     ASSIGN ──▶ FOLLOW ──▶ FEED ──▶ PROGRESS, PROGRESS, ... ──▶ the place closes
  *

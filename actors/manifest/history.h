@@ -8,8 +8,9 @@
  * *prior*, at least until a recovery point has passed the successor. These, tombstones and some
  * recovery points then stay for the retention, keep_days, which may be zero.
  *
- * The functions here find these items, and need only a manifest. query.h answers readers with them,
- * and actors/backup/versions/versions.h writes and removes the items.
+ * Such a recovery point is a *kept point*, and the newest one is *in force*. The functions here
+ * find these items, and need only a manifest. query.h answers readers with them, and
+ * actors/backup/versions/versions.h writes and removes the items.
  *
  * A recovery, a lost catalog or a hostile server can repeat or lower a seq. So the backup orders
  * its history by a counter of its own, the *arrival*, which gives each new row and each point a
@@ -25,7 +26,7 @@
 #include "actors/manifest/manifest.h"
 
 #define OLD_ROWS PRIOR_DIRECTORY "/rows"      /* no file has these paths */
-#define KEPT_POINTS PRIOR_DIRECTORY "/points" /* without the point in force, which is in the head */
+#define KEPT_POINTS PRIOR_DIRECTORY "/points" /* without the newest, which is in the head */
 
 /* The path of the item of a kept point. The paths sort by arrival. */
 const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);

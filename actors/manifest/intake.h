@@ -38,7 +38,7 @@
  *
  * Test: the_redo_of_the_log_brings_no_older_version_back, in claim_test.c.
  *
- * The manifest gets the logged rows only in the round that empties the log. The file "reserve"
+ * The manifest gets the logged rows only with the flush that empties the log. The file "reserve"
  * holds the space for that segment, and a file system that cannot reserve space gets no log.
  * Otherwise:
  *
@@ -49,7 +49,7 @@
  * Test: a_full_place_keeps_the_rows_of_its_intake_log, in backup_history_test.c.
  * Test: a_file_system_that_reserves_no_space_gets_no_log, in intake_test.c.
  *
- * If the log fails, we remove it after the next flush, and all changes take their rounds for a
+ * If the log fails, we remove it after the next flush, and all changes wait for a flush for a
  * while. If it is unreadable when the place is opened, the place stays closed, because we have
  * acknowledged the changes in it.
  */

@@ -2,7 +2,8 @@
 #define ACTORS_MANIFEST_INTAKE_INTERNAL_H
 
 /*
- * intake_internal - shared by intake.c and intake_redo.c: the record types and the files.
+ * intake_internal - the record types and the directory of a backup's intake log (intake.h).
+ * intake.c writes that log, and intake_redo.c reads it after a crash.
  */
 
 #include "actors/manifest/intake.h"

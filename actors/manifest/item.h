@@ -210,7 +210,7 @@ struct item_end {
     uint64_t until;   /* a recovery point with this seq no longer needs the version */
     uint64_t arrival; /* of the successor */
     uint64_t time_ns; /* when the primary left the version; or UNKNOWN_NS */
-    uint64_t use_ns;  /* the time of use */
+    uint64_t use_ns;  /* by the clock of thinning.h */
 };
 
 /*
@@ -248,7 +248,10 @@ struct message_item row_of_file(struct view path, struct view origin, uint64_t s
 void row_sign(struct message_item *, uint64_t mac);
 /* Take the fields that depend on the key: the hash, the attributes, their label and the MAC. */
 void row_take_form(struct message_item *, const struct message_item *other);
-/* The same, and the other signed fields in which two rows of a change differ, so the MAC fits. */
+/*
+ * Take these fields, and the other signed ones in which two rows of a change differ, so the MAC
+ * fits.
+ */
 void row_take_proof(struct message_item *, const struct message_item *other);
 /* Name the same content by its hash in another form. Empty: do not tell the hash. */
 void row_rehash(struct message_item *, struct view hash);
@@ -268,7 +271,7 @@ void row_end_with_series(struct message_item *, const struct message_segment *he
  * of a failure. A tombstone loses its end, too.
  */
 void row_to_answer(struct message_item *);
-/* The same for an old row. Its arrival is at least 1, as in the index. */
+/* Turn an old row into an answer. Its arrival is at least 1, as in the index. */
 void old_row_to_answer(struct message_item *);
 /* Let `state` say whether the backup has the content of the answer: applied, or else failed. */
 void row_report_content(struct message_item *, bool is_available);
@@ -284,7 +287,7 @@ void row_to_listing(struct message_item *, bool is_verified);
 void row_to_inventory(struct message_item *);
 /* Let the row stand for the same version at another path. Its origin stays. */
 void row_relocate(struct message_item *, struct view path);
-/* The same for a whole item. Its former path is not freed. */
+/* Move a whole item to another path. Its former path is not freed. */
 void item_relocate(struct item *, char *path);
 /* Give the row the mode of a prior, for a file that only its owner may read. */
 void row_make_private(struct message_item *);

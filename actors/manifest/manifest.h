@@ -4,9 +4,11 @@
  * manifest - the rows of a backup and its cursor, in the backup's own place.
  *
  * The manifest is a sequence of files, the segments, in the format of docs/reference/manifest.md.
- * An SQLite catalog serves as its index, but is only a cache. A new item takes one of two ways:
+ * Each has a *head*, with the cursor and the recovery point, and then items (item.h). A
+ * *compaction* repeats all items in new segments, so that the old ones can go. An SQLite catalog
+ * serves as the *index*, but is only a cache. A new item takes one of two ways:
  *
- *     manifest_announce ─────────────────────────────────────────────┐
+ *     manifest_announce ──────────────────────────────────────────────┐
  *     manifest_put ──▶ manifest_flushing ──flush──▶ manifest_flushed ─┴─▶ manifest_write ──flush
  *
  * So a segment calls a row applied only after its file is durable. A place in memory has an index,
@@ -50,7 +52,7 @@ struct manifest {
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
-    bool will_have_secrets; /* set by the owner: the same, for items that are not written yet */
+    bool will_have_secrets; /* set by the owner: so will items that are not written yet */
     bool may_be_replaced;   /* set by the owner: a late request may have replaced a segment */
     bool omits_history;     /* set by a reader before the opening: see index_omits() */
     bool had_plain;         /* at the opening: old items may tell about former plain copies */
@@ -102,7 +104,7 @@ enum outcome manifest_each_segment(struct blocking, segment_visitor *each, void 
 void manifest_close(struct manifest *); /* the index returns to its last save */
 
 bool manifest_get(struct manifest *, const char *path, struct item *);     /* as item_next() */
-bool manifest_first(struct manifest *, struct item_search, struct item *); /* the same */
+bool manifest_first(struct manifest *, struct item_search, struct item *); /* the first match */
 uint64_t manifest_key(struct view hash); /* for a search; 0 for an empty hash */
 /* Append up to `limit` items whose copies may have this content, from this change on. */
 void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, size_t limit,
@@ -141,9 +143,9 @@ void item_pages_fini(struct item_pages *);
 void manifest_announce(struct manifest *, const struct item *);
 /* `due_ms` is for a failed path. An applied item without a file and a live row leaves the index. */
 void manifest_put(struct manifest *, const struct item *, uint64_t due_ms);
-/* The same for an item that the manifest may already have, from an earlier attempt. */
+/* Put an item that the manifest may already have, from an earlier attempt. */
 void manifest_put_again(struct manifest *, const struct item *, uint64_t due_ms);
-/* The same for an item without a file. It needs no flush, and goes into the next segment. */
+/* Put an item without a file. It needs no flush, and goes into the next segment. */
 void manifest_put_now(struct manifest *, const struct item *, uint64_t due_ms);
 /* Record a file under an internal name. NULL: the file is gone. */
 void manifest_put_copy(struct manifest *, const char *path, const struct copy *);
@@ -173,7 +175,7 @@ enum outcome manifest_write(struct manifest *, struct blocking, struct intake *l
 
 /* Read one segment, a different segment each time. Damage begins a compaction. */
 void manifest_check(struct manifest *, struct blocking);
-/* The same, but a segment that a listing lacks or shows as archived comes first. */
+/* Like manifest_check(), but a segment that a listing lacks or shows as archived comes first. */
 void manifest_check_missing(struct manifest *, struct blocking);
 /* Notice a removed manifest, and let the disk sleep. `directory` is the place's root, or -1. */
 void manifest_watch(struct manifest *, struct blocking, int directory);
@@ -190,7 +192,7 @@ void manifest_remove_obsolete(struct manifest *, struct blocking, uint64_t seq);
 /* summary.c: these need no index and change nothing, so the backup may be running. */
 struct manifest_summary {
     uint64_t seq, changed_ns; /* of the newest change that the place has; 0: none */
-    uint64_t row_seq; /* the same, but only of rows that are still listed, and not excluded */
+    uint64_t row_seq; /* the highest seq of the rows that are still listed, and not excluded */
     uint64_t recovery_seq, recovery_ns; /* as in SEGMENT */
 };
 

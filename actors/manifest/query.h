@@ -20,7 +20,7 @@ struct history_query {
     const char *path, *after; /* `after` is a whole path, "" or NULL */
     enum history_scope scope;
     uint64_t at_ns;
-    bool is_consistent; /* only the newest kept point counts, without later rows */
+    bool is_consistent; /* show the newest kept point up to `at_ns`, without later rows */
     enum history_rows rows;
     uint64_t until_ns; /* ROWS_ALL goes on with the changes of `after` up to this time */
 };

@@ -1,7 +1,9 @@
 #ifndef ACTORS_MANIFEST_THINNING_H
 #define ACTORS_MANIFEST_THINNING_H
 /*
- * thinning - how long each item of the history stays. All functions are pure.
+ * thinning - decides how long each old version and recovery point stays in a backup's history. The
+ * older they are, the fewer stay. The point *in force* at a time is the newest one up to then. All
+ * functions are pure.
  *
  *     stays for            what
  *     -----------------    -----------------------------------------------------------

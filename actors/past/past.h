@@ -9,7 +9,7 @@
  *
  * We start from the newest recovery point that any backup has kept, and add all later rows up to
  * the requested time. So for each path, the backup with the most recent knowledge wins. Three
- * invariants hold, of which the last two limit the harm that a liar can do:
+ * invariants hold, of which the last two limit the harm that a hostile backup can do:
  *
  *     P1  An answer is right, or says that it may be wrong. The caller must report each path with
  *         `has_gap`, and each whose content it cannot find. Unless past_is_covered() is true, paths

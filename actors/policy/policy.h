@@ -2,12 +2,14 @@
 #define ACTORS_POLICY_POLICY_H
 
 /*
- * policy - the actor that names the backups of each change, and the answers to wait for.
+ * policy - the actor that decides which backups get each change, and how many of them must
+ * acknowledge it before the client gets its answer.
  *
  *     router ──COMMIT──▶ policy ──COMMIT with its targets──▶ encryption
  *
- * A new name may need the content on the primary, or take a copy from a backup. The policy then
- * sends a RECALL instead of the COMMIT, and the router repeats the COMMIT after the RECALLED.
+ * A rename may bring a file under another rule, so that the primary needs its content back, or a
+ * backup loses its copy. The policy then sends a RECALL instead of the COMMIT, and the router
+ * repeats the COMMIT after the RECALLED.
  *
  * Messages that must not overtake a COMMIT pass unchanged. The rules are in rules.h.
  */

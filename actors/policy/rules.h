@@ -2,7 +2,8 @@
 #define ACTORS_POLICY_RULES_H
 
 /*
- * rules - which backups get a change, according to their policies.
+ * rules - applies the rules of ov.conf, which select files by extension, size or path, to exclude
+ * or redirect them. ov.conf calls them *policies*. A set of backups has one bit for each backup.
  *
  * Policies apply to files, by the path and the size after the change. A backup that excludes a file
  * still gets its row. So the backup removes a file that has grown over a limit.
@@ -51,7 +52,7 @@ struct health_facts rules_health_facts(const struct conf *,
 
 /* Return the rule that excludes a file from a backup. NULL: the backup gets the file. */
 const char *rules_exclusion(const struct conf *, unsigned backup, const char *path, uint64_t size);
-/* The same without redirects: a cache also keeps blocks of redirected files. */
+/* Like rules_exclusion(), but ignore redirects: a cache also keeps blocks of redirected files. */
 const char *rules_cache_exclusion(const struct conf *, unsigned backup, const char *path,
     uint64_t size);
 bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */

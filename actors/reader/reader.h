@@ -2,7 +2,8 @@
 #define ACTORS_READER_READER_H
 
 /*
- * reader - the actor that answers the requests that may take long.
+ * reader - the actor that reads, lists and searches files, so that slow requests do not hold up the
+ * router or the journal.
  *
  *     receives  READ_REQUEST        from the router: READ, LIST, GLOB, GREP of clients;
  *                                   from the journal: content that returns to the primary
@@ -26,7 +27,7 @@ enum reader_kind {
     READER_GREP,
     READER_DETAILED,
     READER_FETCH,      /* for the journal: READ_STORED of source.h */
-    READER_FETCH_COPY, /* likewise, READ_BACKUPS */
+    READER_FETCH_COPY, /* for the journal: READ_BACKUPS of source.h */
     READER_KINDS
 };
 

@@ -9,7 +9,7 @@
  *                   its copy, if the journal's ROUTED allows that
  *
  * A copy must have the row's hash, unless the client allows an older version, or the operator
- * manages the backup's files. The origin depends on the row:
+ * manages the backup's files. The *origin* is the last resort, and depends on the row:
  *
  *     the row says     the primary has                  the bytes come from
  *     ---------------  -------------------------------  ---------------------------------------
@@ -43,12 +43,13 @@ struct sources {
     struct question *questions; /* without an answer */
     uint64_t next_ticket;
     uint64_t slow; /* 1 + the serial number of the backup that has timed out last; or 0 */
+    /* After a start or a reload, some place may not be open until then. */
     uint64_t opening_until_ms;
 };
 
 enum source_choice {
     READ_RECORDED, /* as in the table; the entry is the row's */
-    READ_VERIFIED, /* the same, and compare the hash even if the file has block checksums */
+    READ_VERIFIED, /* also compare the hash, even if the file has block checksums */
     READ_STORED,   /* the primary's file with or without a row, unless released or unreadable */
     READ_BACKUPS,  /* any right copy on a backup */
 };

@@ -1,7 +1,7 @@
 #ifndef ACTORS_READER_SUPPLY_H
 #define ACTORS_READER_SUPPLY_H
 /*
- * supply - content for backups, in the form that each place stores.
+ * supply - answers a backup's PULL with the content of a file, in the form that its place stores.
  *
  *     the place    the primary's file               the bytes               are checked by
  *     ---------    -----------------------------    --------------------    --------------

@@ -7,6 +7,9 @@
  *
  * A recovery destroys no file by itself. But its rows decide what the backups keep afterwards, so
  * dropping a row can cost the last copy of a file.
+ *
+ * recovery.h explains the sources, the line and the base. recovery_internal.h has the roles and
+ * ranks of rows.
  */
 #include "actors/recovery/recovery_internal.h"
 

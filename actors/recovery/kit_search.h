@@ -2,7 +2,8 @@
 #define ACTORS_RECOVERY_KIT_SEARCH_H
 
 /*
- * kit_search - a run that only finds out whose recovery kit a new machine must take.
+ * kit_search - finds out whose recovery kit a new machine must take, if it can reach several
+ * backups. This is a run of the recovery actor (recovery.h) that brings no file back.
  *
  * The disk that survives a fire is the one that was away, so its settings may be old. We want those
  * of the backup whose changes a recovery would follow. No clock can tell which one that is. But
@@ -21,10 +22,10 @@ struct kit_search {
 
     uint64_t compared, ahead; /* with `path`: the backups that we could compare; those with more */
     uint64_t seen;            /* the backups that have answered */
-    bool has_newer;           /* than the kit of the named backup. Then: */
+    bool has_newer;           /* another backup has a newer kit than the named one */
     unsigned backup;          /* the index of the backup that has it */
     struct report failure;    /* why we cannot read it; or an empty text */
-    size_t sealed_bytes;
+    size_t sealed_bytes;      /* of that kit, which is still encrypted */
     char sealed[KIT_BYTES_MAX];
 };
 

@@ -13,7 +13,10 @@
 
 #include "conf/draft.h"
 
-/* Put the location into the draft, which has the region and the keys. May block for a request. */
+/*
+ * Put the location into the draft of the new ov.conf, which has the region and the keys. May block
+ * for a request.
+ */
 enum outcome location_find(struct draft *, const char *location, struct report *);
 /* Make a configuration that has the location as its only backup, and overlaps no directory. */
 enum outcome location_parse(const struct draft *, struct conf **, struct report *);

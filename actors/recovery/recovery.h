@@ -10,6 +10,12 @@
  *     markers, manifests ──▶ the base ──▶ inventory ──▶ each path: its newest row ──▶ the primary,
  *     catalog, journal                                  that has a right copy         or nothing
  *
+ * A *source* is anything that may offer rows or content: a backup, the journal, or what is left of
+ * the primary and its catalog. The *inventory* is a temporary database of all their rows and
+ * copies, and its rows for one path are that path's *candidates*. Two sources have *forked* if each
+ * has changes that the other lacks, and the *line* is the history that we follow. A backup that we
+ * could not read is *unseen*, and a file that is in no manifest is *unlisted*.
+ *
  * The base is the newest complete state that we know: a surviving catalog, or else a recovery
  * point. A recovery takes the base and adds all later rows. It orders rows only by their seq, and
  * accepts a copy only by its hash. Old versions merely supply content, unless the operator asks for

@@ -25,6 +25,8 @@
  *     adopted.c      a primary that has survived its machine
  *     decide.c       the decisions of these parts, as pure functions
  *     summary.c      what the operator reads
+ *
+ * recovery.h explains the idea and its words, such as source, line and base.
  */
 #ifndef ACTORS_RECOVERY_RECOVERY_INTERNAL_H
 #define ACTORS_RECOVERY_RECOVERY_INTERNAL_H

@@ -2,7 +2,8 @@
 #define ACTORS_ROUTER_ROUTER_H
 
 /*
- * router - the actor that communicates with clients.
+ * router - the actor that talks to clients. It checks each request, answers it or passes it to
+ * another actor, and delivers the answer.
  *
  *     receives  GREET, changes, reads, STATUS ...               from clients
  *               COMMITTED STAGED STAGE_CREDIT RECALLED ROUTED   from the journal

@@ -17,7 +17,7 @@
  * a socket. The loop drains the mailbox (up to a limit), then calls after_batch() once. Use
  * after_batch() for work that serves many messages, such as one fsync.
  *
- * One batch is a turn. Each actor has its own thread.
+ * One batch is a *turn*. Each actor has its own thread, and calls its loop the *host*.
  *
  * A client is a peer that is connected to the actor's listening socket.
  */

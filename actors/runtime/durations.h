@@ -2,7 +2,7 @@
 #define ACTORS_RUNTIME_DURATIONS_H
 
 /*
- * durations - a histogram for monitoring.  A zeroed struct is empty.
+ * durations - a histogram of how long something took, for the metrics.  A zeroed struct is empty.
  */
 
 #include "base/bytes.h"

@@ -2,7 +2,9 @@
 #define ACTORS_SCAN_SCAN_H
 
 /*
- * scan - compares one place with its rows, in the actor that reads the place.
+ * scan - compares one place with its rows, to find missing, damaged and unknown files. Other
+ * systems call this a scrub. It runs in the actor that reads the place: a backup, or the reader for
+ * the primary.
  *
  *     the rows, by path ─────┐
  *                            ├──▶ each path: expect, compare, expect again ──▶ SCANNED

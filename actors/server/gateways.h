@@ -44,7 +44,7 @@ struct gateway_process {
     bool is_suspended;        /* by a signal */
     struct watchdog watchdog; /* of `pid` */
     struct gateway_files files; /* of `pid` */
-    uint64_t etc_stamp;         /* of localtime, passwd and group, before the start of `pid` */
+    uint64_t etc_stamp;         /* changes with localtime, passwd or group; from before `pid` */
     int etc_watch;              /* an inotify descriptor for these files, or -1 */
 };
 

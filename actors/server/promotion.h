@@ -11,7 +11,8 @@
  *     the server          stop clients ─▶ catch up ─▶ record ─▶ wait ─▶ fence ─▶ catalog ─▶ marker
  *
  * The record is a file in the workspace, and is closed last. No server starts while it is open.
- * The fence turns the old primary into a backup, so an old ov.conf cannot start on it.
+ * The *fence* is a change of the old primary's marker. It turns that place into a backup, so an old
+ * ov.conf cannot start on it.
  *
  * Until ov.conf changes, the server can give up: it removes the record, and starts again as it was.
  * That is why ov.conf comes so late. If it came first, a backup that cannot catch up would leave

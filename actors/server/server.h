@@ -13,7 +13,8 @@
  *     promotion.c     a backup becomes the primary
  *     node.c          the role in a cluster
  *
- * Only the supervisor uses this structure, in the program's first thread.
+ * Only the *supervisor* uses this structure. That is the program's first thread, which starts and
+ * stops the actors, the gateways and the watchers of folders.
  */
 
 #include "actors/journal/journal.h"

@@ -1,7 +1,8 @@
 #ifndef ACTORS_VERIFIER_PROXY_H
 #define ACTORS_VERIFIER_PROXY_H
 /*
- * proxy - a backup's answers as a backend, for code that reads places.
+ * proxy - makes a backup's actor look like a backend, so that other code can read its place with
+ * the usual calls, even if it is on a worker. Each call becomes a message:
  *
  *     an actor ───┐
  *                 ├─▶ proxy ──ACCESS──▶ (the hub ══▶) backup: actors/backup/requests/access.c

@@ -2,7 +2,8 @@
 #define ACTORS_WORKER_HUB_H
 
 /*
- * hub - accepts workers, and carries the messages of their backup actors.
+ * hub - the server's end of the connections to workers. It accepts them, and carries the messages
+ * of their backup actors over a link (transport/link.h).
  *
  *     journal, reader, verifier ──▶ the mailbox "hub" ──┐
  *                                                       ├── hub ══ link ══ worker ── backup

@@ -2,7 +2,7 @@
 #define ACTORS_WORKER_HUB_INTERNAL_H
 
 /*
- * hub_internal - shared declarations of the hub.
+ * hub_internal - the state of the hub (hub.h), shared by
  *
  *     hub.c           the loop
  *     hub_relay.c     messages between the server and the workers
@@ -123,6 +123,6 @@ void hub_history_end(struct hub *, const struct session *);
 void hub_history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
 void hub_history_free(struct hub *);
 
-enum { WORKER_WAIT_MS = 1500 };
+enum { WORKER_WAIT_MS = 1500 }; /* how long we expect a worker after the last one has ended */
 
 #endif

@@ -1,7 +1,12 @@
 #ifndef ACTORS_BACKUP_APPLY_APPLY_H
 #define ACTORS_BACKUP_APPLY_APPLY_H
 /*
- * apply - the work of one job: makes a path equal to its row, or carries out a task.
+ * apply - makes one path of a backup equal to its row: writes, replaces or removes the file there.
+ * It also carries out the journal's tasks, such as removing a file that has no row.
+ *
+ * Each function runs in the fiber of a job (core/state.h), and may wait. The job has the new row in
+ * `item`, and in `old` what the manifest knew of the path before. core/decide.h has the rules for
+ * what may be destroyed.
  *
  *     apply.c     chooses what to do, by the row and by what lies at its path
  *     tasks.c     removes files without a row
@@ -32,9 +37,9 @@ struct inspection {
 enum outcome inspect_path(struct job *, struct inspection *, struct report *);
 /* Only look the path up. Reads the attributes, too, if the file may stay. */
 enum outcome inspect_look_up(struct job *, struct inspection *, struct report *);
-/* Hash the file at the path, and record the result in both of the job's items. */
+/* Hash the file at the path, and record the result in job->item and job->old. */
 enum outcome inspect_hash_file(struct job *, const struct entry *, struct report *);
-bool job_has_items_below(const struct job *, enum item_query);
+bool job_has_items_below(const struct job *, enum item_query); /* in the manifest */
 bool job_may_have_directory(const struct job *); /* the index knows one, or cannot tell */
 
 /* moved.c */

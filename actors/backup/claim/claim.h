@@ -1,7 +1,11 @@
 #ifndef ACTORS_BACKUP_CLAIM_CLAIM_H
 #define ACTORS_BACKUP_CLAIM_CLAIM_H
 /*
- * claim - a backup takes its place, and makes sure that the place stays its own.
+ * claim - opens a backup's place, and makes sure that it is ours and stays ours.
+ *
+ * The path in ov.conf may lead to the wrong disk, to an empty mount point, or to a place that
+ * another server has taken. So we check the marker before we change anything, and again from time
+ * to time, which we call a *renewal*. backends/place/ownership.h has the rules.
  *
  *     opening.c   opens the place and its manifest
  *     claim.c     the marker: is this place ours?
@@ -15,7 +19,10 @@ enum outcome claim_open(struct backup *, struct fiber *, struct report *);
 /* Redo the intake log of a closed place, so that a reader sees all acknowledged changes. */
 void claim_redo_intake(struct backup *);
 #define WAS_PLAIN "was_plain" /* a number in the index, until a session has taken note */
-/* Call this before you mark a plain place, so that an encrypted backup erases its hashes. */
+/*
+ * Call this before you write our marker to a plain place, so that an encrypted backup erases its
+ * hashes.
+ */
 void claim_note_plain(struct backup *, const char *id);
 
 /* claim.c */

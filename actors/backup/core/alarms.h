@@ -1,7 +1,11 @@
 #ifndef ACTORS_BACKUP_CORE_ALARMS_H
 #define ACTORS_BACKUP_CORE_ALARMS_H
 /*
- * alarms - which versions the alarm of a watched folder holds. All functions are pure.
+ * alarms - keeps a prune from removing the versions that could undo a loss in a watched folder. All
+ * functions are pure.
+ *
+ * The journal raises an *alarm* when such a folder has lost many files
+ * (actors/journal/alarm/alarm.h). The *undo* is the restore that would bring them back.
  *
  * An alarm holds the versions of its folder that ended at or after its time. Otherwise:
  *

@@ -10,6 +10,10 @@
  *     clocks.c     the numbers that order and age the history
  *     job.c        a running job changes the place, and holds the files that it uses
  *     waits.c      asks for a round, and lets a job wait for it
+ *
+ * A *session* lasts from the opening of the place until it closes or fails. A *job* applies one row
+ * or task, in a fiber of its own. A *round* is one flush of the place, which makes the work of all
+ * finished jobs durable (rounds/rounds.h).
  */
 #include "actors/backup/core/state.h"
 #include "actors/manifest/history.h"
@@ -110,7 +114,7 @@ void backup_advise_prune(const struct backup *,
 
 /* clocks.c */
 uint64_t backup_next_arrival(struct backup *);
-uint64_t backup_use_ns(struct backup *); /* the time of use: see thinning.h */
+uint64_t backup_use_ns(struct backup *); /* the clock of actors/manifest/thinning.h */
 /*
  * The time from which a row or a candidate point counts, given the time that the server claims for
  * it.
@@ -153,8 +157,9 @@ rounds_next(const struct rounds *rounds)
 
 void rounds_want(struct backup *, enum round_timing);
 void rounds_want_segment(struct backup *); /* a round now, which also writes any waiting items */
-void rounds_hurry(struct backup *);        /* for `wait` */
-void rounds_report_now(struct backup *);   /* send a PROGRESS at the end of this turn */
+/* A client runs `knarr wait`, so do not delay the next segment. */
+void rounds_hurry(struct backup *);
+void rounds_report_now(struct backup *); /* send a PROGRESS at the end of this turn */
 /* Name a file that was set aside in the PROGRESS of the next round. */
 void report_extra(struct backup *, enum result_kind, const char *path, uint64_t size);
 
@@ -164,7 +169,7 @@ void jobs_wake(struct backup *);
 bool job_await_index(struct job *);
 /* Ask for a round at once, and wait until the files written so far are durable. */
 enum outcome job_await_flush(struct job *, struct report *);
-/* The same, but unless a client waits for the row, give other jobs time to join the round. */
+/* Like job_await_flush(), but unless a client waits, give other jobs time to join the round. */
 enum outcome job_await_round(struct job *, struct report *);
 /* Wait for a flush, and then for the segment with its items. A full place may fail to write it. */
 enum outcome job_await_manifest(struct job *, struct report *);

@@ -6,9 +6,9 @@
  * All functions are pure: the caller collects the facts, and acts on the answer.
  *
  * When a client changes a path, we may replace whatever file is there. Every other row is a
- * *comparison*: it comes from the first pass over a place that already had files, from a repair,
- * from new rules or from a new key. Nobody has asked to lose anything then, so a comparison
- * destroys only bytes that we can explain:
+ * *comparison*: it comes from the first pass of a series over a place that already had files, from
+ * a repair, from new rules or from a new key. Nobody has asked to lose anything then, so a
+ * comparison destroys only bytes that we can explain:
  *
  *     the row          a right copy                an older copy of ours    any other file
  *     --------------   -------------------------   ----------------------   --------------
@@ -24,11 +24,12 @@
  * we retire the copy without an alarm. It stays as a version, or is set aside if the retention is
  * zero. Any other file without a row is *held*: it stays at its path, and we report it.
  *
- * A former primary has files, but its manifest is missing or out of date. So a record counts there
- * only if the file still has the recorded bytes. If a client's change overtakes the comparison, the
- * file at its path is simply the version before. But a *lost* primary may have writes that no backup
- * got. Whatever their times, and whatever clients have done since, they are held, or set aside beside
- * their paths, until they are rescued. The same goes for a copy that a recovery has looked for in vain
+ * A *former primary* was the primary until a promotion, its *demotion*, and is a backup now. It has
+ * files, but its manifest is missing or out of date. So a record counts there only if the file
+ * still has the recorded bytes. If a client's change overtakes the comparison, the file at its path
+ * is simply the version before. But a *lost* primary may have writes that no backup got. Whatever
+ * their times, and whatever clients have done since, they are held, or set aside beside their
+ * paths, until they are rescued. The same goes for a copy that a recovery has looked for in vain
  * while we were away, once a client has changed its path.
  *
  * Before a file is replaced or removed, two more questions follow. A pending row may need the
@@ -70,9 +71,9 @@ bool row_has_applied_predecessor(const struct row_facts *);
 bool row_may_follow_rename(const struct row_facts *);
 /* True if the place has been the primary, and the manifest has not caught up with this path. */
 bool row_meets_former_primary(const struct row_facts *);
-/* The same, and the place has made the row's change itself, as the primary. */
+/* True for such a path if the place has made the row's change itself, as the primary. */
 bool row_precedes_demotion(const struct row_facts *);
-/* The same, but the row is a change that the place has not seen as the primary. */
+/* True for such a path if the row is a change that the place has not seen as the primary. */
 bool row_follows_demotion(const struct row_facts *);
 /* True if the backup has applied this very row before, and no work remains. */
 bool row_is_done(const struct row_facts *);
@@ -96,7 +97,7 @@ bool decide_is_upload_of_row(const struct row_facts *, const struct existing_ent
 
 enum file_action {
     FILE_LEAVE,   /* leave the path as it is */
-    FILE_HOLD,    /* the same, and report a held file */
+    FILE_HOLD,    /* leave it, and report a held file */
     FILE_DESTROY, /* replace or remove */
     FILE_SET_ASIDE,
     FILE_SET_ASIDE_NEWER,        /* beside its path, where the operator sees the file */

@@ -2,11 +2,12 @@
 #define ACTORS_BACKUP_CORE_PRESENCE_H
 
 /*
- * presence - is the disk of a paused backup still there?
+ * presence - notices when the disk of a paused backup leaves and returns, so that the pause can end
+ * by itself (actors/journal/feed/limits.c).
  *
- * We keep no file of the disk open, so `umount` succeeds. Each look gives a state: either
- * DISK_STATE_GONE, or a stamp that identifies the disk and the time that it was plugged in. The
- * journal stores the stamp, and so also learns of a trip that happened while the server was off.
+ * We keep no file of the disk open, so `umount` succeeds. Each look gives the disk's state: either
+ * DISK_STATE_GONE, or an id that changes whenever the disk is plugged in. The journal stores that
+ * id, and so also learns of a trip that happened while the server was off.
  */
 
 #include <stdbool.h>
@@ -16,7 +17,7 @@
 enum {
     DISK_STATE_UNKNOWN, /* nobody has looked */
     DISK_STATE_GONE,
-    DISK_STATE_PRESENT_MIN = 16, /* the journal may give the numbers in between its own meaning */
+    DISK_STATE_PRESENT_MIN = 16, /* the lowest id; the journal uses the numbers in between */
 };
 
 /* Start with zeros. */

@@ -1,6 +1,12 @@
 #ifndef ACTORS_BACKUP_CORE_STATE_H
 #define ACTORS_BACKUP_CORE_STATE_H
-/* state - a backup and its jobs. Each member of struct backup belongs to one part. */
+/*
+ * state - the state of a backup's actor, and of its jobs. backup.h shows the parts.
+ *
+ * Each member of struct backup, at the end of this file, belongs to the part with the same name,
+ * whose header explains it. A *job* applies one row or task in a fiber, and a *round* is one flush
+ * of the place (rounds/rounds.h).
+ */
 #include "actors/backup/backup.h"
 #include "actors/backup/core/decide.h"
 #include "actors/backup/core/presence.h"
@@ -28,6 +34,7 @@ enum job_kind {
     MAINTENANCE_JOB, /* has no path and no RESULT, and the limits on running jobs do not count it */
 };
 
+/* A job passes through these in order; see rounds/jobs.c. */
 enum job_state {
     JOB_OFFERED,
     JOB_UNANNOUNCED,
@@ -80,6 +87,7 @@ struct job {
     struct message_result result;
 };
 
+/* The content of redirected files (redirect/target.h). A review finds what no row needs. */
 struct target {
     struct bytes changed_ids; /* the ids whose rows have changed since the last review */
     bool is_reviewed;         /* false: all content needs a review */
@@ -114,9 +122,9 @@ struct rounds {
     struct fibers fibers;            /* one at a time: the opening, or a round */
     uint64_t flushes_begun, flushed; /* how many rounds have begun their flush, and have ended it */
     uint64_t placed;                 /* the round whose flush covers the newest file */
-    uint64_t emptied;                /* likewise for the last file that has moved to its prior */
-    uint64_t waiting;                /* requests for the next round */
-    uint64_t wanted_ms, latest_ms;   /* the time of the last request; the round's deadline */
+    uint64_t emptied; /* the one that covers the last file that has moved to its prior */
+    uint64_t waiting; /* requests for the next round */
+    uint64_t wanted_ms, latest_ms; /* the time of the last request; the round's deadline */
     uint64_t written_ms, reported_ms, offered_ms;
     uint64_t announced_ms, pace_ms; /* the last announcement; the time since the one before */
     uint64_t flush_ms;              /* the duration of the last flush or logged group */
@@ -159,6 +167,7 @@ struct recovery_point {
     bool lacks_room; /* the place has run out of space since the last recovery point */
 };
 
+/* The removal of old versions (versions/versions.h). A review decides whether one of them goes. */
 struct expiry {
     bool is_due;
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
@@ -174,6 +183,7 @@ struct answers {
     bool is_opening;
 };
 
+/* The reads and listings that other actors have asked for (requests/requests.h). */
 struct accesses {
     struct fibers fibers;
     struct access *open;        /* the requests that are not answered yet */
@@ -182,6 +192,7 @@ struct accesses {
     uint64_t alive_ms; /* when we last checked that a bucket makes progress */
 };
 
+/* The recovery kit that the place should have (claim/kit.c). */
 struct stored_kit {
     struct bytes sealed; /* as in KIT; empty: the server has sent none */
     uint64_t key;
@@ -194,6 +205,7 @@ struct stored_kit {
     bool is_storing;
 };
 
+/* What we know about the owner of the place (claim/claim.h). */
 struct claim {
     struct key_holder holder; /* must be first: ask_key() casts it back to the claim */
     struct backup *backup;
@@ -220,6 +232,7 @@ struct claim {
     bool is_renewing; /* claim_renew() is reading or writing the marker */
 };
 
+/* The failed paths. A probe tries one of them early, to learn whether its cause is gone. */
 struct retries {
     uint64_t due_ms, probe_ms;
     uint64_t asked;         /* RESENDs whose rows have not ended */
@@ -228,6 +241,7 @@ struct retries {
     char *probed;           /* the path of the last probe; or NULL */
 };
 
+/* The operator's removal of versions (versions/prune.h). */
 struct pruning {
     struct prune *running;    /* or NULL */
     uint64_t next_ms;         /* at a worker: the time for the next look for an order */
@@ -242,7 +256,7 @@ struct scan_options {
     uint64_t seq, arrival; /* the highest ones at its start */
     uint64_t checked_s;    /* objects with a later upload need a lookup: see checked_object */
     bool reads_manifest, reads_object_versions;
-    bool awaits_leftovers; /* the scan has yet to wait for is_retiring_leftovers() */
+    bool awaits_leftovers; /* wait first until content that no row needs has been retired */
 };
 
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };

@@ -1,7 +1,15 @@
 #ifndef ACTORS_BACKUP_PROGRESS_PROGRESS_H
 #define ACTORS_BACKUP_PROGRESS_PROGRESS_H
 /*
- * progress - how far a backup has got.
+ * progress - keeps track of how far a backup has got, and reports that to the journal.
+ *
+ * Whenever the backup has been offered the catalog to its end, it notes that state as a
+ * *candidate*. Once all its files are durable, the candidate becomes the recovery point, which the
+ * head of the manifest's next segment records. If clients overwrite files too fast for that, the
+ * journal *pins* one candidate, by keeping its old content readable.
+ *
+ * A path that fails does not hold the cursor up. It is tried again, and if it keeps failing, it
+ * goes into *quarantine*, where it is tried only rarely.
  *
  *     recovery_point.c   the last state of the primary for which the place has every file
  *     retries.c          the failed paths, which the cursor has passed
@@ -28,8 +36,8 @@ void point_note_skipped(struct backup *, const struct item *old, const struct it
 void point_advance(struct backup *); /* update the head, for the next segment */
 /* Fill in the head as it will be after all present jobs. False: they lead to no recovery point. */
 bool point_after_jobs(struct backup *, struct message_segment *);
-bool point_has_news(const struct backup *);
-void point_note_saved(struct backup *);                     /* the head is durable */
+bool point_has_news(const struct backup *); /* the head's point differs from the durable one */
+void point_note_saved(struct backup *);     /* the head is durable */
 bool point_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
 void point_note_full(struct backup *);
 void point_give_up(struct backup *);         /* call before content that the point needs is lost */
@@ -40,7 +48,8 @@ void retries_begin(struct backup *); /* reports the failed paths */
 /* Count the attempt in the item and the result. Returns the time for the next attempt. */
 uint64_t retries_note(struct job *, enum outcome, const struct report *);
 void retries_note_solved(struct backup *, enum cause); /* try the paths with this cause again */
-bool retries_is_unchanged(const struct job *);         /* after retries_note() */
+/* After retries_note(): true if the path has failed again, and its quarantine is unchanged. */
+bool retries_is_unchanged(const struct job *);
 bool retries_is_announced(const struct job *);
 /* True for another attempt at a name that the place cannot take. It delays no recovery point. */
 bool retries_repeats_refusal(const struct job *);

@@ -1,7 +1,12 @@
 #ifndef ACTORS_BACKUP_ROUNDS_ROUNDS_H
 #define ACTORS_BACKUP_ROUNDS_ROUNDS_H
 /*
- * rounds - takes each row from its OFFER to the PROGRESS that reports it.
+ * rounds - takes each row from its OFFER to the PROGRESS that reports it as durable.
+ *
+ * Each row gets a *job*, which applies it in a fiber. Flushes are slow, so many jobs share one, as
+ * in a group commit. We call that a *round*. It writes a segment of the manifest that announces the
+ * new rows, and flushes the place. After that, the new rows may change their files, and the rows
+ * that had already ended are durable.
  *
  *     rounds.c   segment, flush, PROGRESS; the shorter way through the intake log
  *     jobs.c     the rows under way, their order, and their results

@@ -1,7 +1,8 @@
 #ifndef ACTORS_BACKUP_TRANSFER_DELTA_H
 #define ACTORS_BACKUP_TRANSFER_DELTA_H
 /*
- * delta - the pieces of a plain file, taken from its old copy wherever the two are equal.
+ * delta - fetches only the changed blocks of a plain file from the server, and takes the others
+ * from the backup's old copy. The caller gets the whole file, piece by piece, as from pulls.h.
  *
  * We divide the file into stretches of 16 MiB, and each takes at most two PULLs:
  *

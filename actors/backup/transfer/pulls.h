@@ -1,7 +1,10 @@
 #ifndef ACTORS_BACKUP_TRANSFER_PULLS_H
 #define ACTORS_BACKUP_TRANSFER_PULLS_H
 /*
- * pulls - content and answers from the server, for a backup or a standby.
+ * pulls - fetches content from the server, for a backup or a standby.
+ *
+ * The receiver controls the flow. With each PULL it grants the server's reader *credit* for a
+ * number of bytes, which then arrive in PIECEs:
  *
  *     PULL with credit ──▶ PIECE, PIECE ... ──▶ PULL for more ──▶ ... the last PIECE
  *
@@ -56,8 +59,8 @@ struct piece {
     struct piece *prev, *next;
     struct body body;
     struct fingerprint whole; /* size and hash as in PIECE */
-    uint64_t holes;           /* the same */
-    uint64_t version;         /* the same */
+    uint64_t holes;           /* as in PIECE */
+    uint64_t version;         /* as in PIECE */
 };
 
 struct pull *pull_begin(struct pulls *, struct fiber *, const struct pull_request *);

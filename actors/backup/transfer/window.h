@@ -4,7 +4,8 @@
  * window - how many bytes must be in flight to fill a link, without building up a long queue.
  *
  * Every message waits behind the content in flight. So we limit the window to what the link
- * delivers in two round trips and WINDOW_QUEUE_MS. We measure the rate with one credit at a time:
+ * delivers in two round trips and WINDOW_QUEUE_MS. A *credit* allows the server to send some more
+ * bytes (pulls.h), and we measure the rate with one credit at a time:
  *
  *     credit given ─── bytes of all pulls arrive ──▶ the first byte of that credit arrives
  *
@@ -19,7 +20,7 @@ enum { WINDOW_MIN_BYTES = 128 << 10, WINDOW_QUEUE_MS = 250 };
 /* Start each connection with zeros. Times are clock_ms(). */
 struct window {
     uint64_t bytes;         /* 0: not measured yet */
-    uint64_t round_trip_ms; /* the same */
+    uint64_t round_trip_ms; /* 0: not measured yet */
     struct {
         uint64_t ticket; /* of the pull; 0: no measurement is under way */
         uint64_t began_ms;

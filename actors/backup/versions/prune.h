@@ -11,9 +11,9 @@
  * file PRUNE_ORDER in the place. The file's modification time is `before_ns`, and its content is
  * the path. An empty file means all paths, and fits even on a full disk.
  *
- * An alarm holds some versions (core/alarms.h). A worker then answers with the empty file
- * PRUNE_REFUSAL, whose modification time is the alarm's. Since the server could raise alarms for
- * ever, the operator can overrule them by naming the order PRUNE_OVERRULING_ORDER.
+ * The alarm of a watched folder holds some versions (core/alarms.h). A worker then answers with the
+ * empty file PRUNE_REFUSAL, whose modification time is the alarm's. Since the server could raise
+ * alarms for ever, the operator can overrule them by naming the order PRUNE_OVERRULING_ORDER.
  *
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
  * recorded what it has removed.

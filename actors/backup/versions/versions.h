@@ -178,7 +178,7 @@ bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
 void expiry_finish_thinning(struct backup *, const struct item *prior);
 void expiry_finish_zero_retention(struct backup *); /* call before the retention rises from zero */
 void expiry_want_adoption(struct backup *); /* look for priors without an item before any review */
-void expiry_note_vanished(struct backup *); /* the same, but only once in a session */
+void expiry_note_vanished(struct backup *); /* look for them too, but only once in a session */
 void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has ended a version */
 /* Call this before an old row or a prior goes. An encrypted backup then erases its plain hash. */
 void expiry_note_removal(struct backup *, const struct item *old);

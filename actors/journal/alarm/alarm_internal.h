@@ -6,6 +6,9 @@
  *
  * The number of present files for each hash lives only in memory. A scan of the rows finds it, and
  * every change then updates it.
+ *
+ * A file is *young* if the snapshot lacks its content, and a *burst* is a run of removals and
+ * overwrites (bursts.h).
  */
 
 #include "actors/journal/alarm/alarm.h"
@@ -29,7 +32,7 @@ struct alarm {
 
     struct snapshot_head head; /* taken_ns 0: there is no snapshot */
     struct hash_counts taken;
-    int32_t *present; /* for each count; NULL before the first scan */
+    int32_t *present; /* the present files for each entry of `taken`; NULL before the first scan */
     uint64_t files, lost;
     uint64_t present_files; /* young ones, too */
     uint64_t unhashed;      /* rows of the last scan; each may be one of the lost files */
@@ -71,7 +74,7 @@ const char *alarm_counted_part(const struct alarm *, const char *path);
 /* Return the number of present files with a content of the snapshot. Before the first scan, guess. */
 int32_t alarm_present_files(const struct alarm *, const struct hash_count *taken);
 uint64_t alarm_lost_from_snapshot(const struct alarm *);
-struct loss alarm_count_loss(const struct alarm *); /* these, and the young files */
+struct loss alarm_count_loss(const struct alarm *); /* including the young files */
 /* Count a file that comes (+1) or goes (-1). */
 void alarm_count_file(struct alarm *, const char *path, const uint8_t *hash, int32_t change);
 /* Let a grown file of the snapshot count with its new content. A young copy of it stays young. */

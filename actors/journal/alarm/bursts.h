@@ -72,7 +72,9 @@ void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
 void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
 /* A write brings back a young file that the worst burst has overwritten. */
 void bursts_note_young_back(struct bursts *);
-/* The same for any file of the loss, if there is no snapshot that could tell which. */
+/*
+ * A write brings back any file of the loss. Use this if there is no snapshot that could tell which.
+ */
 void bursts_note_any_back(struct bursts *);
 bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
 

@@ -2,8 +2,9 @@
 #define ACTORS_JOURNAL_ALARM_HASH_COUNTS_H
 
 /*
- * hash_counts - how many files of a folder have each content. The catalog stores this form of a
- * snapshot.
+ * hash_counts - a sorted table of how many files of a watched folder have each content. The alarm
+ * (alarm.h) keeps its daily snapshot of the folder in this form, and the catalog stores it as it
+ * is.
  */
 
 #include "base/bytes.h"
@@ -27,7 +28,7 @@ struct hash_count *hash_counts_at(const struct hash_counts *);
 size_t hash_counts_length(const struct hash_counts *);
 void hash_counts_fini(struct hash_counts *);
 
-/* Add a file. Those directly in the folder share the first name, ".". */
+/* Add a file, whose path in the folder is `below`. Files at the top count for the directory ".". */
 void hash_counts_add(struct hash_counts *, struct hash_count, const char *below);
 /* Sort, add up the counts of each content, and drop those without a file. */
 void hash_counts_merge(struct hash_counts *);

@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_ALARM_OVERWRITTEN_H
 
 /*
- * overwritten - the contents of the young files that bursts have overwritten (bursts.h).
+ * overwritten - remembers the hashes of overwritten files in a watched folder, so that its alarm
+ * (alarm.h) can end when they are back. It covers only the *young* files, which the daily snapshot
+ * lacks, and only those that a burst of changes has overwritten (bursts.h).
  *
  * Only its content tells that such a file is back. Its modification time cannot: ransomware that
  * keeps the times would seem to undo its attack with a second pass, and the photos of a camera whose

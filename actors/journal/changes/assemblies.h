@@ -8,8 +8,9 @@
  *     ASSEMBLE ──▶ read the remaining parts ──▶ a stage                 assembly_finish()
  *
  * An assembly is a PUT that gets the checked bytes of each part, and hashes the whole. On a plain
- * disk, that PUT finds the parts in their slots and writes nothing (struct part_slot). With
- * encryption, or with unequal parts, the PUT writes the bytes again.
+ * disk, that PUT writes nothing, because each part was already written to its *slot*, its final
+ * offset in the whole file (struct part_slot). With encryption, or with unequal parts, the PUT
+ * writes the bytes again.
  *
  * On a disk, an assembly runs ahead of the client's request, up to the first missing part. So the
  * request has little left to do. The answers to parts wait only while the assembly is far behind.

@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_CHANGES_CHANGES_H
 
 /*
- * changes - the way of a change through the journal.
+ * changes - takes each change of a client through the journal: checks it, writes it to the log,
+ * applies it to the primary, and updates its rows. A change is *deferred* while it must wait for a
+ * directory rename, a checkpoint, a standby or space.
  *
  *     submitted ──▶ examined ──▶ (deferred) ──▶ logged ──▶ durable ──▶ applied ──▶ rows, offers
  *                   examine.c                              group.c     apply.c

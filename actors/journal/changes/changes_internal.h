@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_CHANGES_CHANGES_INTERNAL_H
 
 /*
- * changes_internal - the changes at each step of their way. An op is in one list at most.
+ * changes_internal - the changes in progress, listed by the step that they have reached; changes.h
+ * shows these steps. An op is in one list at most. PROMISE and ABORT are the records of the log
+ * (core/op.h).
  */
 
 #include "actors/journal/changes/changes.h"
@@ -33,9 +35,9 @@ struct changes {
 uint64_t changes_stage_bytes(const struct journal *); /* that the next checkpoints may free */
 
 /* space.c */
-/* A wait for space. Start with space_wait_begin(). */
+/* A wait for space on the primary's disk (space.c). Start with space_wait_begin(). */
 struct space_wait {
-    uint64_t since_ms, seq; /* the last time with an outlook, and the last change at that time */
+    uint64_t since_ms, seq; /* when space last seemed to be coming, and the last change then */
 };
 
 enum space_outlook {

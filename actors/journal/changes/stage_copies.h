@@ -2,7 +2,7 @@
 #define ACTORS_JOURNAL_CHANGES_STAGE_COPIES_H
 
 /*
- * stage_copies - brings large content to the standbys before its change has a row.
+ * stage_copies - in a cluster, brings large content to the standbys before its change has a row.
  *
  *     the leader's stage ──COPY_STAGE──▶ each standby pulls ──RESULT──▶ STAGED ──▶ COMMIT ──▶ OFFER
  *
@@ -22,7 +22,7 @@ struct stage {
     const char *path, *owner;
     const char *former_path; /* of a move; else NULL */
     const char *from;        /* of an assembly; else NULL */
-    struct view parts;       /* likewise */
+    struct view parts;       /* of an assembly; else empty */
     uint64_t size;           /* of the whole file, like the hash */
     uint8_t hash[CONTENT_HASH_BYTES];
     uint64_t head; /* not 0: the stage has only the bytes from here on */

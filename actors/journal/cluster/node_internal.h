@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_CLUSTER_NODE_INTERNAL_H
 
 /*
- * node_internal - the state of a node, and of a row at a standby.
+ * node_internal - the state of the journal as a node of a cluster, shared by the files that node.h
+ * lists. Each node sends its facts to the election at every heartbeat. A standby *mirrors* each row
+ * of its leader, which means that it makes a change of its own from it.
  */
 
 #include "actors/backup/transfer/transfer.h"
@@ -22,7 +24,7 @@ struct node_report {
 
 struct node {
     uint64_t heartbeat_ms; /* of the next NODE */
-    uint64_t left;         /* of the last SHARED */
+    uint64_t left;         /* changes that this node lacks, by the last SHARED */
     struct partials partials;
     bool is_ahead;             /* as in the last FEED */
     uint64_t acknowledged_seq; /* the newest acknowledged change of the present term; or 0 */

@@ -60,9 +60,9 @@ struct journal {
     bool is_checkpointing;
     bool is_finishing;     /* the supervisor waits for the last checkpoint */
     bool is_broken;        /* see journal_break() */
-    bool has_unknown_maps; /* a map may name files for which no target could be asked */
+    bool has_unknown_maps; /* a .redirect.json may name files whose targets did not answer */
     bool is_unverified;    /* see rows/unverified.h */
-    bool has_scan_gap;     /* the primary's running scan may miss such files, which have moved */
+    bool has_scan_gap; /* the primary's running scan may miss unverified files that have moved */
     enum config_apply_phase config_apply_phase;
 
     /* The private state of the parts, from the bottom up. */
@@ -120,9 +120,9 @@ void journal_end_turn(struct journal *);
 /* Return the seq up to which the primary has every change. */
 uint64_t journal_done_seq(const struct journal *);
 /*
- * The same, but before any refused change that a start would still repeat. Only this state may become
- * a recovery point: otherwise the repeated change would get its rows after the point that includes
- * it.
+ * Like journal_done_seq(), but stop before any refused change that a start would still repeat. Only
+ * this state may become a recovery point: otherwise the repeated change would get its rows after
+ * the point that includes it.
  */
 uint64_t journal_settled_seq(const struct journal *);
 /* Return true if a change of the path, of a parent or of a child is in progress. */

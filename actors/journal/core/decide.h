@@ -36,10 +36,7 @@ enum base_state { BASE_IS_USABLE, BASE_IS_DAMAGED, BASE_IS_EDITED };
 
 enum base_state decide_base(struct base_facts f);
 
-/*
- * ---- an incomplete row: rows/inspection.c
- * --------------------------------------------------------
- */
+/* ---- a row that is uncertain or lacks its hash: rows/inspection.c ---------------------------- */
 
 struct inspection_facts {
     bool is_uncertain;   /* false: the row only lacks its hash */
@@ -52,8 +49,8 @@ struct inspection_facts {
 enum inspection_action {
     INSPECTION_KEEP_ROW,
     INSPECTION_REPORT_MISSING, /* and keep the row */
-    INSPECTION_REPORT_DAMAGED, /* likewise */
-    INSPECTION_COMPLETE,       /* at the same position */
+    INSPECTION_REPORT_DAMAGED, /* and keep the row */
+    INSPECTION_COMPLETE,       /* fill the row in; it keeps its position */
     INSPECTION_NEW_VERSION,    /* the backups replace or remove their copies */
 };
 

@@ -12,7 +12,7 @@
 #include "actors/journal/notes.h"
 
 #define EPOCH "epoch"             /* as in struct journal */
-#define LINEAGE "lineage"         /* part of every series */
+#define LINEAGE "lineage"         /* part of every series; changing it makes all backups compare */
 #define NEXT_SCAN "scan"          /* the enum scan for the next start */
 #define RECOVERED "recovered"     /* not 0 from a recovery until the end of the next start */
 #define STOPPED "stopped"         /* the epoch of the last clean stop */

@@ -73,7 +73,7 @@ uint64_t op_changed_ns(const struct op *); /* now; but a replayed change keeps i
 
 /* Append a record. The next wal_commit() makes the record durable. */
 enum outcome op_append_promise(struct journal *, const struct op *, struct report *);
-/* The same for other records. A failure breaks the journal. */
+/* Append the other kinds of record. A failure breaks the journal. */
 void op_append_abort(struct journal *, const struct op *);
 void op_append_record(struct journal *, enum record_type, const struct message *);
 

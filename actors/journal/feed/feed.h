@@ -2,7 +2,12 @@
 #define ACTORS_JOURNAL_FEED_FEED_H
 
 /*
- * feed - the journal's side of a backup: rows go out, and the cursor comes back.
+ * feed - sends the catalog's rows to each backup, and keeps track of what the backup has applied.
+ *
+ * Rows go out in the order of their positions, or *in turn*, except that a row for which a client
+ * waits may go first. The backup reports its cursor and its failed paths. A path is *pending* if it
+ * comes after the cursor or has failed, and a *suspect* if the backup must verify its copy. While a
+ * backup works through the rows that existed when its series began, it is *filling*.
  *
  *     assign.c     ASSIGN: the backup opens its place
  *     places.c     FOLLOW: which place follows, and from which cursor
@@ -16,7 +21,7 @@
  *     limits.c     the pause and the rate
  *     macs.c       the MACs of recovery points
  *     kits.c       KIT: the settings and keys for a recovery
- *     away.c       a disk that travels
+ *     away.c       a disk that may be away for some days
  *     waits.h      clients that wait until a path is not pending
  *     polls.h      clients that follow the catalog themselves: the change feed
  *     leader.h     the standbys of a cluster, which are backups with further duties
@@ -85,12 +90,12 @@ void feeds_committed(struct journal *);
 /* offers.c */
 /* Have the backup read and verify its copy. */
 void feed_check(struct journal *, unsigned backup, const char *path);
-/* The same, unless pending. */
+/* Like feed_check(), unless the path is pending anyway. */
 void feed_suspect(struct journal *, unsigned backup, const char *path);
 /* Return true if the row of the file names the backup as a target or a holder. */
 bool feed_is_named(const struct journal *, unsigned backup, const struct catalog_redirected *);
 void feed_send_task(struct journal *, unsigned backup, enum task_kind, const struct catalog_row *);
-/* Call at the end of each turn. `folder_ns` is as in OFFERED. */
+/* Offer further rows. Call at the end of each turn. `folder_ns` is as in OFFERED. */
 void feeds_work(struct journal *, bool is_disk_full, uint64_t folder_ns);
 void on_resend(void *, struct envelope *);
 
@@ -110,7 +115,7 @@ bool feed_excludes(const struct journal *, unsigned backup, const struct catalog
 bool feed_lacks(struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_pending(struct journal *, unsigned backup, const char *path);
 bool feed_is_filling(const struct journal *, unsigned backup);
-bool feed_is_idle(struct journal *, unsigned backup);
+bool feed_is_idle(struct journal *, unsigned backup);     /* it has all rows, and no other work */
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
 void feed_end_prune(struct journal *, unsigned backup);
 uint64_t feed_count_prunes(const struct journal *, unsigned backup);
@@ -138,6 +143,7 @@ void feed_add_counts(struct journal *, unsigned backup, struct message_lag *);
 /* reads.c */
 void on_route(void *, struct envelope *);
 void on_bad_copy(void *, struct envelope *);
+/* List the backups that may have a copy of a damaged file, the best first. Returns their number. */
 size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint64_t serials[]);
 /* Like finding_note(), unless the backup's copy is pending or is not needed. */
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);

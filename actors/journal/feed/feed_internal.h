@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_FEED_FEED_INTERNAL_H
 
 /*
- * feed_internal - the state of all feeds, and the functions that only this folder calls.
+ * feed_internal - the state of all feeds, and the functions that only this folder calls. feed.h
+ * explains the feed and lists the files, and state.h has the state of one backup.
  */
 
 #include "actors/journal/feed/feed.h"
@@ -50,8 +51,9 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 
 /* leader.c */
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);
-/* 0 without a cluster. */
+/* Return the position that all members of the cluster have reached; 0 without a cluster. */
 uint64_t leader_stable(const struct journal *);
+/* Queue a message for a backup until its rows are stable. False: the caller sends it now. */
 bool leader_holds_back(struct journal *, unsigned backup, const struct message *message,
     struct body *take);
 
@@ -86,7 +88,7 @@ bool away_find_sole_copy(struct journal *, uint64_t away, const char *path,
 
 /* pins.c */
 uint64_t feed_point_age_ms(struct journal *, unsigned backup); /* as in LAG */
-bool pins_begin(struct journal *, unsigned backup);
+bool pins_begin(struct journal *, unsigned backup); /* pins the offered rows if the point is old */
 void pins_review(struct journal *, unsigned backup, bool is_disk_full);
 void pins_end(struct journal *, unsigned backup);
 

@@ -2,16 +2,18 @@
 #define ACTORS_JOURNAL_FEED_LEADER_H
 
 /*
- * leader - keeps the promise that every member has every acknowledged change.
+ * leader - in a cluster, keeps the promise that every *member* has every acknowledged change, so
+ * that any member can take over (actors/cluster/cluster.h). The leader feeds its standbys like
+ * backups, and keeps one of these states for each:
  *
  *     ABSENT ──FOLLOW──▶ ASKING ──is no member──▶ CATCHING_UP ──has the last row──▶ IN_STEP
  *        ▲                                                                             │
  *        └──────────────────────────── the session ends ───────────────────────────────┘
  *
  * A standby that catches up takes rows in any order, and may have half of a move. So the standby
- * leaves the members first. A standby in step gets each change whole, and the change waits for the
- * standby. Only then does the standby enter the members. To get it there, the leader slows its
- * clients down (throttle.h).
+ * gives up its membership first. A standby in step gets each change whole, and the change waits for
+ * the standby. Only then does it become a member. To get it there, the leader slows its clients
+ * down (throttle.h).
  *
  * The router keeps the lock of a path during that wait, so the content stays. Large content goes to
  * the standbys before the change (changes/stage_copies.h).
@@ -19,10 +21,11 @@
  * An absent member stops all changes. That member leaves as soon as another standby is in step, and
  * not earlier: if the leader is the node in trouble, the member must be able to take over.
  *
- * A standby that is ahead (core/terms.h) stays in ASKING, and leaves the members only like an
- * absent member. The first node of a cluster has no other member yet, and so waits for no standby.
+ * A standby that is ahead (core/terms.h) stays in ASKING, and loses its membership only as an
+ * absent member would. The first node of a cluster has no other member yet, and so waits for no
+ * standby.
  *
- * cluster/node.h explains the stable position.
+ * The *stable* position is the end of the catalog that all members have reached (cluster/node.h).
  */
 
 #include "actors/journal/core/context.h"

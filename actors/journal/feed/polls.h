@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_FEED_POLLS_H
 
 /*
- * polls - the change feed: clients that ask what has changed since their cursor.
+ * polls - the change feed (docs/reference/changes.md): clients that ask what has changed since
+ * their cursor.
  *
  * A client follows the catalog by its positions, as a backup does, but keeps its cursor itself. So
  * it gets the newest state of each path, and we store nothing for it beyond its open request.
@@ -16,6 +17,8 @@
  *     the catalog has dropped a missed tombstone    expires
  *
  * While clients follow, the catalog keeps its tombstones for at least a day.
+ *
+ * The *lineage* is a number in the catalog that changes whenever positions stop being comparable.
  */
 
 #include "actors/journal/core/context.h"

@@ -2,7 +2,7 @@
 #define ACTORS_JOURNAL_FEED_STATE_H
 
 /*
- * state - what the journal knows of one backup.
+ * state - what the journal knows of one backup; feed.h explains how it learns that.
  *
  * Other parts read this state through feed_of(). Only the files in feed/ change the state.
  */
@@ -26,7 +26,7 @@ struct place_record {
     uint64_t series;                                /* of the following numbers */
     uint64_t since;                                 /* as in SEGMENT */
     uint64_t cursor, saved, complete, complete_seq; /* as in PROGRESS */
-    uint64_t recovery_seq, recovery_ns; /* the same, but the time goes on until a change */
+    uint64_t recovery_seq, recovery_ns; /* of its point; the time goes on until a change */
     uint64_t listed;                    /* the series in which the extra files were reported */
     uint64_t seen_s;                    /* the last time with an open place */
     uint64_t older_seq, older_files;    /* "history": false leaves out rows before this change */
@@ -43,11 +43,12 @@ struct file_count {
     char example[URI_BYTES_MAX + 1];
 };
 
+/* A summary of the backup's pending paths, for the status. */
 struct backlog {
     uint64_t rows, bytes, faults, quarantined, refused;
     struct file_count unprotected, moved; /* as in struct backup_facts */
-    bool blocks_writes;                   /* the same */
-    bool refuses_name;                    /* the same */
+    bool blocks_writes;                   /* as in struct backup_facts */
+    bool refuses_name;                    /* as in struct backup_facts */
     bool hides_change; /* the oldest row has replaced a change that the backup never got */
     uint64_t oldest_ns;
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
@@ -65,7 +66,7 @@ struct feed_session {
     bool is_in_cloud_mount;        /* as in struct resolved_path */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
-    uint64_t folder_ns;            /* the same */
+    uint64_t folder_ns;            /* as in the last OFFERED */
     struct offer *offers;
     uint64_t in_turn, out_of_turn, bytes; /* without a result */
     uint64_t checks;                      /* offered suspects */
@@ -73,9 +74,10 @@ struct feed_session {
     struct bytes pins;                    /* their paths, each with a NUL */
 };
 
+/* The operator's pause and rates, as indexes into `limits`; see limits.c. */
 enum {
     LIMIT_IS_PAUSED,
-    LIMIT_DISK_STATE, /* of a disk that travels, during its pause */
+    LIMIT_DISK_STATE, /* during a pause; see actors/backup/core/presence.h */
     LIMIT_BYTES,
     LIMIT_TIMED_BYTES,
     LIMIT_FROM,
@@ -83,6 +85,7 @@ enum {
     LIMIT_NUMBERS
 };
 
+/* The space that the backup's versions take. */
 struct version_usage {
     bool is_known; /* the backup has reported since the start */
     uint64_t keep_days, set_keep_days, bytes;
@@ -104,9 +107,9 @@ struct feed {
     uint64_t probe_ms;
     char address[48];                        /* as in LAG */
     struct version_usage versions;           /* as in PROGRESS */
-    struct lifecycle lifecycle;              /* the same */
-    struct report refusal;                   /* the same */
-    bool is_lost_primary;                    /* the same */
+    struct lifecycle lifecycle;              /* as in PROGRESS */
+    struct report refusal;                   /* as in PROGRESS */
+    bool is_lost_primary;                    /* as in PROGRESS */
     bool awaits_report;                      /* after an ASSIGN; the cursor may differ */
     struct report down;                      /* an empty text: the backup has reported no fault */
     uint64_t limits[LIMIT_NUMBERS], rate;    /* limits.c; the rate of the last TUNE */

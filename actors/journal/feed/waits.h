@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_FEED_WAITS_H
 
 /*
- * waits - clients that wait for backups, and their answers.
+ * waits - holds back the answer to a client until enough backups have its change, or all changes so
+ * far.
  *
  * A backup has acknowledged in either of two cases:
  *

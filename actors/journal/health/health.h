@@ -30,7 +30,7 @@ uint64_t folders_lag_ns(const struct journal *);
 void metrics_note_replayed(struct journal *);
 void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */
-uint64_t folders_answer(struct journal *);     /* the same */
+uint64_t folders_answer(struct journal *);     /* returns the next due time */
 
 void on_status_request(void *, struct envelope *);
 void on_measure_journal(void *, struct envelope *);

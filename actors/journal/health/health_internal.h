@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_HEALTH_HEALTH_INTERNAL_H
 
 /*
- * health_internal - the state behind the status and the verdict.
+ * health_internal - the state behind the status and the verdict, shared by the files that health.h
+ * lists. Most of it remembers how far a search through the rows has got, so that the next status
+ * need not repeat it.
  */
 
 #include "actors/journal/feed/state.h"

@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_PRIMARY_PRIMARY_H
 
 /*
- * primary - the journal's work on the primary's files.
+ * primary - runs the journal's work on the primary's files, without blocking the actor. Each piece
+ * of work is a *step*, such as a client's change, a flush or a repair:
  *
  *     primary_start ──▶ locks its paths ──▶ run, as a job ──▶ ended ──▶ unlocks
  *
@@ -55,7 +56,7 @@ void primary_close(struct journal *);
 struct blocking primary_place(const struct journal *, struct fiber *);
 struct prefixes *primary_prefixes(const struct journal *);
 struct space primary_space(const struct journal *); /* unknown unless the primary is a disk */
-bool primary_shares(const struct journal *);        /* a PUT may have hints such as a slot */
+bool primary_shares(const struct journal *);        /* a PUT may share blocks with other files */
 void primary_begin_epoch(struct journal *);         /* at a start, before primary_number() */
 uint64_t primary_number(struct journal *);          /* differs from every seq and content id */
 /* As hash_pool_add(), in the pool of the journal. */

@@ -2,14 +2,16 @@
 #define ACTORS_JOURNAL_PRIMARY_PRIMARY_INTERNAL_H
 
 /*
- * primary_internal - the state of the work on the primary.
+ * primary_internal - the state behind primary.h: the open backend, and the steps that wait or run.
  */
 
 #include "actors/journal/primary/primary.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/prefixes.h"
 
-/* The last write of the primary's highest change. */
+/*
+ * The seq that we last wrote to the primary, to notice if an older copy replaces it (rollback.c).
+ */
 struct rollback {
     uint64_t seq;
     bool is_on, is_written;

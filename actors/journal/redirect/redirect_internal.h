@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_REDIRECT_REDIRECT_INTERNAL_H
 
 /*
- * redirect_internal - the state of all redirects, and their tasks.
+ * redirect_internal - the state of all redirects, and their tasks. redirect.h explains the idea and
+ * its words, such as holder, release and open.
  *
  * A task is a request to a place or to the router that has not been answered yet. offload.c
  * describes the steps that tasks belong to.
@@ -84,7 +85,7 @@ bool redirected_next(struct journal *, enum redirected_scope, uint64_t after,
 bool redirected_find(struct journal *, uint64_t content_id, struct redirected_copy *);
 /* Send the row to the backups again, because its content id or its holders have changed. */
 void redirected_renew_row(struct journal *, const char *path);
-/* The same, but only in a cluster, whose standbys must learn of each release and new holder. */
+/* Send it again only in a cluster, whose standbys must learn of each release and new holder. */
 void redirected_replicate(struct journal *, const char *path);
 
 /* holders.c */

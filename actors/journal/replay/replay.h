@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_REPLAY_REPLAY_H
 
 /*
- * replay - a start, from the files on the disk to SERVING.
+ * replay - the journal's start. It repeats the logged changes that a crash may have cost the
+ * primary or the catalog, gives rows to files that have none, and then tells the supervisor that it
+ * is SERVING.
  *
  *     start.c           takes a new epoch, and reads the log
  *     import.c          imports files that the catalog does not know

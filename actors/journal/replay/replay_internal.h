@@ -2,7 +2,9 @@
 #define ACTORS_JOURNAL_REPLAY_REPLAY_INTERNAL_H
 
 /*
- * replay_internal - the state of a replay.
+ * replay_internal - the changes that a start has found in the log, and the steps that the files in
+ * replay.h share. A *map* is the file .redirect.json, in which OpenViking lists the redirected
+ * files of a directory.
  */
 
 #include "actors/journal/core/op.h"

@@ -21,8 +21,8 @@ void finding_note(struct journal *, unsigned place, const char *path, enum findi
     uint64_t size);
 void finding_clear(struct journal *, unsigned place, const char *path);
 /*
- * The same for a file that a prune has removed. A running scan may have seen that file before, and
- * must not put it on the list again. So we remember it until no scan runs.
+ * Clear the finding of a file that a prune has removed. A running scan may have seen that file
+ * before, and must not put it on the list again. So we remember it until no scan runs.
  * Test: a_prune_beside_a_scan_does_not_claim_that_its_files_remain, in catalog_story.py.
  */
 void finding_clear_pruned(struct journal *, unsigned place, const char *path);
@@ -41,7 +41,10 @@ void findings_mark_unsaved(struct journal *);
 bool findings_are_unsaved(const struct journal *);
 void findings_committed(struct journal *);
 
-/* Note that a repair or an adoption of the primary's file begins. False: one is in progress. */
+/*
+ * Note that a *remedy* begins: we repair the primary's file, or adopt it as a new version. False:
+ * one is in progress.
+ */
 bool findings_begin_remedy(struct journal *, const char *path);
 void findings_end_remedy(struct journal *, const char *path);
 size_t findings_count_remedies(const struct journal *);

@@ -5,7 +5,7 @@
  * rows - keeps the catalog's row of each path equal to the primary. This part touches no file.
  *
  *     rows.c         the rows follow each change
- *     leader_rows.c  the same on a standby
+ *     leader_rows.c  on a standby, they get the leader's numbers
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
  *     unverified.c   the files whose right bytes only a backup may have; see unverified.h
@@ -21,8 +21,9 @@ void on_list_rows(void *, struct envelope *);
 void rows_load(struct journal *); /* sets `lost_position` */
 /* Return the recorded version of a file: unknown if the row is uncertain, or has no hash. */
 struct fingerprint row_fingerprint(const struct catalog_row *);
-/* The same by path. The version is also unknown during a change of the path. */
+/* Look that version up by path. It is also unknown during a change of the path. */
 struct fingerprint rows_fingerprint(struct journal *, const char *path);
+/* Read the row. True if it still has this position, is certain, and no change is under way. */
 bool rows_is_current(struct journal *, const char *path, uint64_t position, struct catalog_row *);
 bool rows_have(struct journal *, const struct op *);   /* the rows already show the change */
 void rows_expect(struct journal *, const struct op *); /* before the primary gets the change */
@@ -31,7 +32,8 @@ void rows_note_refused(struct journal *, const struct op *);
 /* Mark the row as uncertain. The row will take the state of the primary's file. */
 void rows_mark_uncertain(struct journal *, const char *path);
 void rows_note_touched(struct journal *, const char *path, uint64_t seq, uint64_t mtime_ns);
-void rows_renew(struct journal *, struct catalog_row); /* a new position, after its parents */
+/* Give the row a new position, after its parents, so that the backups get it again. */
+void rows_renew(struct journal *, struct catalog_row);
 
 /* leader_rows.c */
 void rows_note_from_leader(struct journal *,

@@ -23,7 +23,10 @@ struct op;
 enum outcome unverified_open(struct journal *, struct report *);
 /* Return true until a scan has read the content of every file. */
 bool unverified_awaits_scan(struct journal *);
-/* Take the scan back if the change moves files out of its way. Call before the rows change. */
+/*
+ * Note that the running scan is not enough, if the change moves files out of its way. Call before
+ * the rows change.
+ */
 void unverified_follow(struct journal *, const struct op *);
 /* Trust the primary again if the scan has ended, and all that it found is repaired. */
 void unverified_review(struct journal *);

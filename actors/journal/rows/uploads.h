@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_ROWS_UPLOADS_H
 
 /*
- * uploads - finds the unfinished S3 uploads on the primary.
+ * uploads - finds the unfinished multipart uploads of S3 clients. Their parts are ordinary files on
+ * the primary, in one directory for each account, and take space until the upload ends.
  */
 
 #include "actors/journal/core/context.h"

@@ -2,13 +2,14 @@
 #define ACTORS_JOURNAL_SCANS_SCANS_H
 
 /*
- * scans - looks for faults in each place, and acts on the findings (rows/findings.h).
+ * scans - schedules the scans, or scrubs, that compare each place with the rows, and acts on their
+ * findings (rows/findings.h). The actor that reads a place does the comparing (actors/scan/scan.h).
  *
  *     scans.c            orders the scan of each place, and takes its reports
  *     extra_files.c      files that only a backup has
  *     former_history.c   what the primary still has from its time as a backup
  *     remedies.c         repairs files, or adopts the files of other programs
- *     verify.c           a client's run of scans and remedies
+ *     verify.c           `knarr verify`: a client's run of scans and remedies
  */
 
 #include "actors/journal/core/context.h"

@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_SCANS_SCANS_INTERNAL_H
 
 /*
- * scans_internal - the state of the scans, of the remedies, and of a client's run.
+ * scans_internal - the state that the files in scans.h share. A *remedy* repairs the file of a
+ * finding, or adopts it as a new version. A client's *run* is one `knarr verify`.
  */
 
 #include "actors/encryption/root_keys.h"

@@ -2,7 +2,8 @@
 #define ACTORS_SERVER_PLACES_IDENTITY_H
 
 /*
- * identity - the known place of every backup, and the operator's commands for places.
+ * identity - opens the configured places, and keeps track of which disk or bucket belongs to which
+ * backup. It also carries out the commands that change this, such as `knarr backup accept`.
  *
  * The catalog knows a place by the id in its marker.  Only `accept` without a server reads a
  * backup's place here.  The rules for places are in backends/place/ownership.h.
@@ -81,8 +82,8 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
 struct acceptance {
     char name[MARKER_NAME_BYTES];
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
-    bool is_own_place;             /* the same: the backup had this place before */
-    bool awaits_mark;              /* the same: it has left the marker to acceptance_commit */
+    bool is_own_place;             /* its result: the backup had this place before */
+    bool awaits_mark;              /* its result: acceptance_commit must write the marker */
     bool is_forced;  /* even onto the primary's disk, or if redirected files are lost */
     bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
     bool is_served;  /* a server runs */

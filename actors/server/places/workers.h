@@ -2,8 +2,9 @@
 #define ACTORS_SERVER_PLACES_WORKERS_H
 
 /*
- * workers - connects places on workers.  A worker connects to the running server.  Without a
- * server, the worker connects to the command that needs the place.
+ * workers - gives the server or a command access to the places on workers. A worker connects to the
+ * hub (actors/worker/hub.h) of the running server. Without a server, the command that needs the
+ * place opens a hub of its own.
  */
 
 #include "actors/server/places/workspace.h"
@@ -18,7 +19,10 @@ struct workers {
 bool workers_are_expected(const struct conf *); /* standbys count as workers */
 /* Open a hub; or, with `is_served`, use the running server's hub. Further calls are harmless. */
 enum outcome workers_open(struct workers *, const struct conf *, bool is_served, struct report *);
-/* The same for a command.  Without a server, also waits until the workers have connected. */
+/*
+ * Like workers_open(), for a command.  Without a server, also waits until the workers have
+ * connected.
+ */
 enum outcome workers_open_and_wait(struct workers *, const struct conf *, bool is_served,
     struct report *);
 /* Call after all handles are closed. */

@@ -1,7 +1,8 @@
 #ifndef ACTORS_VERIFIER_PAST_HISTORIES_H
 #define ACTORS_VERIFIER_PAST_HISTORIES_H
 /*
- * histories - the manifests of all backups, as the verifier serves them to clients.
+ * histories - lets clients list and read earlier versions. The verifier asks the manifests of all
+ * backups, merges their answers, and checks the content that it passes on.
  *
  *     histories.c  the backups, and a job for each request
  *     listing.c    LIST_PAST: asks all backups, and merges their rows (actors/past/past.h)
