@@ -6,7 +6,7 @@
  *
  * When a version ends, every durable backup keeps its row as an *old row*, and its content as a
  * *prior*, at least until a recovery point has passed the successor. These, tombstones and some
- * recovery points then stay for the retention, keep_days, which may be zero.
+ * recovery points then stay for the retention period, keep_days, which may be zero.
  *
  * Such a recovery point is a *kept point*, and the newest one is *in force*. The functions here
  * find these items, and need only a manifest. query.h answers readers with them, and

@@ -3,9 +3,9 @@
 /*
  * prune_scope - finds the versions in a manifest that a prune would free.
  *
- * A prune removes versions before the end of their retention. Its scope is a path and a time, and
- * covers the old rows that have ended by then. Content goes if the scope covers every old row that
- * needs it. These functions only read, so a preview needs no running backup.
+ * A prune removes versions before the end of their retention period. Its scope is a path and a
+ * time, and covers the old rows that have ended by then. Content goes if the scope covers every old
+ * row that needs it. These functions only read, so a preview needs no running backup.
  */
 #include "actors/manifest/history.h"
 

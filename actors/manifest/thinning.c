@@ -58,7 +58,7 @@ thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns
 
 /*
  * A full place may never reach another point, so there even the point in force keeps a version only
- * for the retention.
+ * for the retention period.
  */
 uint64_t
 thinning_of_version(const struct retention *r, const struct version_facts *f)

@@ -14,8 +14,8 @@
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
  *
- * Nothing stays longer than keep_days, the retention, except for the last recovery point. So with a
- * retention of zero, a version ends as soon as a recovery point has passed it.
+ * Nothing stays longer than keep_days, the retention period, except for the last recovery point. So
+ * with a retention of zero, a version ends as soon as a recovery point has passed it.
  *
  * So after an attack, a busy path loses at most an hour's work, or a day's work if two days pass
  * before anybody notices.
@@ -53,7 +53,7 @@ struct retention {
 };
 
 /*
- * Return the end of the retention of an item. A suspended retention ends in an hour at the
+ * Return the end of the retention period of an item. A suspended retention ends in an hour at the
  * earliest.
  */
 uint64_t thinning_retention_end_ns(const struct retention *, uint64_t end_ns);

@@ -2,7 +2,8 @@
 #define ACTORS_POLICY_EXPLAIN_H
 
 /*
- * explain - how the rules would treat a write of a given size to a path now.
+ * explain - answers `knarr config explain`: which backups would get a write of a given size to a
+ * path, and why the others would not (rules.h).
  */
 
 #include "base/bytes.h"

@@ -13,7 +13,8 @@
 
 struct earlier_time {
     uint64_t at_ns;
-    bool is_consistent; /* only the newest kept point; certain only at its time */
+    /* Show the newest recovery point up to `at_ns`, without the changes that came after it. */
+    bool is_consistent;
     const char *backup; /* the only backup to ask; or NULL */
 };
 

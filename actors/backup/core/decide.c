@@ -376,7 +376,7 @@ awaits_config_apply(const struct row_facts *f, const struct existing_entry *here
         here->kind != A_DIRECTORY;
 }
 
-/* Return true if the history would keep the file for a retention. */
+/* Return true if the history would keep the file for a retention period. */
 static bool
 can_become_version(const struct row_facts *f, const struct existing_entry *here)
 {

@@ -256,7 +256,7 @@ struct scan_options {
     uint64_t seq, arrival; /* the highest ones at its start */
     uint64_t checked_s;    /* objects with a later upload need a lookup: see checked_object */
     bool reads_manifest, reads_object_versions;
-    bool awaits_leftovers; /* wait first until content that no row needs has been retired */
+    bool awaits_leftovers; /* wait first until the rows of an earlier series have ended */
 };
 
 enum phase { CLOSED, OPENING, FOLLOWING, CLOSING };

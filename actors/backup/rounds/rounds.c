@@ -38,9 +38,8 @@ enum {
     LOGGED_BYTES_MAX = 64 << 10, /* of a file; for a larger file, a flush is cheaper */
     GROUP_BYTES_MAX = 2 << 20,
     UNAWAITED_MAX = 16, /* rows in a group; a round serves more rows better, and skips versions */
-    LOGGED_ITEMS_BYTES_MAX =
-        INTAKE_RESERVE_BYTES / 2, /* the rest is for new rows and a compaction */
-    ITEM_BYTES = 512,             /* in the log, without its path and its attributes */
+    LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest: new rows, a compaction */
+    ITEM_BYTES = 512, /* in the log, without its path and its attributes */
     FIRST_ROUNDS = 3, /* a session that fails within these rounds does not reset the backoff */
 };
 

@@ -6,8 +6,8 @@
  * while an old row needs it, and becomes due when that row is removed.
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
- * It frees no other version within its retention, and none that an alarm's undo needs. Content that
- * a renamed or failed file may need stays even with a retention of zero.
+ * It frees no other version within its retention period, and none that an alarm's undo needs.
+ * Content that a renamed or failed file may need stays even with a retention of zero.
  */
 #include "actors/backup/versions/versions.h"
 
@@ -350,8 +350,8 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
 }
 
 /*
- * Call when an old row goes. Its content may go next, and after its retention the history begins
- * later.
+ * Call when an old row goes. Its content may go next, and after its retention period the history
+ * begins later.
  */
 static void
 release_row(struct backup *self, const struct item *old, bool is_expired)
@@ -613,7 +613,7 @@ expiry_review_all(struct job *job)
  * them:
  *
  *     1. We free a version. That is not worth a segment, so the manifest still lists it.
- *     2. The session ends without another segment, and the next one has a retention of 30 days.
+ *     2. The session ends without another segment, and the next one has a retention period of 30 days.
  *     3. The version would now count as kept, and a scan would report it as damaged.
  *
  * Invariant V3 in versions.h: only real damage is reported.

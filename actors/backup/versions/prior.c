@@ -628,7 +628,10 @@ identify_unlisted(struct job *job, const char *name, struct copy *copy)
     return job->old.row.origin;
 }
 
-/* Give a prior its item again. We do not know when it ended, so it stays for a whole retention. */
+/*
+ * Give a prior its item again. We do not know when it ended, so it stays for a whole retention
+ * period.
+ */
 static enum outcome
 adopt(struct job *job, char *path, const struct name *file, struct report *report)
 {

@@ -190,8 +190,8 @@ shorten_history(struct job *job, const struct prune_scope *scope, uint64_t keep_
     history_page_fini(&page);
     if (!job_await_index(job))
         return;
-    if (job->backup->prune.alarms.length ==
-        0) /* a shorter retention would end the held versions, too */
+    /* A shorter retention period would end the held versions, too. */
+    if (job->backup->prune.alarms.length == 0)
         head->keep_days = keep_days;
     catalog_priors_make_all_due(manifest->index);
 }

@@ -1,7 +1,7 @@
 #ifndef ACTORS_BACKUP_VERSIONS_PRUNE_H
 #define ACTORS_BACKUP_VERSIONS_PRUNE_H
 /*
- * prune - frees versions before the end of their retention, at the operator's command.
+ * prune - frees versions before the end of their retention period, at the operator's command.
  *
  * Content goes if the prune covers every old row that needs it. Rows go only in a prune of all
  * paths, and only up to a kept point, so that a reader never takes a freed version for a file that
@@ -26,8 +26,8 @@
 #define PRUNE_BEGUN PRUNE_ORDER "-begun"
 
 /*
- * Return the retention after the prune. A lower setting takes effect only if the prune removes all
- * versions that are older than that setting allows. Pure.
+ * Return the retention period after the prune. A lower setting takes effect only if the prune
+ * removes all versions that are older than that setting allows. Pure.
  */
 uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uint64_t set_days,
     uint64_t now_ns);

@@ -11,9 +11,9 @@
  *     V1  Keep first, then replace. We destroy the copy of a version only when its old row and its
  *         content are durable, and the row leads to that content.
  *     V2  No version goes early. It stays until a recovery point includes the change that has ended
- *         it, and for as long as actors/manifest/thinning.h promises, which is at most the retention period,
- *         keep_days. Its row stays while its content may exist, and content stays while a row
- *         needs it.
+ *         it, and for as long as actors/manifest/thinning.h promises, which is at most the
+ *         retention period, keep_days. Its row stays while its content may exist, and content stays
+ *         while a row needs it.
  *     V3  Only real damage is reported. Even after a crash, a scan accepts a good prior, and does
  *         not complain about one that we have freed on purpose.
  *     V4  The past does not change. A recovery or a new pass through the catalog sends rows again,
@@ -162,7 +162,8 @@ enum outcome priors_adopt_unlisted(struct job *, struct report *);
 
 /* expiry.c */
 /*
- * Advance the clock of actors/manifest/thinning.h, and return its time together with the retention.
+ * Advance the clock of actors/manifest/thinning.h, and return its time together with the retention
+ * period.
  */
 struct retention expiry_retention(struct backup *);
 bool expiry_has_reviews(struct backup *, const struct retention *); /* true if an item is due */

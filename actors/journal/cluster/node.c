@@ -16,9 +16,8 @@
 #include <xxhash.h>
 
 enum { FAILED_MS = 5000, LEADER_FREE_BYTES = 1 << 20, SUCCESSOR_FREE_BYTES = 16 << 20 };
-enum {
-    LOG_MS = 500
-}; /* between two ACKNOWLEDGEDs; with two heartbeats, still less than a second */
+/* Between two ACKNOWLEDGEDs. With two heartbeats, that is still less than a second. */
+enum { LOG_MS = 500 };
 
 #define NO_PROMOTION_SEEN INT64_MAX /* since the node has served alone */
 

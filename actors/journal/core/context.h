@@ -60,7 +60,7 @@ struct journal {
     bool is_checkpointing;
     bool is_finishing;     /* the supervisor waits for the last checkpoint */
     bool is_broken;        /* see journal_break() */
-    bool has_unknown_maps; /* a .redirect.json may name files whose targets did not answer */
+    bool has_unknown_maps; /* the import has left a .redirect.json for the next start */
     bool is_unverified;    /* see rows/unverified.h */
     bool has_scan_gap; /* the primary's running scan may miss unverified files that have moved */
     enum config_apply_phase config_apply_phase;

@@ -143,7 +143,10 @@ void feed_add_counts(struct journal *, unsigned backup, struct message_lag *);
 /* reads.c */
 void on_route(void *, struct envelope *);
 void on_bad_copy(void *, struct envelope *);
-/* List the backups that may have a copy of a damaged file, the best first. Returns their number. */
+/*
+ * List the backups that may have a copy of a damaged file, the current ones first. Returns their
+ * number.
+ */
 size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint64_t serials[]);
 /* Like finding_note(), unless the backup's copy is pending or is not needed. */
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);

@@ -4,9 +4,9 @@
 /*
  * findings - faults that a scan or a read has met, until they are repaired.
  *
- * A finding goes after a repair, after a client's change of the file, or after a scan that could
- * have seen the fault and did not. A finding at "/" concerns the whole place, and no scan ends that
- * finding.
+ * actors/catalog/findings.def lists the kinds. A finding goes after a repair, after a client's
+ * change of the file, or after a scan that could have seen the fault and did not. A finding at "/"
+ * concerns the whole place, and no scan ends that finding.
  */
 
 #include "actors/journal/core/context.h"
