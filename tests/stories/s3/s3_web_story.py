@@ -255,6 +255,13 @@ def test_a_form_works_with_encryption(site):
     a_form_stores_its_file(site, ENCRYPTED)
 
 
+def test_a_form_that_waits_for_a_backup_returns_its_share_of_the_waits(site):
+    """Its wait begins before it has an identity. Links and forms may have only 64 waits at once."""
+    s3 = with_bucket(site)
+    for _ in range(65):
+        assert post(s3, signed={"x-knarr-acks": "1"}).status == 204
+
+
 def test_wrong_forms_store_nothing(site):
     s3 = with_bucket(site)
     s3.do("PUT", "/other")
