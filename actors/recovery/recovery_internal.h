@@ -2,7 +2,7 @@
  * recovery_internal - one run of a recovery or a drill, shared by
  *
  *     recovery.c     the actor, and the order of the steps
- *     sources.c      reads markers, manifests, the catalog and the journal
+ *     sources.c      reads markers and manifests; sources_catalog.c, the catalog and the journal
  *     unlisted.c     searches a backup for files that no manifest lists
  *     unseen.c       what a backup that does not answer means for the result
  *     segments.c     reads a manifest ahead
@@ -442,7 +442,6 @@ enum outcome source_open_manifest(const struct recovery_run *, const struct reco
     struct fiber *, struct manifest *, struct report *);
 void source_add_row(struct recovery_run *, struct recovery_source *, struct message_item,
     enum row_role, enum presence, const char *at);
-enum outcome sources_load_catalog(struct recovery_run *, struct report *);
 void source_add_earlier(struct recovery_run *, struct recovery_source *,
     const struct message_item *);
 enum outcome source_read_stored(const struct recovery_source *, struct fiber *, struct reading *,
@@ -450,6 +449,9 @@ enum outcome source_read_stored(const struct recovery_source *, struct fiber *, 
 /* After a failed request, wait briefly and return true, or give up. *until_ms starts at 0. */
 bool source_await_retry(struct recovery_run *, struct recovery_source *, struct fiber *,
     uint64_t *until_ms, const struct report *);
+
+/* sources_catalog.c */
+enum outcome sources_load_catalog(struct recovery_run *, struct report *);
 
 /* unlisted.c */
 fiber_job source_find_unlisted;
