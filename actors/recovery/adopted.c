@@ -14,6 +14,8 @@
  * the catalog. If the two have different files at a path, nobody can tell which is right. The newer
  * one gets the path, and the other is set aside. Nor can we tell a lost file from a removed one, so
  * whatever only the backup has comes back, and the summary names it.
+ *
+ * Test: a_backup_adds_its_redirected_file_to_an_adopted_primary, in recover_rules_story.py.
  */
 #include "actors/recovery/recovery_internal.h"
 

@@ -5,6 +5,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "backends/place/aside.h"
+#include "base/fault/fault.h"
 
 /* Return a free name. A promotion prefers the one under which it can find the content again. */
 static char *
@@ -63,6 +64,8 @@ set_file_aside(struct recovery_run *self, struct walk *walk, struct report *repo
  *     1. We link the old file to its name aside, and replace it.
  *     2. The power fails. The replacement has reached the disk, but the link has not.
  *     3. The old bytes are gone.
+ *
+ * Test: a_power_cut_does_not_take_both_names_of_a_file_that_makes_way, in recover_rules_story.py.
  */
 enum outcome
 aside_make_way(struct recovery_run *self, struct fiber *fiber, const char *path,
@@ -80,6 +83,7 @@ aside_make_way(struct recovery_run *self, struct fiber *fiber, const char *path,
     outcome = here.entry.is_directory
         ? destination_walk(self, run_primary(self, fiber), path, set_file_aside, report)
         : set_aside(self, fiber, path, &here.entry, report);
+    fault_point("linked_aside");
     return outcome == DONE ? blocking_flush(run_primary(self, fiber), report) : outcome;
 }
 

@@ -84,6 +84,8 @@ bring_file(struct attempt *attempt)
  *     1. A client removes /a while one backup is away. Another backup reaches a point without /a.
  *     2. A client creates a new /a, and the primary dies before any backup has its content.
  *     3. We would fall back on the first backup's /a, and so revive a file that was deleted.
+ *
+ * Test: a_deleted_file_does_not_stand_in_for_a_new_one_of_its_name, in recover_rules_story.py.
  */
 static bool
 is_removed_before_base(const struct choice *self, const struct candidate *version)
@@ -104,6 +106,8 @@ is_removed_before_base(const struct choice *self, const struct candidate *versio
  *     1. A client replaces the file /a with a directory, and writes /a/b.
  *     2. The primary dies when the manifests have the row of /a/b, but not yet the new row of /a.
  *     3. If we brought back the file /a, it would displace the newer /a/b.
+ *
+ * Test: a_file_gives_way_to_a_directory_that_only_its_children_show, in recover_rules_story.py.
  */
 static bool
 has_become_directory(const struct choice *self, const struct candidate *file)
@@ -458,6 +462,9 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
      *     1. A client removes a directory, but the backup that we promote still has it.
      *     2. Some row still lists a file in it, whose content we cannot find.
      *     3. The last walk keeps the directory for the sake of that file, and gives it a row.
+     *
+     * Test: a_removed_directory_does_not_return_for_the_sake_of_a_missing_file, in
+     * promote_loss_story.py.
      */
     if (!taken && run_is_in_place(run))
         inventory_drop(run->inventory, path);

@@ -76,6 +76,8 @@ recovery_keeps_own_snapshot(const struct recovery_destination *destination, bool
  *     2. A lagging backup applies the removal first, and keeps the old file as a prior.
  *     3. The primary dies before the new file arrives. If we obeyed the tombstone, neither file
  *        would come back.
+ *
+ * Test: only_the_catalog_removes_a_path_of_the_base, in recovery_decide_test.c.
  */
 bool
 recovery_wants_path(const struct candidate *all, size_t count)
@@ -147,6 +149,8 @@ recovery_has_unknown_writes(const struct recovery_destination *destination)
  *     1. A client renames an old file over a younger one, and a backup gets the change.
  *     2. A power cut undoes the rename on the primary, and the journal is lost.
  *     3. We keep the replaced file for its time, and it overwrites the version on the backup.
+ *
+ * Test: a_later_write_stays_if_no_catalog_describes_the_primary, in recovery_decide_test.c.
  */
 bool
 recovery_keeps_other_file(const struct recovery_destination *destination,

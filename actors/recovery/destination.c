@@ -220,7 +220,11 @@ verify_at_holder(struct attempt *attempt)
  *
  *     1. A client renames a redirected file, which keeps its id.
  *     2. The catalog is lost, and the old name comes back as well (see recovery_wants_path()).
- *     3. Both rows point to the same content. The second path needs a copy of its own.
+ *     3. Both rows point to the same content. The server would find only the first by that id, and
+ *        never learn which backups hold the second. So that path needs a copy of its own.
+ *
+ * Test: both_names_of_a_renamed_redirected_file_get_content_of_their_own, in
+ * recover_rules_story.py.
  */
 static bool
 is_taken(const struct attempt *attempt, uint64_t content_id)
@@ -347,6 +351,8 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
  *        that has no row. So its catalog does not describe the primary.
  *     2. Before any start, the operator adds the changes of that backup.
  *     3. The primary's seqs are higher, so it seems to have had the write. We keep the old text.
+ *
+ * Test: recover_from_says_how_to_go_on_with_a_full_primary[detour], in unreplicated_story.py.
  */
 static bool
 precedes_fork(const struct attempt *attempt, const struct entry *file)
@@ -425,7 +431,10 @@ keeps_present_file(struct attempt *attempt)
  *     1. A client creates /a and overwrites it while one disk is away.
  *     2. The catalog is lost. We promote the other backup, so its history is no longer read.
  *     3. The disk returns, and gets the second version as if it were the first. A restore to a time
- *        in between would leave /a out without a word.
+ *        in between would leave /a out, and could only warn that some files may be missing.
+ *
+ * Test: a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_mode, in
+ * promote_loss_story.py.
  */
 static void
 put_row(struct attempt *attempt, const struct catalog_row *row)
@@ -722,6 +731,9 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
      *     1. We keep a write that no backup has. It gets its row only from the next start's scan.
      *     2. The operator repeats the recovery before that start.
      *     3. Our catalog would seem to know every write, so the old version would replace the file.
+     *
+     * Test: the_recovery_keeps_writes_that_no_backup_has_also_if_it_is_repeated, in
+     * lost_catalog_story.py.
      */
     if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0)
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },

@@ -392,6 +392,8 @@ attempt_has_recorded_copy(const struct attempt *attempt)
  *     1. A client removes a file, and the backup keeps it as a prior.
  *     2. The segment that records the removal is damaged, so the file's row still looks current.
  *     3. We would find the content among the priors, and bring back a deleted file.
+ *
+ * Test: a_file_stays_removed_if_the_manifest_has_lost_the_removal, in recover_rules_story.py.
  */
 static bool
 may_take_prior(const struct attempt *attempt, unsigned source)
@@ -454,6 +456,8 @@ fetch_any_kept(struct attempt *attempt)
  *     1. A client renames /a to /b and writes a new /a. The backup still has the old content at /a.
  *     2. We promote that backup. We come to /a first, and set the old content aside.
  *     3. We come to /b, whose content is no longer where the manifest says.
+ *
+ * Test: a_repeated_promotion_finds_the_content_that_it_has_set_aside, in recover_rules_story.py.
  */
 static bool
 fetch_set_aside(struct attempt *attempt, const struct copy_address *copy)
@@ -515,6 +519,9 @@ fetch_redirected(struct attempt *attempt)
  *     2. The backup applies the removal first and keeps the content as a prior, but has no room to
  *        say so in its manifest.
  *     3. The primary dies. The manifest names the old path, where no file is left.
+ *
+ * Test: content_is_found_among_the_priors_although_the_manifest_does_not_say_so, in
+ * recover_rules_story.py.
  */
 bool
 fetch_anywhere(struct attempt *attempt)

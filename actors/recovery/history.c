@@ -263,6 +263,9 @@ history_has_former_primary(const struct recovery_run *self)
  *     1. A client writes a file that is redirected to the named backup, which is slow.
  *     2. A fast backup excludes the file, and so reaches a recovery point without its content.
  *     3. The primary dies. The newer point includes a file that exists nowhere.
+ *
+ * Test: the_name_of_a_slow_target_gives_a_recovery_point_with_its_redirected_files, in
+ * recovery_point_story.py.
  */
 static bool
 is_ahead_of_named(const struct recovery_run *self, const struct recovery_source *source)
@@ -316,6 +319,8 @@ note_folder_lag(struct recovery_run *self, uint64_t folder_ns)
  *     2. The operator connects a disk that has the content, and repeats the recovery.
  *     3. The new catalog is now the base, and its history includes change 50. The older version
  *        wins again.
+ *
+ * Test: a_repeated_recovery_replaces_the_older_version_that_stood_in, in recover_rules_story.py.
  */
 static void
 choose_base(struct recovery_run *self)
@@ -520,6 +525,8 @@ add_server_runs(struct marker *own, const struct recovery_source *source, uint64
  * A file that was still on its way when the primary died does not count. It is newer than the
  * recovery point, so no older copy can be its content, unless it is an excluded file under a new
  * name.
+ *
+ * Test: an_absent_disk_keeps_the_former_name_of_a_missing_file, in recover_rules_story.py.
  */
 bool
 history_may_lack_older_file(const struct recovery_run *self)
@@ -581,6 +588,8 @@ explain_run(const struct recovery_run *self, struct server_run *last)
  *        100.
  *     2. The server starts, and goes on with higher seqs.
  *     3. The disk returns. It seems merely to lag, so the server replaces its newer files.
+ *
+ * Test: a_recovery_from_an_outdated_backup_takes_no_file_from_a_newer_backup, in recover_story.py.
  */
 void
 history_conclude(struct recovery_run *self)

@@ -30,6 +30,9 @@ enum { PAGE_FILES = 1024 };
  *     1. A planned promotion turns the primary into a backup, which has no manifest of its files.
  *     2. The new primary and the catalog are lost before any backup has a new recovery point.
  *     3. If we promoted the former primary, we would set aside every file that has no row.
+ *
+ * Test: a_former_primary_is_not_promoted_before_its_manifest_lists_its_files, in
+ * recover_rules_story.py.
  */
 static bool
 lacks_rows(const struct recovery_run *self)
@@ -154,6 +157,8 @@ in_place_list(struct recovery_run *self, struct fiber *fiber, uint64_t needed_by
  *     1. We set a copy aside whose content a renamed file still needs (see fetch_set_aside()).
  *     2. The command is killed before it comes to that file.
  *     3. The next attempt does not know where the content is, and reports the file as missing.
+ *
+ * Test: a_repeated_promotion_finds_the_content_that_it_has_set_aside, in recover_rules_story.py.
  */
 char *
 in_place_aside_name(const struct recovery_run *self, const char *path)

@@ -151,6 +151,9 @@ check_key_file(struct recovery_run *self)
  *     1. We read a manifest, which lists version 1 of a file.
  *     2. A client overwrites the file, and the backup replaces its copy.
  *     3. We read that copy, find another hash, and would report damage.
+ *
+ * Test: a_drill_reports_no_damage_for_a_file_that_a_client_overwrites_meanwhile, in
+ * recover_rules_story.py.
  */
 static void
 recheck(struct recovery_run *self, struct report *report)

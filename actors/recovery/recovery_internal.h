@@ -377,6 +377,8 @@ run_is_in_place(const struct recovery_run *self)
  *     1. OpenViking saves the pieces of a new snapshot, and then the list that names them.
  *     2. A lagging backup gets the list first, and the primary dies.
  *     3. We bring back the newest list, whose pieces exist nowhere.
+ *
+ * Test: the_list_of_a_snapshot_does_not_come_back_without_its_pieces, in recover_rules_story.py.
  */
 static inline bool
 run_wants_point(const struct recovery_run *self, struct view path)

@@ -136,6 +136,9 @@ sources_close(struct recovery_run *self)
  *     1. The download has the escaped names of the bucket.
  *     2. The first server that uses it begins to give files and directories their real names.
  *     3. It crashes halfway, so a directory with its real name may hold files with escaped ones.
+ *
+ * Test: a_downloaded_bucket_gives_its_files_while_only_some_names_are_escaped, in
+ * recover_rules_story.py.
  */
 static enum outcome
 read_escaped(const struct recovery_source *source, struct fiber *fiber, struct reading *reading,
@@ -413,6 +416,8 @@ add_content_file(struct recovery_run *self, struct recovery_source *source, cons
  *
  * Nor is it a version if the backup has merely found it. A power cut may have torn such a file, and
  * even left its size and time. If it is intact, its own row leads to it.
+ *
+ * Test: another_file_does_not_pass_as_an_older_version, in forged_story.py.
  */
 static enum row_role
 role_of_copy(const struct recovery_run *self, const struct item *item, enum row_role role)
@@ -559,6 +564,9 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
      *     1. A backup is promoted, and clients replace its files. Its manifest stays as it was.
      *     2. It becomes a backup again, and the primary dies before the comparison has ended.
      *     3. We would take the old recovery point for real, although its files are long gone.
+     *
+     * Test: a_manifest_from_before_its_place_was_the_primary_is_not_believed, in
+     * recover_rules_story.py.
      */
     is_outdated = !run_time(self) && head->recovery_ns > 0 &&
         marker_was_primary_after(&source->marker, head->recovery_seq);

@@ -15,7 +15,7 @@
  *
  * The inventory lacks the old rows. We read the manifests again, but only if we are asked.
  *
- * Tests: unreplicated_story.py.
+ * Test: a_last_write_that_brings_back_an_earlier_version_is_unreplicated, in unreplicated_story.py.
  */
 #include "actors/recovery/recovery_internal.h"
 

@@ -7,6 +7,9 @@
  *
  * A recovery can be repeated once the backup is back, so it goes on, but warns and fails at the
  * end. A promotion uses up a backup and cannot be repeated, so it refuses.
+ *
+ * Tests: an_unseen_backup_that_may_have_acknowledged_a_write_fails_the_recovery, in
+ * new_machine_story.py; an_unseen_backup_needs_without, in promote_loss_story.py.
  */
 #include "actors/recovery/recovery_internal.h"
 

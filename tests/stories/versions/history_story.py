@@ -57,25 +57,6 @@ def test_no_kept_version_stands_in_for_a_damaged_copy_or_manifest(site):
         replace(manifest.segment_files(site.path("b"))[0], "rot")
 
 
-def test_a_file_stays_removed_if_the_manifest_has_lost_the_removal(site):
-    def segments_after(*words):
-        site.start()
-        site.knarr(*words)
-        site.in_sync()
-        assert site.stop() == 0
-        return set(manifest.segment_files(site.path("b")))
-
-    site.configure([disk(site)])
-    known = segments_after("write", ROOT + "removed", "--content", "precious")
-    segments_after("rm", ROOT + "removed")
-    for file in segments_after("write", ROOT + "later", "--content", "later") - known:
-        if b"/removed" in content_of(file):
-            os.remove(file)
-    lose_primary(site, catalog=True)
-    has(site.knarr("recover", code=1), "missing (1)", ROOT + "removed")
-    primary_has(site, {b"later": b"later"})
-
-
 def test_an_earlier_time_comes_back_without_a_primary_and_the_backups_go_on(site):
     site.configure([disk(site), disk(site, "c")])
     before, after = two_states(site)
