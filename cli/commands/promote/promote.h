@@ -13,7 +13,29 @@
  *     preview.c   says what will change
  *
  * Only root may be able to write ov.conf, and the server's files must belong to the server's user.
- * So this process keeps its rights, and leaves the other work to the server or to a child.
+ * So this process keeps its rights, and leaves the other work to the server or to a child. It never
+ * changes the catalog or a marker itself. A planned promotion takes these steps:
+ *
+ *     1. command   checks the backup's disk or bucket, and prints the preview
+ *     2. server    says whether the backup has all files (actors/journal/promotion.h), and verifies
+ *                  them on the command's request
+ *     3. server    stops its clients, lets the backup catch up, and records the promotion
+ *     4. command   sees that record, and saves the new ov.conf
+ *     5. server    sees that ov.conf, fences the old primary, commits the catalog, marks the new
+ *                  primary, closes the record, and restarts
+ *     6. command   prints the result
+ *
+ * If the server dies after step 3, a child of the command takes step 5 with the server's code,
+ * promotion_finish(), and the command starts the service.
+ *
+ * After a loss no server runs, so a child always stands in for it, through serve_recovery():
+ *
+ *     1. command   checks that the primary or its catalog is lost, and that the backup is suited;
+ *                  prints the preview, and stops the service
+ *     2. child     reads all backups, records the promotion, and fences the old server; then
+ *                  recovers in place (actors/recovery/in_place.c), and commits catalog and marker
+ *     3. command   saves the new ov.conf, closes the record, and starts the service unless a file
+ *                  is missing
  */
 
 #include "actors/server/promotion.h"
