@@ -1,63 +1,20 @@
 """The sources of a recovery mislead, because a backup lags or something has crashed. Each story is the smallest case of
 a rule in actors/recovery/, whose comment names it."""
 
-import hashlib
 import os
 import re
 import shutil
 import signal
 import subprocess
 
-import msgpack
-
-from support import ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, flaky, has, manifest, replace, until
+from support import ROOT, TIMEOUT_SECONDS, backup, content_of, files_in, has, manifest, replace, until
 from support.damage import await_holders
 from support.former_primary import promote_and_stop
-from support.recovery import lose_primary
+from support.recovery import PRIMARY, begin, contents, drop_items, lose_primary, steered, stop_and_lose_workspace, write_in_vain
 from support.redirects import await_released, clients_see, extensions, rule
 from support.terminal import Terminal
 
-PRIMARY = "data/viking/default/resources"
 ZIP_TO_B = {"redirects": [rule(extensions("zip"), "b")]}
-
-
-def contents(site):
-    return {name: content_of(site.path(PRIMARY, name)).decode() for name in files_in(site.path(PRIMARY))}
-
-
-def steered(site, name):
-    return flaky(name, site.path(name), site.steer(name + ".control", ""))
-
-
-def begin(site, **files):
-    site.start()
-    for name, content in files.items():
-        site.write(ROOT + name, content)
-    site.in_sync()
-
-
-def write_in_vain(site, name, path):
-    """The backup lists the new file, but refuses its content. So it reaches no further recovery point."""
-    site.steer(name + ".control", "put fail refused permission_denied path=" + path)
-    site.write(ROOT + path, "refused")
-    until(lambda: site.status(name)["state"] == "stalled", "the backup has refused the file")
-
-
-def stop_and_lose_workspace(site):
-    assert site.stop() == 0
-    lose_primary(site, catalog=True)
-
-
-def drop_items(place, is_dropped):
-    """Rewrite the manifest without these items."""
-    previous = b""
-    for file in manifest.segment_files(place):
-        head, *items = manifest.records_of(file)
-        head[manifest.SEGMENT.index("previous")] = previous
-        text = b"".join(map(msgpack.packb, [head, *(item for item in items if not is_dropped(dict(zip(manifest.ITEM, item))))]))
-        previous = hashlib.sha256(text).digest()
-        with open(file, "wb") as segment:
-            segment.write(text + previous)
 
 
 def run_until_killed(site, fault, *words):
@@ -74,6 +31,7 @@ def test_a_deleted_file_does_not_stand_in_for_a_new_one_of_its_name(site):
     site.knarr("backup", "pause", "b")
     site.knarr("rm", ROOT + "file")
     site.knarr("wait", "--on", "c")
+    until(lambda: site.status("c").get("recovery_point_ms") == 0, "c has a point without the file")
     write_in_vain(site, "c", "file")
     stop_and_lose_workspace(site)
     said = site.knarr("recover", code=1)
