@@ -258,7 +258,7 @@ def test_a_disk_that_is_too_small_is_refused_before_the_fence(site):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=12m", "none", site.path("new")], check=True)
     try:
         begin(site)
-        site.knarr("put", "-", "big", stdin=os.urandom(14 << 20))
+        site.knarr("put", "-", "huge", stdin=os.urandom(14 << 20))  # counted after the files that the disk has
         until(lambda: site.status("usb")["pending"] == 0, "usb has the file")
         finish_manifests(site)
         lose(site)
