@@ -2,7 +2,8 @@
 #define BASE_ATTRIBUTES_H
 
 /*
- * attributes - the client's metadata of a file, such as the ETag and the MIME type.
+ * attributes - the metadata that a client stores with a file, such as its ETag and MIME type. They
+ * are a text with one line for each:
  *
  *     content-type: text/plain\n
  *     etag: 5d41402abc4b2a76b9719d911017c592\n
@@ -47,7 +48,7 @@ struct view attributes_if_valid(const struct attributes *);
 /* Read the line at *at, and advance *at. False at the end, for NULL, and for an invalid line. */
 bool attributes_next(const char **at, struct view *name, struct view *value);
 
-/* The first value with this name. `at` is NULL if there is none. `attributes` may be NULL. */
+/* Return the first value with this name, or a view whose `at` is NULL. `attributes` may be NULL. */
 struct view attributes_get(const char *attributes, const char *name);
 
 #endif

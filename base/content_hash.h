@@ -26,7 +26,8 @@ struct content_hash *content_hash_new(void);
 void content_hash_free(struct content_hash **);
 void content_hash_copy(struct content_hash *into, const struct content_hash *);
 void content_hash_add(struct content_hash *, const void *bytes, size_t length);
-bool content_hash_take(void *hash, const void *bytes, size_t length, uint64_t size); /* knarr_get */
+/* Like content_hash_add(), but as a callback for knarr_get(). Always returns true. */
+bool content_hash_take(void *hash, const void *bytes, size_t length, uint64_t size);
 void content_hash_result(const struct content_hash *, uint8_t hash[CONTENT_HASH_BYTES]);
 bool content_hash_is(const struct content_hash *, const uint8_t wanted[CONTENT_HASH_BYTES]);
 
@@ -39,15 +40,19 @@ struct fingerprint {
 bool fingerprint_is_known(const struct fingerprint *);
 /* True if the hash is known, and size and time show no difference. */
 bool fingerprint_fits(const struct fingerprint *, uint64_t size, uint64_t mtime_ns);
-/* True if other bytes in such a file are damage: an edit changes the time, or adds bytes. */
+/*
+ * Return true if a file with this size and time must have the recorded hash, so that other bytes
+ * are damage. An edit would have changed the time, or made the file longer.
+ */
 bool fingerprint_covers(const struct fingerprint *, uint64_t size, uint64_t mtime_ns);
 /* For messages inside the server. The view of an unknown fingerprint is empty. */
 struct view fingerprint_view(const struct fingerprint *);
 struct fingerprint fingerprint_from(struct view);
 
 /*
- * The version that is equal for all copies of a file. The time of a write has nanoseconds, so two
- * writes differ unless a client gives both the same time.
+ * Return a number, never 0, that identifies a version of a file and is equal for all its copies.
+ * The time of a write has nanoseconds, so two writes differ unless a client gives both the same
+ * time.
  */
 uint64_t read_version(uint64_t size, uint64_t mtime_ns);
 

@@ -2,7 +2,8 @@
 #define BASE_DISK_H
 
 /*
- * disk - the layer for all file access.
+ * disk - the layer through which knarr makes all system calls on files, so that tests can inject
+ * faults and simulate a disk. You write disk->openat() instead of openat().
  *
  * `disk` points to a table of calls. Their meaning, results and errno are those of the system calls
  * with the same names. Three tables exist: the real system calls, a table that counts calls and
@@ -54,8 +55,8 @@ struct disk {
     /* Is O_TMPFILE with linkat() known to work well on this file system? NULL: never. */
     bool (*has_unnamed)(int dir);
     /*
-     * May this descriptor stay open for a later sync? Descriptors must be plenty, and the file system
-     * must allow the rename and the removal of an open file without a trace. NULL: never.
+     * May this descriptor stay open for a later sync? Descriptors must be plenty, and the file
+     * system must allow the rename and the removal of an open file without a trace. NULL: never.
      */
     bool (*may_hold)(int fd);
     int (*unlinkat)(int dir, const char *name, int flags);

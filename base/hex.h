@@ -4,7 +4,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* hex - write two lower-case digits for each byte, and a NUL. */
+/*
+ * hex - prints bytes in hexadecimal: two lower-case digits for each, and then a NUL. `text` needs
+ * space for 2 * count + 1 characters.
+ */
 static inline void
 hex_write(char *text, const uint8_t *bytes, size_t count)
 {

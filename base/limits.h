@@ -2,7 +2,8 @@
 #define BASE_LIMITS_H
 
 /*
- * limits - numbers that the configuration and the places must agree on.
+ * limits - limits that both conf/ and backends/ need, and that are here because neither includes
+ * the other.
  */
 
 enum { BACKUPS_MAX = 64 }; /* a set of backups is a 64-bit mask */

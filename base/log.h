@@ -25,7 +25,10 @@ void log_event(enum log_level, const char *event, const char *pairs, ...)
 /* The start of a line on stderr: the priority, such as "<4>", for systemd's journal; else "". */
 const char *log_priority(enum log_level);
 
-/* Quote and escape a value. The result is valid until the eighth next call in this thread. */
+/*
+ * Quote and escape a value. Each thread takes turns with eight buffers, so one line can use up to
+ * eight results.
+ */
 const char *log_quote(const char *text);
 
 #define LOG(LEVEL, event, ...) log_event(LEVEL_##LEVEL, event, __VA_ARGS__)

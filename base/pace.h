@@ -2,7 +2,8 @@
 #define BASE_PACE_H
 
 /*
- * pace - one rate limit (base/rate.h) for the connections of several threads.
+ * pace - a rate limit (base/rate.h) that the connections of several threads share, as for the
+ * transfers of a backup in a bucket.
  *
  * A thread reserves a turn for its next piece, and moves the piece when that turn has come. Turns
  * come in the order of their reservations, so every connection keeps moving.

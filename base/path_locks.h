@@ -2,7 +2,8 @@
 #define BASE_PATH_LOCKS_H
 
 /*
- * path_locks - locks on paths, first come, first served.
+ * path_locks - locks on paths, by which one thread keeps its concurrent changes of the same files
+ * in order. Nothing blocks: a callback says when a lock is granted.
  *
  *     path_lock_request ──▶ granted()           at once, or after earlier locks have ended
  *         └───────────────▶ path_lock_release   at any time, granted or not

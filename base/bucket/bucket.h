@@ -2,8 +2,9 @@
 #define BASE_BUCKET_BUCKET_H
 
 /*
- * bucket - a bucket of an S3-compatible service: its address, the credentials, and the names of
- * objects. Only the atomic fields change. Several backends may hold a bucket.
+ * bucket - the settings of a bucket at an S3-compatible service: its address, its credentials, and
+ * how paths become keys. The configuration creates the struct, and all handles of the S3 backend on
+ * that bucket share it, with a count of references. After that, only the atomic fields change.
  *
  *     /default/a?b  ──▶  PREFIX/default/a!3Fb        the escaping of OpenViking
  */
@@ -28,7 +29,8 @@ struct bucket {
     char *access_key, *secret_key, *session_token;
     char *keys_file, *keys_profile; /* a credentials file and its profile; or NULL */
     char *ca_file;                  /* certificates of trusted authorities; or NULL */
-    char *escaped;                  /* for a new place; see bucket_escaped() */
+    /* The characters to escape in a new place; see bucket_escaped(). */
+    char *escaped;
     enum bucket_marker marker;
     char **headers;      /* for each uploaded object: name, value, ..., NULL */
     char *storage_class; /* of the content of files; or NULL */
@@ -45,14 +47,18 @@ struct bucket {
     atomic_uint retry_budget_spent;
     atomic_bool limits_metadata;           /* the service has answered MetadataTooLarge */
     _Atomic enum bucket_style found_style; /* that the service has accepted */
-    _Atomic(char *) found_escaped;         /* from the place's marker; or NULL */
-    _Atomic uint64_t received_ms;          /* when the service last sent a byte, as clock_ms() */
+    /* The escaping that the place's ID file names; or NULL. */
+    _Atomic(char *) found_escaped;
+    _Atomic uint64_t received_ms; /* when the service last sent a byte, as clock_ms() */
     atomic_uint holders;
     _Atomic uint64_t
         as_of_ns; /* only for a recovery: all reads see the bucket of this time; 0: the present */
 };
 
-/* An empty bucket with one holder. Set the fields before another thread holds the bucket. */
+/*
+ * Return an empty struct with one reference. Set the fields before another thread gets it.
+ * bucket_hold() adds a reference, and bucket_free() drops one.
+ */
 struct bucket *bucket_new(void);
 struct bucket *bucket_hold(struct bucket *);
 void bucket_free(struct bucket **);
@@ -60,9 +66,13 @@ bool bucket_equal(const struct bucket *, const struct bucket *);    /* in all se
 const char *bucket_header(const struct bucket *, const char *name); /* a value, or NULL */
 const char *bucket_host(const struct bucket *); /* the server without its scheme */
 
-/* The characters that become !HH in a key (base/bucket/escaping.h). "": keys have the plain names. */
+/*
+ * The characters that become !HH in a key (base/bucket/escaping.h). "": keys have the plain names.
+ */
 const char *bucket_escaped(const struct bucket *);
-/* Keep to the escaping that the objects already have, whatever the settings say. NULL is allowed. */
+/*
+ * Keep to the escaping that the objects already have, whatever the settings say. NULL is allowed.
+ */
 void bucket_adopt_escaping(struct bucket *, const char *escaped);
 
 /*

@@ -2,7 +2,7 @@
 #define BASE_BUCKET_CREDENTIALS_H
 
 /*
- * credentials - the keys in a credentials file of the AWS tools:
+ * credentials - reads the keys for a bucket from a credentials file of the AWS tools:
  *
  *     [default]
  *     aws_access_key_id = ...
@@ -23,9 +23,9 @@ void credentials_forget(struct credentials *);
 void secret_free(char *); /* overwrites the memory first */
 
 /*
- * Return true if the secret is the name of a variable. A variable that is not set stays in the
- * configuration as $NAME, and anybody can guess that text. Clients read the configuration without
- * the variables, so only the user of a secret checks.
+ * Return true if the secret is only $NAME or ${NAME}. A variable that is not set stays like that in
+ * the configuration, and anybody could guess it. Check this where the secret is used, and not when
+ * ov.conf is read, because clients read that without the server's variables.
  */
 bool secret_is_unset(const char *secret_or_null);
 

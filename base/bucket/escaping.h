@@ -2,7 +2,8 @@
 #define BASE_BUCKET_ESCAPING_H
 
 /*
- * escaping - how a bucket spells names, compatible with OpenViking:
+ * escaping - turns a path into the key of an object and back, as OpenViking does. A character that
+ * a service may reject becomes '!' and two hexadecimal digits:
  *
  *     a?b  ──▶  a!3Fb
  *
@@ -19,7 +20,7 @@
 char *escaping_write(const char *escaped, const char *path); /* the caller frees the result */
 /* Decode one part of a key. False if the name is illegal in a path. */
 bool escaping_read(const char *escaped, struct view part, char name[NAME_BYTES_MAX + 1]);
-bool escaping_begins(const char *at); /* with !HH */
-bool escaping_fits_xml(const char *text);
+bool escaping_begins(const char *at);     /* with !HH */
+bool escaping_fits_xml(const char *text); /* true if XML can carry the text as it is */
 
 #endif

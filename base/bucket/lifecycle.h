@@ -2,11 +2,12 @@
 #define BASE_BUCKET_LIFECYCLE_H
 
 /*
- * lifecycle - what the lifecycle rules of a bucket do to the objects below a prefix.
+ * lifecycle - finds out whether a bucket's lifecycle rules would delete or archive the objects of a
+ * place, so that knarr can warn of them.
  *
  * The service applies these rules without a request from knarr. A rule counts if it is enabled and
- * may match any object of the place. A limit on the size excuses no rule, because files have any
- * size. A tag excuses a rule, unless the configured header x-amz-tagging has that tag.
+ * may match any object of the place. So a rule with a limit on the size still counts, because files
+ * have any size. A rule for a tag counts only if the configured header x-amz-tagging has that tag.
  *
  * Source: Amazon S3 API Reference, GetBucketLifecycleConfiguration.
  */

@@ -21,7 +21,9 @@ struct version_id {
     char text[VERSION_ID_BYTES]; /* percent-encoded; "": none */
 };
 
-/* Take the value of x-amz-version-id, or NULL. The id "null" is none: a PUT may replace its bytes. */
+/*
+ * Take the value of x-amz-version-id, or NULL. The id "null" is none: a PUT may replace its bytes.
+ */
 struct version_id version_id_encode(const char *header);
 /* Take an encoded id. A text that cannot be a name in a path gives no id. */
 struct version_id version_id_parse(struct view encoded);

@@ -2,7 +2,8 @@
 #define BASE_BUCKET_SIGV4_H
 
 /*
- * sigv4 - the steps of AWS Signature Version 4 that signers and verifiers share.
+ * sigv4 - the steps of AWS Signature Version 4. The S3 backend signs its requests with them, `knarr
+ * share` signs links, and knarr's own S3 API verifies the signatures of its clients.
  *
  * Source: "Authenticating Requests (AWS Signature Version 4)", Amazon S3 API Reference.
  */

@@ -2,7 +2,8 @@
 #define BASE_CRYPTO_CIPHER_H
 
 /*
- * cipher - encrypted files in two layouts. docs/reference/envelope.md specifies the format.
+ * cipher - encrypts and decrypts the content of files with AES-256-GCM. There are two layouts,
+ * which docs/reference/envelope.md specifies.
  *
  *     LAYOUT_WHOLE      the layout of OpenViking: a single authentication tag
  *     LAYOUT_SEGMENTS   a tag for each 64 KiB, so that parts can be read separately
@@ -11,8 +12,8 @@
  *     decryptor_new ──▶ decryptor_add* ──▶ decryptor_end   decrypt a stream
  *     file_key_unwrap ──▶ cipher_decrypt_part*             decrypt some segments
  *
- * Every file has a random key and random nonces, except after encryptor_new_repeatable(). The key of
- * the file's account wraps the file key (base/crypto/keys.h).
+ * Every file has a random key and random nonces, except after encryptor_new_repeatable(). The key
+ * of the file's account wraps the file key (base/crypto/keys.h).
  */
 
 #include "base/bytes.h"

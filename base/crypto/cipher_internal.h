@@ -2,7 +2,7 @@
 #define BASE_CRYPTO_CIPHER_INTERNAL_H
 
 /*
- * cipher_internal - shared functions of
+ * cipher_internal - what the three files behind cipher.h share:
  *
  *     cipher.c          headers, sizes, keys
  *     cipher_encrypt.c  encryption

@@ -2,10 +2,12 @@
 #define BASE_CRYPTO_CIPHER_POOL_H
 
 /*
- * cipher_pool - runs the cipher for large pieces in the threads "encryption-pool".
+ * cipher_pool - moves the encryption or decryption of a large piece to a helper thread. These
+ * threads are named "encryption-pool" (base/system/pool.h).
  *
- * The job waits, and its actor does other work meanwhile. So several files use several cores. A
- * small piece is not worth two switches between threads.
+ * Only the calling job waits (base/system/fiber.h), and its thread does other work meanwhile. So
+ * several files use several cores. A piece below CIPHER_POOL_MIN_BYTES is not worth two switches
+ * between threads.
  */
 
 #include "base/system/pool.h"

@@ -2,7 +2,8 @@
 #define BASE_CRYPTO_KEYS_H
 
 /*
- * keys - the keys for encrypted files.
+ * keys - holds the root keys, reads and writes their files, and derives the keys with which
+ * cipher.h encrypts files.
  *
  *     root key ──HKDF, by account──▶ account key ──wraps──▶ file key
  *
@@ -20,7 +21,10 @@
 
 enum { KEY_BYTES = 32 };
 
-/* The store of the root key. Each file has this number plus 1, for information. */
+/*
+ * Where the root key is kept. The header of an encrypted file records this number plus 1, only for
+ * information.
+ */
 enum key_provider { KEY_LOCAL, KEY_VAULT, KEY_VOLCENGINE };
 
 struct keys;
@@ -45,6 +49,7 @@ enum key_provider keys_provider(const struct keys *);
 const uint8_t *keys_root(const struct keys *, unsigned root); /* only for keys_file.c */
 
 struct view keys_account(const char *path); /* the account of the file */
+/* Write the key of an account, as derived from the root key with this number. */
 void keys_derive(struct keys *, unsigned root, struct view account, uint8_t key[KEY_BYTES]);
 
 /*

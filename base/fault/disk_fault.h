@@ -2,8 +2,8 @@
 #define BASE_FAULT_DISK_FAULT_H
 
 /*
- * disk_fault - a table of disk calls that counts calls and injects faults; base/fault/fault.h has
- * the rules. Only in test builds.
+ * disk_fault - the table of file calls (base/disk.h) that test builds use to count calls and inject
+ * faults. fault.c installs it, and fault.h describes the rules that choose the faults.
  */
 
 #include "base/fault/fault.h"
@@ -25,6 +25,10 @@ enum fault_act {
     FAULT_SKIP,
 };
 
+/*
+ * What to do at one call: the `do=` of a rule. `error` is the errno for FAULT_FAIL. With
+ * `is_after`, the call takes effect before the failure or the kill.
+ */
 struct fault {
     enum fault_act act;
     int error;

@@ -2,7 +2,9 @@
 #define BASE_HEALTH_ASSESS_H
 
 /*
- * assess - turns facts into problems and notes.
+ * assess - decides whether an installation is healthy. health_assess() takes the facts about the
+ * server, its backups and its folders, and returns the problems and notes (health.h) that `knarr
+ * status` shows. codes.def describes each of them.
  *
  * OK means: the primary takes writes; every configured API serves, and notifications arrive; every
  * backup, folder, node and member of etcd is healthy; and a backup has every file, within the
@@ -52,55 +54,58 @@ struct backup_facts {
     const char *reason;  /* of the state */
     const char *absence; /* for STATE_AWAY: "away since DATE, due back by DATE" */
     uint64_t pending, lag_ms;
-    uint64_t stuck;   /* pending paths that are quarantined or refused */
-    uint64_t away_ms; /* away_days */
+    uint64_t stuck;   /* pending paths that keep failing, or that the place refuses */
+    uint64_t away_ms; /* the setting away_days */
     /* Pending files that no other backup has. */
     struct file_facts unprotected;
     /* The same, for files that had a backup before a rename. */
     struct file_facts moved;
-    const char *left_out;     /* the URI of a file that has no backup because of "history": false */
-    bool blocks_writes;       /* without this backup, a pending file has too few acknowledgements */
-    bool refuses_name;        /* the reason is a name that the place can never take */
-    bool is_paused;           /* also in the states down and away */
-    bool is_of_cluster;       /* paused, because the server has left its cluster */
-    bool awaits_end_of_alarm; /* paused, because the disk has returned during a folder's alarm */
-    bool is_promoted;         /* the backup has become the primary of a new server */
-    bool is_incomplete;       /* a backup that is not filled yet; a standby that cannot lead */
-    bool is_ahead;            /* a standby with acknowledged changes that the leader lacks */
-    bool shares_disk;         /* with the primary */
+    const char *left_out; /* the URI of a file that has no backup because of "history": false */
+    bool blocks_writes;   /* without this backup, a pending file has too few acknowledgements */
+    bool refuses_name;    /* the reason is a name that the place can never take */
+    bool is_paused;       /* also in the states down and away */
+    bool is_of_cluster;   /* paused, because the server has left its cluster */
+    /* Paused, because its disk has returned while a watched folder reports a large loss. */
+    bool awaits_end_of_alarm;
+    bool is_promoted;   /* the backup has become the primary of a new server */
+    bool is_incomplete; /* a backup that is not filled yet; a standby that cannot lead */
+    bool is_ahead;      /* a standby with acknowledged changes that the leader lacks */
+    bool shares_disk;   /* with the primary */
     bool is_in_cloud_mount;
 };
 
 /* The results of scans and reads at the primary or at a backup. */
 struct place_facts {
     const char *name;
-    uint64_t findings[HEALTH_CODES]; /* the number of files, by the code in findings.def */
+    uint64_t findings[HEALTH_CODES]; /* missing, damaged or unknown files, by health code */
     bool is_bucket;
     enum scan_delay { SCAN_ON_TIME, SCAN_CATCHES_UP, SCAN_OVERDUE } scan;
-    bool has_refused_files;         /* among the lost ones: the primary cannot store them */
+    /* Some files that only this backup has cannot be stored on the primary. */
+    bool has_refused_files;
     const char *expiry, *archiving; /* as in struct lifecycle */
-    const char *manifest_refusal;   /* or "" */
+    const char *manifest_refusal;   /* why the manifest or the kit is unusable; or "" */
 };
 
 struct folder_facts {
     const char *uri, *directory;
     char *const *excludes; /* as in base/names/patterns.h */
     bool is_external;
-    bool is_packaged;      /* the watcher is silent, and the server is the package's service */
-    const char *unit;      /* of systemd, for an external watcher; or "" */
-    bool is_silent;        /* the watcher does not report */
-    const char *trouble;   /* the last report; "": the folder is healthy */
-    enum health_code code; /* of that report */
-    uint64_t lost;         /* files of a large loss; or 0 */
-    const char *lost_in;   /* their directories, as part of a sentence */
-    uint64_t before_loss_ns;
-    bool has_overwrites;          /* the undo of that loss must replace files */
-    const char *without_versions; /* a name or pattern of such files; or NULL */
-    const char *backup;           /* that gets these files; or NULL */
-    bool is_at_worker;
+    bool is_packaged;        /* the watcher is silent, and the server is the package's service */
+    const char *unit;        /* of systemd, for an external watcher; or "" */
+    bool is_silent;          /* the watcher does not report */
+    const char *trouble;     /* the last report; "": the folder is healthy */
+    enum health_code code;   /* of that report */
+    uint64_t lost;           /* files that were removed or overwritten in one large loss; or 0 */
+    const char *lost_in;     /* their directories, as part of a sentence */
+    uint64_t before_loss_ns; /* the time to restore, in order to undo that loss */
+    bool has_overwrites;     /* the undo of that loss must replace files */
+    /* A name or pattern of files whose versions no backup keeps; or NULL. */
+    const char *without_versions;
+    const char *backup; /* that gets these files; or NULL */
+    bool is_at_worker;  /* that backup is at a worker */
 };
 
-/* What is wrong with the programs that one server runs; as in SERVICE_STATE. */
+/* What is wrong with the programs that one server runs, as in the message SERVICE_STATE. */
 struct service_facts {
     struct view http, s3, notifier, certificate;
 };
@@ -115,7 +120,7 @@ struct node_health {
 };
 
 struct health_facts {
-    /* The reason why no server can be asked. */
+    /* If no server could be asked: why not. Each of these is NULL or a sentence. */
     const char *no_answer, *no_leader, *start_refusal;
 
     struct service_facts services;
@@ -124,15 +129,19 @@ struct health_facts {
     const char *detached_primary; /* the path, which no longer leads to the open directory */
     bool is_full;
     struct {
-        char *account;  /* that has the most */
+        char *account;  /* whose uploads take the most space */
         uint64_t bytes; /* 0 unless the primary needs this space */
-    } uploads;          /* unfinished ones, of S3 */
+    } uploads;          /* unfinished multipart uploads to the S3 API */
     const char *write_error;
+    /*
+     * The first: knarr has no permission to list some directories of the primary. The second: a
+     * backup with redirected files did not answer at the start.
+     */
     bool has_unlisted_directories, has_unknown_redirects;
     bool is_unverified; /* no scan has read the content since a promotion */
     struct {
         const char *example, *backups; /* the URI of a file, and the backups with its content */
-    } unreachable;
+    } unreachable; /* redirected files whose only copy is on a backup that is no longer in use */
 
     bool knows_all_backups; /* false: `backups` may be a part of the configured backups */
     const struct backup_facts *backups;
@@ -141,23 +150,26 @@ struct health_facts {
     const char *excluded;   /* the URI of a file that every backup excludes */
     uint64_t required_acks; /* from backups, for each write */
     bool is_quorum_reduced; /* write_ack_count needs a backup in memory */
-    /* The lag that the operator has chosen. 0: DEFAULT_MAX_LAG_MS, but no time for a file without
-     * a backup because of a pause or a rename. */
+    /*
+     * The lag that the operator allows. 0: DEFAULT_MAX_LAG_MS, but a file that has no backup
+     * because of a pause or a rename is then a problem at once.
+     */
     uint64_t max_lag_ms;
 
     const struct place_facts *places;
     size_t place_count;
     const struct folder_facts *folders;
     size_t folder_count;
-    bool are_snapshots_silent;    /* of OpenViking's index */
+    /* The program that takes snapshots of OpenViking's index does not report. */
+    bool are_snapshots_silent;
     const char *snapshot_failure; /* or "" */
 
     const char *leader;
     const struct node_health *nodes;
     size_t node_count;
-    bool is_leader_alone;
-    bool is_first_leader;           /* and acknowledges alone */
-    const char *const *silent_etcd; /* URLs */
+    bool is_leader_alone;           /* it refuses writes, because no other node has all changes */
+    bool is_first_leader;           /* no standby has all files yet, so it acknowledges alone */
+    const char *const *silent_etcd; /* the URLs of etcd members that do not answer */
     size_t silent_etcd_count;
 };
 

@@ -2,13 +2,16 @@
 #define BASE_HEALTH_HEALTH_H
 
 /*
- * health - the verdict about an installation: a list of problems and notes.
+ * health - the health report of an installation, which the code calls the *verdict*. It is a list
+ * of problems, which make the installation unhealthy, and of notes, which do not. Each comes with a
+ * *remedy*, which tells the operator what to do.
  *
  *     facts ──health_assess()──▶ struct health ──▶ status, --check, doctor, the page,
  *             (assess.h)                           metrics, alert rules, notifications
  *
  * The verdict is OK if the list has no problem. A program that shows the verdict decides nothing
- * itself. codes.def has every code, with its meaning and its remedy.
+ * itself. codes.def has every code, with its meaning and its remedy. The commands in a text are
+ * enclosed in *marks*, which remedy.h explains.
  */
 
 #include "base/health/remedy.h"
@@ -64,7 +67,10 @@ extern const struct health_kind health_kinds[HEALTH_CODES];
 
 /* HEALTH_CODES: the code is unknown, for example from a newer server. */
 enum health_code health_code_find(struct view code);
-/* The remedy with the subject for '@', and the example, if any, for URI. The caller frees it. */
+/*
+ * Return a code's remedy, with `subject` in place of '@', and `example`, if any, in place of URI.
+ * The caller frees it.
+ */
 char *health_remedy(enum health_code, const char *subject, const char *example);
 /* The same for a folder: also fills in DIRECTORY, and quotes the words for a shell. */
 char *health_folder_remedy(enum health_code, const char *uri, const char *directory);
@@ -107,7 +113,10 @@ const char *health_word(const struct health *);
 /* The caller frees the following texts. */
 char *health_sentence(const struct health_item *); /* the text, with the example */
 char *health_problems_text(const struct health *); /* "TEXT; remedy: ..."; "" if OK */
-/* The adapted verdict as a line, to follow the word: the problems or the counts, then the notes. */
+/*
+ * Return the text that follows health_word() on one line: the problems or the counts, and then the
+ * notes. Its commands are adapted as by health_adapt().
+ */
 char *health_summary(const struct health *);
 
 #endif

@@ -17,9 +17,9 @@
  * A line ends after each command, unless a backtick or " && " follows. remedy.c lists the rights
  * that each command needs. Nothing else in a message is examined or changed.
  *
- * A mark is four bytes: DEL, two slashes, and its kind. Messages also name files, and a file name may
- * contain any byte, but no path has two slashes in a row. So paths need no escapes. Other text from
- * outside, such as a bucket's error message, must pass through utf8_make_printable().
+ * A mark is four bytes: DEL, two slashes, and its kind. Messages also name files, and a file name
+ * may contain any byte, but no path has two slashes in a row. So paths need no escapes. Other text
+ * from outside, such as a bucket's error message, must pass through utf8_make_printable().
  *
  * Marks stay inside knarr. Print a message with text_advice(), call_failed() or call_notice(), or
  * remove the marks with remedy_plain(), as the log does. A client or a worker sees marks only if it
@@ -40,13 +40,17 @@
     REMEDY_MARK "=" /* not adapted or listed, because it cannot run here as it stands */
 #define CMD_END REMEDY_MARK ">"
 
-/* These follow words such as "stop the server", and become ": " and this machine's command, if any. */
+/*
+ * These follow words such as "stop the server", and become ": " and this machine's command, if any.
+ */
 #define HOW_TO_START REMEDY_MARK "{"
 #define HOW_TO_STOP REMEDY_MARK "}"
 #define HOW_TO_RESTART REMEDY_MARK "~"
 #define HOW_TO_SEE_LOG REMEDY_MARK "|"
 
-/* Follows the cause and its punctuation, in a report whose advice the status shows as the remedy. */
+/*
+ * Follows the cause and its punctuation, in a report whose advice the status shows as the remedy.
+ */
 #define ADVICE REMEDY_MARK "!"
 
 /* What a reader may do without sudo. */
@@ -82,7 +86,9 @@ void remedy_vformat(char *into, size_t size, const char *format, va_list)
  */
 char *remedy_adapt(const char *message, const char *separator);
 
-/* Return the commands, one per line; the caller frees them. Without a reader, they are as written. */
+/*
+ * Return the commands, one per line; the caller frees them. Without a reader, they are as written.
+ */
 char *remedy_commands(const char *message, const struct remedy_reader *);
 
 /* Return true if the message has a command that begins with these words. */

@@ -2,7 +2,8 @@
 #define BASE_NAMES_MOMENT_H
 
 /*
- * moment - reads a time from the command line.
+ * moment - parses a time that a user has typed, such as the argument of --at, and prints one in a
+ * form that parses again.
  *
  *     2026-05-12  today  yesterday     a day in local time
  *     2026-05-12 10:02[:03[.25]]       any of these days with a time; 'T' may replace the space
@@ -11,7 +12,8 @@
  *     1778572923                       seconds, ms or ns since 1970, as in our JSON
  *
  * A time is as long as its last unit: 10:02 is a whole minute. "Since" and "before" refer to its
- * start. "At" refers to its end, because a change that we show as 10:02 happened within that minute.
+ * start. "At" refers to its end, because a change that we show as 10:02 happened within that
+ * minute.
  *
  * All numbers are ns since 1970. The parsers return false for any other text, and outside the years
  * 1970 to 2200.
@@ -32,7 +34,9 @@ bool moment_parse(const char *text, uint64_t now_ns, uint64_t *at_ns);
 /* Give the end of the period, or now if it has not ended. False if it has not begun, either. */
 bool moment_parse_at(const char *text, uint64_t now_ns, uint64_t *at_ns);
 
-/* Return the seconds in a unit, or 0. Here a month has 30 days, while an age follows the calendar. */
+/*
+ * Return the seconds in a unit, or 0. Here a month has 30 days, while an age follows the calendar.
+ */
 uint64_t moment_unit_seconds(const char *unit);
 
 /*

@@ -2,7 +2,8 @@
 #define BASE_NAMES_OBJECT_H
 
 /*
- * object - the names of S3 buckets and objects in the tree.
+ * object - maps the buckets and keys of knarr's own S3 API to paths in a place, and back. For the
+ * keys in a bucket that stores a primary or a backup, see base/bucket/escaping.h instead.
  *
  * A bucket is the directory /{account}/buckets/{bucket}. The parts of a key, between its slashes,
  * are the names of directories and of the file. A part that cannot be a name is escaped:

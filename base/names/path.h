@@ -2,7 +2,7 @@
 #define BASE_NAMES_PATH_H
 
 /*
- * path - names of files.
+ * path - checks, splits and compares the paths of files in a place.
  *
  * A path is absolute within a place ("/default/resources/a.txt"). Paths are bytes without a
  * character set. A legal path is normalised and within the limits below. Only path_flaw accepts
@@ -16,7 +16,10 @@
 #include "base/view.h"
 
 #define INTERNAL_PREFIX ".knarr"
-/* With an id and a client's path, this names an unreplicated file: see backends/place/aside.h. */
+/*
+ * Followed by an id and a client's path, this names an *unreplicated* file: one that was set aside
+ * because it may be a write that a lost primary passed to no backup (backends/place/aside.h).
+ */
 #define UNREPLICATED_PREFIX "/" INTERNAL_PREFIX "-aside/unreplicated-"
 
 enum { PATH_BYTES_MAX = 4000, NAME_BYTES_MAX = 255 };
@@ -45,7 +48,9 @@ bool name_shows_use(const char *name);
 
 /* Return true for a name that begins with UNREPLICATED_PREFIX, and ends with a client's path. */
 bool path_is_unreplicated(const char *path);
-/* Return that client's path, which is a part of the argument. Any other path is its own origin. */
+/*
+ * Return that client's path, as a pointer into the argument. Any other path is returned as it is.
+ */
 const char *path_origin(const char *path);
 
 #endif

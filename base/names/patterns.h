@@ -2,11 +2,12 @@
 #define BASE_NAMES_PATTERNS_H
 
 /*
- * patterns - the excludes of an import or a watched folder.
+ * patterns - matches paths against the patterns by which a user excludes files from an import or
+ * from a watched folder.
  *
  * A pattern excludes an entry if it matches the end of the path, in whole names. A slash at the
- * start binds the pattern to the top, and a slash at the end to directories. The wildcards are those
- * of fnmatch(3). In a pattern with two stars in a row, wildcards also match slashes.
+ * start binds the pattern to the top, and a slash at the end to directories. The wildcards are
+ * those of fnmatch(3). In a pattern with two stars in a row, wildcards also match slashes.
  *
  * A list of patterns ends with NULL, or is NULL. Paths are relative to the top of the tree.
  */

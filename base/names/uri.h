@@ -62,10 +62,16 @@ bool path_is_scope(struct view path);
  * A client that is confined to its user may not see /{account}/user/{other}, or unfinished uploads.
  */
 bool path_is_forbidden_to(struct view path, struct view user);
-/* From `start`, no client crosses between buckets and viking://, or sees uploads without asking. */
+/*
+ * A listing that begins at `start` stays either in the S3 buckets or in viking://, and shows
+ * unfinished uploads only on request.
+ */
 bool path_is_in_other_tree(struct view path, struct view start, bool shows_uploads);
 
-/* True if a directory at the top of a place is an account because it has this entry. */
+/*
+ * Return true if this entry, such as the directory "resources", shows that its parent at the top of
+ * a place is an account.
+ */
 bool name_shows_account(struct view name, bool is_directory);
 
 /*

@@ -20,7 +20,9 @@ struct public_url {
     char text[PUBLIC_URL_BYTES];
 };
 
-/* Return "HOST:PORT" of "SCHEME://HOST:PORT/PATH". Empty for NULL, and for a text without a scheme. */
+/*
+ * Return "HOST:PORT" of "SCHEME://HOST:PORT/PATH". Empty for NULL, and for a text without a scheme.
+ */
 struct view url_authority(const char *url);
 /* Return true for an http:// or https:// address with a login, and false for any other text. */
 bool url_has_login(const char *text);

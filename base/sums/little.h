@@ -2,7 +2,7 @@
 #define BASE_SUMS_LITTLE_H
 
 /*
- * little - little-endian numbers of 1 to 8 bytes.
+ * little - writes and reads little-endian numbers of 1 to 8 bytes, at any alignment.
  */
 
 #include <endian.h>

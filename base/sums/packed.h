@@ -2,7 +2,8 @@
 #define BASE_SUMS_PACKED_H
 
 /*
- * packed - the attributes and the checksum of a small file, in a short extended attribute.
+ * packed - a short encoding that fits both the attributes (base/attributes.h) and the checksum of a
+ * small file on a disk into one extended attribute.
  *
  * An inode of ext4 has space for a single value of 64 bytes. More data takes a block of its own,
  * which doubles the space and the cold reads of a small file. So a new file of a single block

@@ -2,7 +2,8 @@
 #define BASE_SUMS_H
 
 /*
- * sums - the checksums of a local file, in an extended attribute of the file.
+ * sums - checksums by which a read of any part of a file on a disk notices damage. The local
+ * backend writes them into an extended attribute of the file.
  *
  * A file consists of blocks of 64 KiB. The hash of a block is the low half of XXH3-64, seeded with
  * the offset of the block. The blocks form at most SUMS_MAX ranges of equal size, and the sum of a
@@ -50,7 +51,10 @@ struct sums {
 
 /* Get the record of the file, whose state is `found`. False: the file has no valid record. */
 bool sums_load(struct sums *, int fd, const struct stat *found);
-/* Return true if the record is valid and every range has a sum. Otherwise only a hash checks the file. */
+/*
+ * Return true if the record is valid and every range has a sum. Otherwise only a hash checks the
+ * file.
+ */
 bool sums_are_complete(const struct sums *);
 /*
  * Write the record. Call after the last change of the file's content and time. A failure leaves the
@@ -59,8 +63,8 @@ bool sums_are_complete(const struct sums *);
  */
 int sums_store(const struct sums *, int fd);
 /*
- * Pack the record and the attributes of a new file, instead of sums_store(). Returns the length of the
- * value for ATTRIBUTES_XATTR; 0: the file needs the usual values.
+ * Pack the record and the attributes of a new file, instead of sums_store(). Returns the length of
+ * the value for ATTRIBUTES_XATTR; 0: the file needs the usual values.
  */
 size_t sums_pack(const struct sums *, int fd, struct view attributes, char value[PACKED_BYTES]);
 /* Save a packed record, before a change of the attributes. Returns like sums_store(). */

@@ -2,7 +2,8 @@
 #define BASE_SYSTEM_FIBER_H
 
 /*
- * fiber - run a job that waits, while the thread does other work.
+ * fiber - coroutines, so that one thread can run many jobs that wait for disks or networks, and do
+ * other work meanwhile.
  *
  * A job is an ordinary function, from the first lookup to the result. Its fiber has a stack of its
  * own, but no thread:
@@ -42,7 +43,10 @@ void fiber_start(struct fibers *, fiber_job *, fiber_ended *, void *arg);
 /* Wait until *is_over is true at a fiber_wake(). False: the job is cancelled, and must return. */
 bool fiber_wait(struct fiber *, const bool *is_over);
 void fiber_wake(struct fiber *); /* no effect unless the fiber waits */
-/* Like fiber_wake, but in the next fibers_resume(). For a caller that the job must not enter. */
+/*
+ * Like fiber_wake(), but the job continues only in the next fibers_resume(). Use this where the job
+ * must not run in the middle of the caller.
+ */
 void fiber_wake_later(struct fiber *);
 bool fiber_is_cancelled(const struct fiber *);
 /* Let the thread do other work in a long job, until fibers_resume(). No effect for NULL. */

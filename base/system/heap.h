@@ -17,8 +17,8 @@
  */
 void heap_share(void);
 /*
- * The same for a process whose busiest threads would wait for each other at a single heap.  There is a
- * further heap for each of them, and each heap keeps only a few MiB at its end.
+ * The same for a process whose busiest threads would wait for each other at a single heap. There is
+ * a further heap for each of them, and each heap keeps only a few MiB at its end.
  */
 void heap_share_among(int threads);
 

@@ -1,7 +1,10 @@
 #ifndef BASE_SYSTEM_LEASE_H
 #define BASE_SYSTEM_LEASE_H
 /*
- * lease - the time until which no other server can have replaced this process.
+ * lease - the time until which no other server can have replaced this process. The leader of a
+ * cluster, and a server whose primary is a bucket, renew it as long as they are in charge. The
+ * actor that answers clients, and each request that changes such a bucket, check it with
+ * lease_check().
  *
  * A frozen process wakes up in any thread, before any message could arrive. So each thread asks the
  * clock itself. Without a call of lease_hold_until(), the lease never ends.

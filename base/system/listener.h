@@ -2,10 +2,11 @@
 #define BASE_SYSTEM_LISTENER_H
 
 /*
- * listener - the TCP sockets at which the server listens.
+ * listener - opens and examines the TCP sockets at which the server listens.
  *
- * The server opens the socket of a gateway, and the process inherits it. So during a restart of the
- * gateway, new clients wait and are not refused.
+ * The server itself opens the socket of each gateway, the child process that serves HTTP or the S3
+ * API, and the child inherits it. So while a gateway restarts, new clients wait and are not
+ * refused.
  */
 
 #include "base/outcome.h"
@@ -21,15 +22,17 @@ int listener_open(const char *host, unsigned port, struct report *);
 /* Follows a host that the machine lacks, in a message. */
 #define LISTENER_IS_MISSING " is not an address of this machine at the moment"
 
-/* Return true if this machine lacks the host's addresses: a VPN is down, or the host is mistyped. */
+/*
+ * Return true if this machine lacks the host's addresses: a VPN is down, or the host is mistyped.
+ */
 bool listener_lacks_host(const char *host);
 
 /* Return the host of "tcp://HOST:PORT" on the heap, if this machine lacks it; else NULL. */
 char *listener_missing_host(const char *endpoint);
 
 /*
- * Listen at an address that this machine lacks. The kernel accepts connections as soon as the address
- * is there (IP_FREEBIND). Returns the socket, or -1 with errno.
+ * Listen at an address that this machine lacks. The kernel accepts connections as soon as the
+ * address is there (IP_FREEBIND). Returns the socket, or -1 with errno.
  */
 int listener_open_early(const char *host, unsigned port);
 

@@ -5,7 +5,8 @@
  * log_budget - limits the lines that unauthenticated clients can cause, so that a flood cannot fill
  * the disk.
  *
- * In each minute, the first addresses get a few lines each. So one loud address hides no other.
+ * In each minute, the first LOG_ADDRESSES_MAX addresses get a few lines each. So one noisy address
+ * cannot hide the others.
  */
 
 #include <stdbool.h>

@@ -22,8 +22,8 @@ int nofollow_open_file(int directory, const char *path);
 bool nofollow_stat(int directory, const char *path, struct stat *);
 
 /*
- * Open the top of a tree with O_PATH, from any path. Follows a link only if it and its directory belong
- * to root, to this process's user, or to `trusted`. Any other link is ELOOP.
+ * Open the top of a tree with O_PATH, from any path. Follows a link only if it and its directory
+ * belong to root, to this process's user, or to `trusted`. Any other link is ELOOP.
  */
 int nofollow_open_top(const char *path, uid_t trusted);
 

@@ -2,7 +2,8 @@
 #define BASE_SYSTEM_POOL_H
 
 /*
- * pool - helper threads and timers for the jobs of one thread.
+ * pool - helper threads and timers for the jobs (fiber.h) of one thread. A job hands a blocking
+ * call or a long computation to the pool, and its thread runs other jobs meanwhile.
  *
  *     job ──pool_call──▶ a helper thread makes one blocking call ──pool_turn──▶ the job continues
  *     job ──pool_compute──▶ a thread for each core computes ─────pool_turn──▶ the job continues
@@ -22,7 +23,10 @@ void pool_free(struct pool **); /* after the end of all jobs */
 
 /* ---- for the owner ---- */
 
-/* Call pool_turn() when the descriptor is readable, or at the time. The descriptor may be -1. */
+/*
+ * Call pool_turn() when pool_fd() is readable, or when clock_ms() reaches pool_due_ms(). The
+ * descriptor may be -1, and the time NO_DEADLINE.
+ */
 int pool_fd(const struct pool *);
 uint64_t pool_due_ms(const struct pool *);
 bool pool_turn(struct pool *); /* true: a job has continued */

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+/* The numbers of the descriptors that a child inherits; see struct inheritance. */
 enum { PROGRAM_SOCKET = 3, PROGRAM_MEMORY, PROGRAM_WATCHDOG };
 
 /* The path of `name` beside the running program; the file may be missing. The caller frees it. */

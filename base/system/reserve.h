@@ -2,8 +2,10 @@
 #define BASE_SYSTEM_RESERVE_H
 
 /*
- * reserve - files that hold blocks and inodes for what must work on a full disk: a start with its
- * replay, a promotion, the revocation of a key, and the removal of unfinished uploads.
+ * reserve - spare files that hold some blocks and inodes, so that the server can free them for what
+ * must work on a full disk: a start, a promotion, the revocation of a key, and the removal of
+ * unfinished uploads. reserve_free() removes the files before such work, and reserve_take() creates
+ * them again.
  *
  *     WORKSPACE/.knarr/reserve.N
  *     PRIMARY/.knarr-reserve.N      only if the primary is on another file system

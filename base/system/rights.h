@@ -2,8 +2,8 @@
 #define BASE_SYSTEM_RIGHTS_H
 
 /*
- * rights - an explanation for "Permission denied": the user, and a command that repairs the
- * permissions.
+ * rights - checks file permissions, and explains a "Permission denied" by naming the user and a
+ * command that repairs it:
  *
  *     cannot open /mnt/b: Permission denied for the user knarr; run: sudo chown knarr: /mnt/b
  */
@@ -54,8 +54,8 @@ struct advice rights_advice_for_secret(const char *path, const struct stat *);
 bool rights_are_public(const char *path, mode_t right);
 
 /*
- * Return the mode that closes a directory to other users. As at the server's socket, the group keeps
- * its access only if it may write, and the others may not.
+ * Return the mode that closes a directory to other users. As at the server's socket, the group
+ * keeps its access only if it may write, and the others may not.
  */
 mode_t rights_private_mode(mode_t);
 

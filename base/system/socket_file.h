@@ -2,7 +2,7 @@
 #define BASE_SYSTEM_SOCKET_FILE_H
 
 /*
- * socket_file - the file of a Unix socket.
+ * socket_file - checks the path of a Unix socket before we bind or remove it.
  *
  * Before libzmq binds an ipc:// endpoint, it removes whatever lies at the path. A wrong or hostile
  * setting could so remove any file. Ask here first: a socket may replace only a socket.

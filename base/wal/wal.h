@@ -2,7 +2,8 @@
 #define BASE_WAL_WAL_H
 
 /*
- * wal - an append-only log of records in preallocated segment files, with group commit.
+ * wal - a write-ahead log, such as the journal's: records are appended to preallocated segment
+ * files, and made durable in groups.
  *
  *     append* ──▶ commit      one pwritev and one fdatasync for all records
  *

@@ -2,8 +2,11 @@
 #define BASE_WAL_WAL_INTERNAL_H
 
 /*
- * wal_internal - shared parts of the write-ahead log: formats, segment files, reader. The top of
- * base/wal/wal.c describes the layout.
+ * wal_internal - what the files behind wal.h share: the formats, the segment files and the reader.
+ * The top of base/wal/wal.c describes the layout.
+ *
+ * A *group* is the records of one commit. A *spare* is a file that is ready to become the next
+ * segment. The *arena* is the buffer in which records wait for their commit.
  */
 
 #include "base/wal/wal.h"
