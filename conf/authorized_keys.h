@@ -2,7 +2,8 @@
 #define CONF_AUTHORIZED_KEYS_H
 
 /*
- * authorized_keys - the public keys of workers, and the backup for each key.
+ * authorized_keys - reads the public keys that the server accepts from workers, and says which
+ * backup each key may serve.
  *
  * The directory storage.agfs.knarr.worker_curve_dir has a czmq certificate for each key. A worker
  * with the secret part of the key gets access to the backup:
@@ -26,7 +27,10 @@
 
 #define INVITATION_PREFIX ".invitation.."
 
-/* Below the workspace of a node; see actors/encryption/worker_keys.h. */
+/*
+ * The directory, below the workspace, in which a cluster's node keeps its copy of these keys; see
+ * actors/encryption/worker_keys.h.
+ */
 #define WORKER_KEYS_COPY "/.knarr/worker-keys"
 
 struct authorized_key {
@@ -63,7 +67,8 @@ void authorized_keys_read(struct authorized_keys *, const char *directory, const
 /* Fail unless the list is complete. Call before you act on the absence of a key. */
 enum outcome authorized_keys_check(const struct authorized_keys *, const char *directory,
     struct report *);
-bool authorized_keys_has(const struct authorized_keys *, const char *text);
+bool authorized_keys_has(const struct authorized_keys *,
+    const char *text); /* a public key in Z85 */
 void authorized_keys_clear(struct authorized_keys *);
 
 /* Return the path for a further key of the backup, on the heap. */

@@ -1,7 +1,9 @@
 #ifndef CONF_CLUSTER_H
 #define CONF_CLUSTER_H
 /*
- * cluster - the section storage.agfs.knarr.cluster, which is the same on every node.
+ * cluster - the settings of a cluster: the section storage.agfs.knarr.cluster of ov.conf, which is
+ * the same on every node. One node, the *leader*, serves clients. The others are *standbys*, which
+ * follow it and can take over.
  *
  * A node is "HOST", "HOST:PORT" or "NAME=HOST:PORT". Standbys connect to the leader's port, and
  * commands to the next port.
@@ -15,7 +17,7 @@ enum { NODES_MAX = 7, NODE_NAME_BYTES = 64, NODE_PORT = 1936, COMMAND_PORT_OFFSE
 
 enum node_role { AS_SINGLE, AS_STANDBY, AS_LEADER };
 
-enum { ETCD_WATCHED_MAX = 64 }; /* members of etcd whose failure the verdict shows */
+enum { ETCD_WATCHED_MAX = 64 }; /* members of etcd whose failure the status shows */
 
 struct conf_node {
     char *name, *host;
@@ -38,14 +40,15 @@ struct conf_cluster {
 
     /* Only in a running server: see conf_take_role(). */
     enum node_role role;
-    unsigned own;
-    size_t idle_backups; /* of a standby: in `backups`, but not in `backup_count` */
+    unsigned own; /* the index of this node in `nodes` */
+    /* On a standby: the number of conf.backups, because conf.backup_count is 0 there. */
+    size_t idle_backups;
 };
 
 /* The CURVE keys of both ends of each connection between nodes, in Z85. */
 struct cluster_key {
     char secret[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES];
-    uint64_t id; /* is not 0, and no secret */
+    uint64_t id; /* identifies the key without revealing it; never 0 */
 };
 
 struct conf;

@@ -2,14 +2,17 @@
 #define CONF_CONF_H
 
 /*
- * conf - ov.conf, read strictly.
+ * conf - reads and checks ov.conf, and holds the result as a struct conf. The server, the commands
+ * and the workers all get their settings from here. Threads share a configuration by references;
+ * see conf_hold().
  *
  * ov.conf is the configuration file of OpenViking: JSON, also with a byte-order mark. $VAR and
  * ${VAR} are expanded in the raw text. The path is the given file, else $OPENVIKING_CONFIG_FILE,
  * else ~/.openviking/ov.conf, else /etc/openviking/ov.conf. If a named file does not exist, reading
  * fails without a search in the other paths.
  *
- * After openviking attach, ov.conf belongs to OpenViking, and stands for the knarr.conf beside it.
+ * After `knarr openviking attach`, ov.conf belongs to OpenViking. If you name such a file, we read
+ * the knarr.conf beside it instead.
  *
  * All problems are reported together. Each problem has the line, the JSON path, the value and the
  * nearest valid value.
@@ -45,11 +48,12 @@ enum notify_service { NOTIFY_AUTO, NOTIFY_NTFY, NOTIFY_HEALTHCHECKS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
 enum { KEEP_DAYS = 30 }; /* at a worker, and for the backups that commands add */
 
+/* The settings of the primary or of one backup. */
 struct conf_backend {
     struct bucket *bucket;      /* only for s3 */
     char *name;                 /* "primary", or the name of the backup */
     char *kind;                 /* the name in struct backend_kind: "local", "memory" */
-    const char *parameters_key; /* in the item: "s3", "params" */
+    const char *parameters_key; /* the key of its parameters in ov.conf: "s3", "params" */
     /* local: absolute directory; memory: the name; s3: "http://server/bucket/prefix" */
     char *place;
     struct resolved_path resolved; /* local: for comparisons with other directories */
@@ -71,15 +75,16 @@ struct conf_backend {
     bool is_encrypted; /* files are encrypted */
     bool is_read_only; /* no setting: `knarr recover --to` changes no byte of the place */
     /*
-     * Names the backup's actor in a server: the slot, plus a multiple of BACKUPS_MAX.
-     * At a start, the index. A reload keeps the number as long as this actor continues.
+     * Identifies the actor that looks after this backup in a running server. At a start, it is the
+     * backup's index. A reload keeps the number as long as that actor continues. Modulo
+     * BACKUPS_MAX, it is the actor's slot, which a later actor may reuse with a higher number.
      */
     uint64_t serial;
 };
 
 /* The targets of a rule in storage.agfs.redirects: indexes of backups, in the order of the rule. */
 struct conf_targets {
-    uint64_t set;
+    uint64_t set; /* the same indexes, as bits */
     size_t count;
     uint8_t at[BACKUPS_MAX];
 };
@@ -116,7 +121,7 @@ struct conf_http {
     char **origins;   /* of web pages with access, "*" for all; ends with NULL. NULL: the default */
     struct conf_listener listener;
     bool trusts_role_header;
-    uint64_t package_max_ratio;
+    uint64_t package_max_ratio; /* an imported package may unpack to so many times its size */
 };
 
 /* Return the host in `public_url`, or an empty view. */
@@ -182,7 +187,7 @@ struct conf {
     struct policies *redirects; /* files that go to backups instead of the primary; or NULL */
     struct conf_targets *redirect_targets; /* for each rule */
     size_t redirect_count;
-    bool has_redirects, has_excludes; /* also in an excerpt, which has no rules */
+    bool has_redirects, has_excludes; /* also set in a gateway, which gets no rules */
     bool has_read_backups;            /* some backup serves reads */
     struct conf_folder *folders;
     size_t folder_count;
@@ -204,7 +209,8 @@ struct conf {
     bool log_json;
     struct conf_settings settings;
 
-    struct conf *next;         /* read by a reload; held by this configuration; or NULL */
+    /* The configuration that a reload has read after this one, or NULL. We hold a reference. */
+    struct conf *next;
     atomic_uint other_holders; /* see conf_hold() */
 };
 
@@ -233,7 +239,7 @@ enum outcome conf_load_worker(struct conf **, const char *named, struct conf_pro
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,
     struct conf_problems *);
 
-/* A refusal. It takes the file, and the words of mount_obstacle(). */
+/* The format of a refusal. Its arguments are the file, and the result of mount_obstacle(). */
 #define CONF_IS_MOUNTED                                                                         \
     "this command must change %.200s, but cannot, because %s. Mount a writable directory that " \
     "holds the file instead, and repeat the command"
@@ -252,16 +258,20 @@ bool conf_exposes_secrets(const struct conf *);
 /* Take or drop a reference. Each holder calls conf_free(), in any thread. Both accept NULL. */
 struct conf *conf_hold(const struct conf *);
 void conf_free(struct conf **);
-/* Exchange a held configuration for its `next`. */
+/* After a reload: drop the reference to a configuration, and take one to its `next` instead. */
 void conf_follow(struct conf **);
 /* Return the index of the backup with this serial number; backup_count: no such backup. */
 unsigned conf_index_of(const struct conf *, uint64_t serial);
 /* List the backups that serve reads, by priority and then by index. Return their number. */
 size_t conf_read_order(const struct conf *, unsigned backups[BACKUPS_MAX]);
 uint64_t conf_generation(const struct conf_backend *); /* as in struct backend_args */
-/* Return how long a change with these fields of WRITE waits for backups; 0: no limit. */
+/*
+ * Return how long a change waits for backups, given these two fields of the client's WRITE. 0: no
+ * limit.
+ */
 uint64_t conf_wait_timeout_ms(const struct conf *, uint64_t timeout_ms, bool waits);
-uint64_t conf_receivers(const struct conf *); /* the backups that receive changes; no standby */
+/* Return the backups that receive changes, without standbys, with a bit for each index. */
+uint64_t conf_receivers(const struct conf *);
 /* Return the receivers that survive a restart. Only these backups acknowledge a change. */
 uint64_t conf_durable_receivers(const struct conf *);
 size_t conf_all_backups(const struct conf *); /* the number, with the idle backups of a standby */

@@ -1,7 +1,10 @@
 #ifndef CONF_DRAFT_H
 #define CONF_DRAFT_H
 
-/* draft - the few answers from which `init` and a recovery make a configuration. */
+/*
+ * draft - makes a first ov.conf from a few answers. `knarr init` gets them from the user. A
+ * recovery fills them in when it has no ov.conf, and knows only where a backup is.
+ */
 
 #include "base/outcome.h"
 #include "conf/conf.h"

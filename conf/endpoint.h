@@ -2,8 +2,8 @@
 #define CONF_ENDPOINT_H
 
 /*
- * endpoint - the address of the server for clients or workers: "ipc:///path" or
- * "tcp://127.0.0.1:1934".
+ * endpoint - checks the settings with the addresses at which the server listens for clients or
+ * workers: "ipc:///path" or "tcp://127.0.0.1:1934".
  *
  * The path of a socket has at most 107 bytes. Without keys, tcp is limited to the loopback address.
  */
@@ -17,11 +17,16 @@ struct endpoint_options {
     const char *port;     /* the usual port, for messages */
 };
 
-/* Return the checked endpoint, or the default for `given` NULL. NULL after a complaint. */
+/*
+ * Return the checked endpoint, or the default if `given` is NULL, on the heap. NULL: it is invalid,
+ * and the reader has got an error (conf/text/problems.h).
+ */
 char *endpoint_resolve(struct conf_reader *, const struct json_path *, const char *given,
     const struct endpoint_options *);
 
-/* Return the endpoint for clients on the server's machine, on the heap. Nobody can connect to "*". */
+/*
+ * Return the endpoint for clients on the server's machine, on the heap. Nobody can connect to "*".
+ */
 char *endpoint_to_reach(const char *endpoint);
 
 #endif

@@ -2,7 +2,8 @@
 #define CONF_EXTENSIONS_H
 
 /*
- * extensions - the file extensions that match a pattern of a FileExtensionPolicy.
+ * extensions - expands the pattern of a FileExtensionPolicy, a rule that excludes or redirects
+ * files (policy.h), into the list of file extensions that it matches.
  *
  * The extension of a file is the text after the last '.' of its name: "gz" for "x.tar.gz".
  * ".profile", "x." and names without a dot have no extension. A pattern must match the whole

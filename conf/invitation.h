@@ -2,7 +2,8 @@
 #define CONF_INVITATION_H
 
 /*
- * invitation - the line from `knarr backup invite` to `knarr-worker join`.
+ * invitation - the line of text that lets a new worker join a server. `knarr backup invite` prints
+ * it, and the operator passes it to `knarr-worker join` on the other machine:
  *
  *     knarr1:BACKUP@HOST:PORT/KEYS
  *

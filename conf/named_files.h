@@ -9,16 +9,21 @@
 #include "conf/conf.h"
 
 struct named_file {
-    const char *name;    /* in the kit; also the usual name beside a new ov.conf */
-    const char *path;    /* absolute */
-    const char *setting; /* with the path, as in conf/text/edit.h; NULL: the path is fixed */
-    bool is_directory;   /* of small files */
+    const char *name; /* in the kit; also the usual name beside a new ov.conf */
+    const char *path; /* absolute */
+    /* The key in ov.conf that has the path (conf/text/edit.h); NULL: the path is fixed. */
+    const char *setting;
+    bool is_directory; /* of small files */
 };
 
+/* Call `each` for every such file of the configuration. */
 void conf_named_files(const struct conf *, void (*each)(void *context, const struct named_file *),
     void *context);
 
-/* Return the key of a member of a backup's item. The caller frees the text. */
+/*
+ * Return the key of one setting of a backup, "storage.agfs.backups.items['NAME'].MEMBER". The
+ * caller frees it.
+ */
 char *conf_item_key(const struct conf_backend *, const char *member);
 
 #endif

@@ -2,7 +2,8 @@
 #define CONF_PLACES_H
 
 /*
- * places - overlaps between directories.
+ * places - turns the paths in ov.conf into absolute ones, and finds out whether two directories
+ * overlap or share a disk.
  *
  * A backup inside the directory of the primary or of another backup would copy itself or be
  * overwritten. A comparison of the given paths is not enough: there are symbolic links, "..",
@@ -53,8 +54,8 @@ bool places_exists(const char *path); /* does not follow a link; false: see errn
 #define SERVICE_KEY_FILE "/etc/knarr/root/master.key"
 
 /*
- * Return the same for a path in the configuration `file`. In the configuration of the system
- * service, "~" and relative paths start at the directory of the service. So clients find the
+ * Like places_absolute(), for a path in the configuration `file`. In the configuration of the
+ * system service, "~" and relative paths start at the directory of the service. So clients find the
  * server, whatever their user and working directory.
  */
 char *places_given(const char *file, const char *path);

@@ -2,7 +2,9 @@
 #define CONF_POLICY_H
 
 /*
- * policy - ordered rules for files. The first matching rule decides.
+ * policy - matches files against a list of rules: the excludes of a backup, or the redirects.
+ * ov.conf calls a rule a policy, and conf/sections/rules.h reads them. The first matching rule
+ * decides.
  *
  *     FileExtensionPolicy   matches extensions, see conf/extensions.h
  *     FileOverSizePolicy    matches files above a size in MiB
@@ -50,12 +52,15 @@ uint64_t policies_ordered_digest(const struct policies *, size_t end);
 /* Return false if each file below a renamed directory certainly keeps its rule. */
 bool policies_distinguish(const struct policies *, const char *directory, const char *to);
 
-/* No rule knows this name. So the name stands for any small file of a directory. */
+/*
+ * No rule can name this file. So you can match it to learn what happens to an arbitrary small file
+ * in a directory.
+ */
 #define POLICY_ANY_NAME "*"
 
 /*
- * Count or visit all paths, extensions and limits in the rules. Files that differ in none match the
- * same rule.
+ * Count or visit all paths, extensions and size limits in the rules. Two files match the same rule
+ * unless one of these tells them apart.
  */
 size_t policies_path_count(const struct policies *);
 void policies_each_path(const struct policies *, void (*each)(void *context, const char *path),

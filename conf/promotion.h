@@ -1,7 +1,10 @@
 #ifndef CONF_PROMOTION_H
 #define CONF_PROMOTION_H
 
-/* promotion - the settings before and after a backup becomes the primary. */
+/*
+ * promotion - checks whether the settings allow a backup to become the primary, and rewrites
+ * ov.conf for that. `knarr promote` and the server both use it.
+ */
 
 #include "conf/conf.h"
 
@@ -9,7 +12,7 @@
 
 /*
  * Check what the settings alone can tell. `is_planned`: the server runs, and keeps its catalog.
- * `without`: the other backups that may be lost, as a set of indexes.
+ * `without`: the other backups that may be lost, with a bit for each index.
  * UNSUPPORTED: this backup can never be the primary, and the report only says why. After any other
  * refusal, the report names a way that works.
  */

@@ -2,7 +2,9 @@
 #define CONF_S3_API_H
 
 /*
- * s3_api - the settings of the S3 API that knarr-gateway serves.
+ * s3_api - the section `s3_api` of ov.conf: the address, the keys and the buckets of the S3 API
+ * that knarr serves to its clients. For a bucket that knarr stores files in, see
+ * base/bucket/bucket.h.
  */
 
 #include "base/outcome.h"
@@ -64,9 +66,9 @@ bool conf_s3_key_covers(const struct conf_s3_key *, const struct conf_s3_key *ot
 const char *conf_s3_mapping(const struct conf_s3 *, const char *bucket);
 
 /*
- * Return the URI that a typed word stands for. A short path lies in viking://resources, and a mapped
- * bucket becomes its directory, because the server knows only that. The settings may be NULL. The
- * caller frees the URI.
+ * Return the URI that a typed word stands for. A short path lies in viking://resources, and a
+ * mapped bucket becomes its directory, because the server knows only that. The settings may be
+ * NULL. The caller frees the URI.
  */
 char *conf_s3_expand_uri(const struct conf_s3 *, const char *word);
 

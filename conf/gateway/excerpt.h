@@ -2,7 +2,8 @@
 #define CONF_GATEWAY_EXCERPT_H
 
 /*
- * excerpt - the part of a configuration that a gateway gets.
+ * excerpt - the part of the configuration that the server passes to a gateway, the child process
+ * that serves HTTP or the S3 API.
  *
  * A gateway parses the requests of unauthenticated clients.  So the process never sees ov.conf, the
  * key of the encryption, the secret of a bucket, the other gateway's keys, or the server's
@@ -14,13 +15,21 @@
 
 #include "conf/conf.h"
 
-/* Beside the excerpt, gateways get shared memory of this size, for gateway/metrics/s3_requests.h. */
+/*
+ * Beside the excerpt, gateways get shared memory of this size, for gateway/metrics/s3_requests.h.
+ */
 enum { GATEWAY_COUNTERS_BYTES = 512 << 10 };
 
-/* While this file is in the workspace, only the server may read the primary's files. */
+/*
+ * This file is in the workspace while the primary's content is unverified, as after a promotion. A
+ * gateway must then ask the server, and not read the primary's files itself.
+ */
 #define UNVERIFIED_SIGN "/.knarr/unverified"
 
-/* For a server with curve_dir, in Z85.  Otherwise the texts are empty. */
+/*
+ * The CURVE keys with which the gateway connects to the server, in Z85. They are empty unless the
+ * server has a curve_dir.
+ */
 struct client_key {
     char server[CURVE_TEXT_BYTES], public[CURVE_TEXT_BYTES], secret[CURVE_TEXT_BYTES];
 };

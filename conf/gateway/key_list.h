@@ -2,7 +2,8 @@
 #define CONF_GATEWAY_KEY_LIST_H
 
 /*
- * key_list - the keys of `knarr access`.  The commands write the list, and the gateways read it.
+ * key_list - the list of the access keys that `knarr access` has issued. That command writes it,
+ * and the gateways, the processes that serve HTTP and the S3 API, read it.
  *
  * The list is an ordinary file, in an account that no gateway serves.  So backups and the nodes of
  * a cluster get the list like any other file.
@@ -10,7 +11,7 @@
  *     { "ann":    {"role": "admin", "account": "default", "user": "ann", "salt": "..."},
  *       "camera": {"role": "add-only", "account": "default", "parent": "root",
  *                  "buckets": ["photos"], "end": 1798761600, "salt": "..."},
- *       "default/bob": "revoked" }         bob's keys that are in no list open nothing
+ *       "default/bob": "revoked" }         refuse bob's keys unless they are listed
  *
  * The list has no secret.  The secret of a key is an HMAC of the name and the record, under a
  * secret of ov.conf: server.root_api_key for HTTP, and the `parent` in s3_api.keys for S3.  So a

@@ -2,7 +2,8 @@
 #define CONF_GATEWAY_LISTENER_H
 
 /*
- * listener - the settings that the sections `server` and `s3_api` have in common.
+ * listener - the settings for TLS and for the access log, which the sections `server` (HTTP) and
+ * `s3_api` of ov.conf have in common, and the loading of their certificates.
  */
 
 #include "base/outcome.h"

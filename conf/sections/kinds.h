@@ -2,7 +2,8 @@
 #define CONF_SECTIONS_KINDS_H
 
 /*
- * kinds - the values of "backend" in a backup, and the parameters of each kind.
+ * kinds - reads where a backup in ov.conf stores its files: the value of "backend", such as "local"
+ * or "s3", and the parameters of that kind. Errors go to the reader (conf/text/problems.h).
  */
 
 #include "conf/sections/stores.h"

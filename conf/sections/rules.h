@@ -2,7 +2,8 @@
 #define CONF_SECTIONS_RULES_H
 
 /*
- * rules - the policies in a configuration: excludes of backups, and redirects.
+ * rules - reads the excludes of backups and the redirects from ov.conf, into the lists of
+ * conf/policy.h. Errors go to the reader (conf/text/problems.h).
  *
  *     { "type": "FileExtensionPolicy", "extensions": ["(mp4|zip)"], "target": [...] }
  *     { "type": "FileOverSizePolicy", "max_size_mb": 50, "target": [...] }

@@ -2,7 +2,9 @@
 #define CONF_SECTIONS_SECTIONS_H
 
 /*
- * sections - the objects of ov.conf, each with its own table.
+ * sections - the functions that read each JSON object of ov.conf into struct conf, and that compare
+ * it between two configurations. conf.c begins with read_top(). Each object has a table of its keys
+ * (conf/text/schema.h), and errors go to the reader (conf/text/problems.h).
  *
  *     read_top ──▶ server
  *              ──▶ encryption
@@ -28,6 +30,7 @@ void resolve_key(struct conf_reader *); /* after all other sections */
 void read_backups(struct conf_reader *, json_t *, const struct json_path *);
 void read_items(struct conf_reader *, json_t *, const struct json_path *);
 void read_item(struct conf_reader *, json_t *, const struct json_path *, void *unused);
+/* Read storage.agfs.knarr, the settings that OpenViking does not have. */
 void read_own_settings(struct conf_reader *, json_t *, const struct json_path *);
 void read_folders(struct conf_reader *, json_t *, const struct json_path *, void *conf);
 void free_folders(struct conf *);

@@ -2,8 +2,8 @@
 #define CONF_SECTIONS_STORES_H
 
 /*
- * stores - the parameters of an S3-compatible object store: storage.agfs.s3 for the primary, "s3"
- * for a backup.
+ * stores - reads the settings of a bucket from ov.conf, and turns them into a struct bucket
+ * (base/bucket/bucket.h). They are in storage.agfs.s3 for the primary, and in "s3" for a backup.
  */
 
 #include "conf/text/schema.h"

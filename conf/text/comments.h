@@ -2,7 +2,8 @@
 #define CONF_TEXT_COMMENTS_H
 
 /*
- * comments - comments and trailing commas in ov.conf, which JSON does not allow.
+ * comments - removes comments and trailing commas from the text of ov.conf before it is parsed,
+ * because JSON does not allow them.
  *
  *     "items": [
  *         "a", // to the end of the line, or between the two marks of C
@@ -15,7 +16,7 @@
 
 #include "conf/text/problems.h"
 
-/* Return text on the heap, at most as long as `text`. NULL after a complaint. */
+/* Return a text on the heap, at most as long as `text`. NULL: the reader has got an error. */
 char *comments_blank(struct conf_reader *, struct view text, size_t *length);
 
 #endif

@@ -2,7 +2,8 @@
 #define CONF_TEXT_EXPAND_H
 
 /*
- * expand - $NAME and ${NAME} in the raw text, with values from the environment.
+ * expand - replaces $NAME and ${NAME} in the text of ov.conf by values from the environment, before
+ * the text is parsed.
  *
  * In a JSON string, a value must not contain quotes, backslashes or control characters. Outside of
  * strings, a value must be a complete JSON value. So a variable cannot add a key or close an object

@@ -2,7 +2,7 @@
 #define CONF_TEXT_GUESS_H
 
 /*
- * guess - suggestions for misspelt words.
+ * guess - suggests the word that a user probably meant, for a misspelt setting, command or option.
  *
  *     struct guess guess = guess_begin("asynch");
  *     guess_try(&guess, "sync");

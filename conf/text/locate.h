@@ -2,7 +2,7 @@
 #define CONF_TEXT_LOCATE_H
 
 /*
- * locate - the line of a JSON value in the text.
+ * locate - finds the line of a JSON value in the text of ov.conf, for error messages.
  *
  * The JSON library does not store positions, so each message scans the text again. The text must be
  * valid JSON.

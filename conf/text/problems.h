@@ -2,7 +2,9 @@
 #define CONF_TEXT_PROBLEMS_H
 
 /*
- * problems - errors and warnings, collected while a configuration is read.
+ * problems - collects the errors and warnings while ov.conf is read, so that the user sees all of
+ * them at once. Every reading function gets a struct conf_reader, calls complain() for an error or
+ * warn_about() for a warning, and carries on.
  *
  * A json_path names a value: a chain of keys and indexes on the stack of the reading functions.
  * NULL is the root.

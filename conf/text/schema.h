@@ -2,8 +2,8 @@
 #define CONF_TEXT_SCHEMA_H
 
 /*
- * schema - a table for each object of the configuration, with a row for each key, and a function
- * that reads an object by its table.
+ * schema - reads a JSON object of ov.conf into a struct, as a table describes it. The files in
+ * conf/sections/ have a table for each object, with a row for each key.
  *
  * A row contains the type of the key, the position of the value in the target struct, the default,
  * and the valid range. Defaults are set first, so a missing key keeps its default, and so does null
@@ -50,7 +50,10 @@ struct object {
     const char *what; /* for messages: "a backup" */
     const struct key *keys;
     size_t count;
-    /* Only for a shared object: the objects whose keys may stray into it. Ends with NULL. */
+    /*
+     * Only for an object that we share with OpenViking: the objects whose keys a user might put
+     * here by mistake. Ends with NULL.
+     */
     const struct object *const *neighbours;
 };
 
@@ -80,7 +83,10 @@ struct object {
 /* A value that is not stored: KEY_OBJECT, KEY_LIST, or a type that is only checked. */
 #define ROW_ALLOWED(key, type_) .name = key, .type = type_, .into = NOT_STORED
 
-/* An ignored key is removed from the JSON, and its path goes to conf->ignored. */
+/*
+ * Read an object into `target`, and report its errors to the reader (problems.h). An ignored key is
+ * removed from the JSON, and its path goes to conf->ignored.
+ */
 void read_object(struct conf_reader *, json_t *, const struct json_path *, const struct object *,
     void *target);
 void set_defaults(const struct object *, void *target);
