@@ -2,12 +2,16 @@
 #define BACKENDS_BACKEND_H
 
 /*
- * backend - a place that stores files.
+ * backend - the interface through which knarr reads and changes the files of a place, whether that
+ * is a directory, a bucket or memory. Each of these is a *kind* of backend. You open a *handle*
+ * (struct backend) with the kind's open(), and pass it to the blocking_*() and upload_*()
+ * functions.
  *
- * Every call blocks, and returns an outcome. On a fiber only that job waits, and other jobs may use
- * the handle meanwhile. In a cancelled job, every call returns RETRY. Cancel the jobs before the
- * handle closes. One thread at a time uses a handle. Several handles may be open on one place, and
- * all of them see a change that has returned.
+ * Every call blocks, and returns an outcome. If you call from a job on a fiber
+ * (base/system/fiber.h), only that job waits, and other jobs may use the handle meanwhile. In a
+ * cancelled job, every call returns RETRY. Cancel the jobs before you close the handle. One thread
+ * at a time uses a handle. Several handles may be open on one place, and all of them see a change
+ * that has returned.
  *
  * A change establishes a state, whatever the state was before. So repeating a change is harmless,
  * also after a crash in the middle. Missing parents are created, and anything in the way is
@@ -22,7 +26,7 @@
  *     CHMOD        path has this mode, or NOT_FOUND. A directory may also get the time.
  *
  * Paths are absolute within the place, and normalised (base/names/path.h). A backend never follows
- * a symbolic link. A kind of backend is a struct backend_kind, and one line in kinds.def.
+ * a symbolic link. To add a kind, fill a struct backend_kind, and add a line to kinds.def.
  */
 
 #include "backends/encrypted/encrypted_args.h"
@@ -61,41 +65,48 @@ enum change_kind { PUT, MKDIR, REMOVE, REMOVE_TREE, RENAME, LINK, CHMOD, CHANGE_
 const char *change_name(enum change_kind); /* "put" */
 
 /*
- * Where a part of an upload lies in the file that the parts will become: number * bytes is the end
- * of its slot. The parts are then written only once (backends/local/local_slots.c).
+ * Where a part of a client's multipart upload lies in the file that the parts will become: its slot
+ * ends at number * bytes. A disk can then write each part only once, instead of copying it when the
+ * parts are joined (backends/local/local_slots.c).
  */
 struct part_slot {
     struct view directory; /* of the parts; empty: no slot */
     uint64_t bytes;        /* of each part but the last */
-    uint64_t number;       /* from 1; 0: the PUT assembles the parts */
+    uint64_t number;       /* from 1; 0: this PUT joins all the parts */
 };
 
 struct change {
     enum change_kind kind;
     const char *path;
-    const char *to;         /* RENAME and LINK, else NULL */
-    uint64_t seq;           /* unique among the changes in progress in the place */
-    uint32_t mode;          /* PUT, MKDIR, CHMOD */
-    uint64_t mtime_ns;      /* since the epoch; 0: now */
-    struct view attributes; /* PUT; LINK, if not empty: the source may get them, too */
-    bool sets_attributes;   /* CHMOD of a file: also replace the attributes and the time */
-    bool never_copies;      /* LINK on a disk: UNSUPPORTED without hard links */
-    bool is_durable;        /* PUT, LINK: the new file needs no flush; a PUT tears no old file */
+    const char *to;    /* RENAME and LINK, else NULL */
+    uint64_t seq;      /* unique among the changes in progress in the place */
+    uint32_t mode;     /* PUT, MKDIR, CHMOD */
+    uint64_t mtime_ns; /* since the epoch; 0: now */
     /*
-     * PUT, LINK, if the kind EXTENDS: the content is only the tail of a file of this size; else 0.
-     * NOT_FOUND if the file lacks the head. A crash or DAMAGED may leave a part of the tail.
+     * The file's attributes (base/attributes.h), for a PUT. A LINK sets them unless they are empty,
+     * and the source of a hard link then gets them, too.
+     */
+    struct view attributes;
+    bool sets_attributes; /* CHMOD of a file: also replace the attributes and the time */
+    bool never_copies;    /* LINK on a disk: UNSUPPORTED without hard links */
+    /* PUT, LINK: the file is durable without a flush, and a PUT never tears the old file. */
+    bool is_durable;
+    /*
+     * For an append by PUT or LINK, if the kind EXTENDS: the size of the file afterwards. The
+     * content is then only the appended bytes. 0: no append. NOT_FOUND if the file lacks the bytes
+     * before them. A crash or DAMAGED may leave some of the appended bytes.
      */
     uint64_t whole;
     /*
-     * LINK in a bucket: with `sets_attributes`, the copy gets the mode, the time and the attributes.
-     * A source with another entry.version than this is a CONFLICT; 0: any version.
+     * LINK in a bucket: with `sets_attributes`, the copy gets the mode, the time and the
+     * attributes. A source with another entry.version than this is a CONFLICT; 0: any version.
      */
     uint64_t if_version;
 
     /* The content of a PUT. */
     uint64_t size;     /* or SIZE_UNKNOWN */
-    const char *owner; /* the path that the content belongs to; NULL: `path` */
-    bool is_encrypted; /* already, by the caller */
+    const char *owner; /* the client's path, which selects the encryption key; NULL: `path` */
+    bool is_encrypted; /* the caller has already encrypted the content */
     /*
      * If the kind RESUMES: the content collects at this path, and stays there if the upload ends
      * early; or NULL. Needs `expected`. See upload.kept.
@@ -103,8 +114,9 @@ struct change {
     const char *partial;
 
     /*
-     * With never_tears, a PUT syncs the new file before it replaces the old one. Given this function,
-     * the PUT waits for the caller's next flush instead, which many PUTs can share. May be NULL.
+     * With never_tears, a PUT syncs the new file before it replaces the old one. Given this
+     * function, the PUT waits for the caller's next flush instead, which many PUTs can share. May
+     * be NULL.
      */
     enum outcome (*await_flush)(void *context, struct report *);
     void *context;
@@ -112,17 +124,17 @@ struct change {
     /* Hints for a PUT. A kind may ignore them. */
     uint64_t expected;   /* an estimate of an unknown size; or 0 */
     uint64_t holes;      /* so many of the bytes may need no space */
-    uint64_t as_of;      /* the journal's number of this version; or 0 */
+    uint64_t as_of;      /* the seq of this version, which a bucket keeps as metadata; or 0 */
     const uint8_t *hash; /* SHA-256, which the caller checks before the last bytes; or NULL */
     bool is_conditional; /* another writer's file at path is a CONFLICT */
     bool only_creates;   /* any file at path is ALREADY_EXISTS */
     bool replaces_file;  /* path probably has a file */
 
     /*
-     * Hints for a plain PUT, if the kind SHARES. The place may have the content already, and then writes
-     * only the bytes that differ. So a wrong hint never changes the result.
+     * Hints for a plain PUT, if the kind SHARES. The place may have the content already, and then
+     * writes only the bytes that differ. So a wrong hint never changes the result.
      */
-    struct part_slot slot; /* a part needs `expected`; an assembly may end with CONFLICT */
+    struct part_slot slot; /* a part needs `expected`; joining may end with CONFLICT */
     const char *clone;     /* a file in the place that may share its blocks; or NULL */
     const int *clone_fd;   /* the same for any open file; only during upload_start() */
     const char *base; /* an older version in the place, which shares its equal blocks; or NULL */
@@ -132,8 +144,8 @@ struct change {
     bool is_path_clear; /* MKDIR: path is no file; PUT, REMOVE, and `to` of a LINK: no directory */
 
     /*
-     * A result of a PUT, a LINK or a file's CHMOD, or NULL. Only a bucket sets the result: to the new
-     * object's entry.version, or to 0 if the service may have stored other bytes.
+     * A result of a PUT, a LINK or a file's CHMOD, or NULL. Only a bucket sets the result: to the
+     * new object's entry.version, or to 0 if the service may have stored other bytes.
      */
     uint64_t *etag;
     struct version_id *version_id; /* likewise: the id that the service reports, if any */
@@ -150,8 +162,8 @@ enum outcome blocking_change(struct blocking, const struct change *, const void 
 enum outcome blocking_flush(struct blocking, struct report *);
 
 /*
- * A PUT in pieces. Start with `change`, and zeros. Do not move the struct, and always end it. If the
- * kind HAS_NO_NETWORK, another job may continue the PUT: set place.fiber.
+ * A PUT in pieces. Start with `change`, and zeros. Do not move the struct, and always end it. If
+ * the kind HAS_NO_NETWORK, another job may continue the PUT: set place.fiber.
  */
 struct upload {
     struct change change;
@@ -165,7 +177,7 @@ struct upload {
     bool is_shared;       /* a hint has found old content, which needs no new space */
     enum outcome outcome; /* so far */
     struct report report;
-    struct draft *draft; /* each kind defines its own */
+    struct draft *draft; /* the kind's own state of this PUT */
 };
 
 void upload_start(struct upload *, struct blocking);
@@ -175,7 +187,10 @@ bool upload_write(struct upload *, struct view); /* false: the upload is full, o
  */
 enum outcome upload_end(struct upload *, enum outcome source, struct report *);
 
-/* The time for a copy. A power cut can reset a file's time to 0, but for a PUT 0 means now. */
+/*
+ * Return the `mtime_ns` for a PUT that copies a file with this time. A power cut can reset a file's
+ * time to 0, which a PUT would take for "now".
+ */
 static inline uint64_t
 copy_mtime_ns(uint64_t mtime_ns)
 {
@@ -184,6 +199,7 @@ copy_mtime_ns(uint64_t mtime_ns)
 
 /* ---- reads ---------------------------------------------------------------------------------- */
 
+/* What a lookup, a read or a listing has found at a path. */
 struct entry {
     bool is_directory;
     bool is_special; /* a link, pipe, socket or device: only in a listing that `shows_special` */
@@ -196,9 +212,10 @@ struct entry {
     /* Limits of the place. */
     bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */
     bool has_no_mode;
-    bool may_be_archived;       /* in a listing: only a read tells */
-    uint64_t least_ns, most_ns; /* bounds of the time that was set; 0, 0: exactly mtime_ns */
-    uint64_t uploaded_s;        /* if is_dated_late: that time by our clock; UINT64_MAX: unknown */
+    bool may_be_archived; /* in a listing: its storage class may refuse reads */
+    /* If the place rounds or clamps times: the range in which the real time lies; else both 0. */
+    uint64_t least_ns, most_ns;
+    uint64_t uploaded_s; /* if is_dated_late: that time by our clock; UINT64_MAX: unknown */
 };
 
 /*
@@ -229,11 +246,13 @@ struct lookup {
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
     bool only_files;               /* a hint: a directory may count as NOT_FOUND */
-    bool awaits_late_requests;     /* in a bucket: first wait until none can change the path */
+    /* In a bucket: first wait until no unanswered request can still change the path. */
+    bool awaits_late_requests;
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);
 
+/* A read of up to `length` bytes at `offset` into `into`. The other inputs may be zero. */
 struct reading {
     const char *path;
     const char *owner; /* as in a PUT */
@@ -242,15 +261,15 @@ struct reading {
     size_t length;
     uint64_t if_version; /* another version is a CONFLICT; 0: any version */
     uint64_t plain_size; /* of the wanted content, or 0; see encrypted.h */
-    bool shows_damage;   /* compare no checksums */
+    bool shows_damage;   /* return the bytes even if their checksums are wrong */
     bool wants_stored;   /* the bytes as stored, without decoding */
     bool may_yield;      /* other jobs may run meanwhile, also on a disk; implied for a reader */
     bool is_bounded;     /* ELSEWHERE if the place would have to read much more than `length` */
     bool only_files;     /* as in a lookup */
     bool is_paced;       /* no client waits for the bytes, so they keep to the handle's `pace` */
     /*
-     * The caller wants to know what the disk holds, because a cache hides a bad sector. So a read from
-     * offset 0 first drops the whole file from the caches.
+     * The caller wants to know what the disk holds, because a cache hides a bad sector. So a read
+     * from offset 0 first drops the whole file from the caches.
      */
     bool is_check;
     /*
@@ -271,8 +290,13 @@ enum outcome blocking_read(struct blocking, struct reading *, struct report *);
 /* Read the whole file into `file`, in pieces of 1 MiB. A long file is cut after `most_bytes`. */
 enum outcome blocking_read_file(struct blocking, struct reading, size_t most_bytes,
     struct bytes *file, struct report *);
-uint64_t ahead_key_new(void); /* for one pass through a file; above every row's position */
+/*
+ * Return a new `ahead_key` for one pass through a file. It is at least 2^63, so it never equals a
+ * row's position in the catalog, which other callers use as their key.
+ */
+uint64_t ahead_key_new(void);
 
+/* A request for the next page of the names in a directory. */
 struct listing {
     const char *path;
     const char *after; /* begin after this name; NULL: after the last page */
@@ -283,7 +307,10 @@ struct listing {
     struct flat_listing *flat; /* a hint: the caller walks the whole place; or NULL */
 };
 
-/* A page in byte order. Start with zeros. Later pages may lack changes since the first page. */
+/*
+ * One page of a listing, in byte order. Start with zeros, pass the same struct for each page, and
+ * end with names_free(). Later pages may lack changes since the first page.
+ */
 struct names {
     struct name {
         struct entry entry;
@@ -298,8 +325,9 @@ struct names {
 };
 
 /*
- * The keys that a bucket has read ahead for one walk. Start with zeros. A directory from these keys
- * may lack changes since the start of the walk, and a missing directory is empty.
+ * The keys that a bucket has read ahead for one walk through the place, which saves a request for
+ * each directory. Start with zeros. A directory that is listed from these keys may lack changes
+ * since the start of the walk, and a missing directory looks empty.
  */
 struct flat_listing {
     char *after; /* the keys follow this key */
@@ -340,23 +368,29 @@ struct fence {
 };
 
 struct backend_args {
-    const char *name;   /* for reports: the backup's name or "primary" */
-    const char *place;  /* local: directory, which a writer creates; memory: a name for the store */
-    struct pool *pool;  /* serves the waiting jobs; NULL: every call blocks the thread */
-    bool is_reader;     /* only lookup, read and list will be called */
-    bool is_trial;      /* open() leaves no files and removes no files */
-    bool must_exist;    /* open() takes no missing or empty directory: the disk may be unmounted */
-    bool is_primary;    /* backups copy this place: a failed change must not take effect later */
-    bool renews_lease;  /* only a removal needs a valid lease (base/system/lease.h) */
+    const char *name;  /* for reports: the backup's name or "primary" */
+    const char *place; /* local: directory, which a writer creates; memory: a name for the store */
+    struct pool *pool; /* serves the waiting jobs; NULL: every call blocks the thread */
+    bool is_reader;    /* only lookup, read and list will be called */
+    bool is_trial;     /* open() leaves no files and removes no files */
+    bool must_exist;   /* open() takes no missing or empty directory: the disk may be unmounted */
+    bool is_primary;   /* backups copy this place: a failed change must not take effect later */
+    /*
+     * s3: this handle renews the server's lease (base/system/lease.h), so only its removals need a
+     * valid one.
+     */
+    bool renews_lease;
     bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
-    uint64_t keep_days; /* the term of a backup's history; or 0 */
+    uint64_t keep_days; /* how long a backup keeps versions; or 0 */
 
     /* The settings of single kinds. */
     uint64_t max_bytes;  /* memory; 0 is unlimited */
     uint64_t generation; /* memory: another number opens another store; 0: the newest store */
     struct bucket *bucket;
     struct fence *fence; /* s3: outlives the handle; or NULL */
-    struct pace *pace;   /* s3: likewise; limits the rate of content, except for unpaced reads */
+    /* s3: limits uploads, and reads with `is_paced`. It outlives the handle; or NULL. */
+    struct pace *pace;
+    /* For a place that is read through its backup's actor (actors/verifier/proxy.h). */
     struct proxy_route *route;
     struct encrypted_args encrypted;
 };
@@ -387,7 +421,10 @@ struct backend_kind {
     void (*close)(struct backend **);
     enum outcome (*space)(struct backend *, struct space *, struct report *);
 
-    /* Only for the functions above, which clear the results and check the size of a PUT. */
+    /*
+     * Call the following only through blocking_*() and upload_*(), which clear the results and
+     * check the size of a PUT.
+     */
     enum outcome (*lookup)(struct backend *, struct fiber *, struct lookup *, struct report *);
     enum outcome (*read)(struct backend *, struct fiber *, struct reading *, struct report *);
     /* Add the names after names->last to the empty page. */
@@ -397,13 +434,19 @@ struct backend_kind {
     enum outcome (
         *change)(struct backend *, struct fiber *, const struct change *, struct report *);
     enum outcome (*flush)(struct backend *, struct fiber *, struct report *); /* NULL: not needed */
-    /* A PUT: begin, write*, finish, up to a failure or a cancel. Then drop, if a draft exists. */
+    /*
+     * A PUT calls begin, write for each piece, and finish, but stops at a failure or a cancel. It
+     * then calls drop, if begin has set upload.draft.
+     */
     enum outcome (*begin)(struct backend *, struct upload *, struct report *);
     enum outcome (*write)(struct backend *, struct upload *, struct view, struct report *);
     enum outcome (*finish)(struct backend *, struct upload *, struct report *);
     void (*drop)(struct backend *, struct draft *);
 
-    /* Optional: read how the place itself keeps, removes or archives files. Always sets `versioning`. */
+    /*
+     * Optional: read how the place itself keeps, removes or archives files. Always sets
+     * `versioning`.
+     */
     enum outcome (
         *lifecycle)(struct backend *, struct fiber *, struct lifecycle *, struct report *);
     /* Optional: the handle's descriptor of the root, or -1. */

@@ -2,7 +2,8 @@
 #define BACKENDS_REQUEST_H
 
 /*
- * request - checks that every kind of backend makes before touching a file.
+ * request - helpers for the code that implements a kind of backend (backend.h): the checks that
+ * each kind makes on a request before it touches a file, and some common reports.
  *
  * The callers have normalised their paths. A second check costs nanoseconds, and is the last
  * protection for the user's files.

@@ -1,7 +1,10 @@
 #ifndef BACKENDS_SHORTHAND_H
 #define BACKENDS_SHORTHAND_H
 
-/* shorthand - common calls of backend.h in one line, for a caller without a fiber. */
+/*
+ * shorthand - the common calls of backend.h with plain arguments instead of structs. They block the
+ * whole thread, so they suit a caller that is no job on a fiber.
+ */
 
 #include "backends/backend.h"
 

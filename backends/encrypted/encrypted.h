@@ -2,8 +2,9 @@
 #define BACKENDS_ENCRYPTED_ENCRYPTED_H
 
 /*
- * encrypted - wraps a place that stores encrypted files (base/crypto/cipher.h), and
- * presents the files as plain.
+ * encrypted - a backend (backends/backend.h) that wraps another one. The wrapped place stores
+ * encrypted files (base/crypto/cipher.h), and the caller sees them as plain. The options that are
+ * named below are in encrypted_args.h.
  *
  *     lookup, list    the size is the size of the plain content
  *     read            plain bytes, or the stored bytes if the caller accepts them
@@ -26,7 +27,7 @@
  * The attributes of a file are encrypted like a small file, and are always presented as plain. A
  * change may bring attributes in either form.
  *
- * The markers of a place (backends/place/place.h) are never encrypted.
+ * The files that identify a place (backends/place/place.h) are never encrypted.
  */
 
 #include "backends/backend.h"
@@ -46,7 +47,11 @@ struct blocking encrypted_unwrap(struct blocking);
  * a file whose header no key opens, because that file may be intact, and merely lack its root key.
  */
 enum outcome encrypted_read_damaged(struct blocking, struct reading *, struct report *);
-/* Look up in any place. `is_outdated`: a new file would get another form or another key. */
+/*
+ * Like blocking_lookup(), for a wrapped or an unwrapped place. Also sets `is_outdated` if a new
+ * file would be stored differently: with or without encryption, in another layout, or with another
+ * key.
+ */
 enum outcome encrypted_examine(struct blocking, struct lookup *, bool *is_outdated,
     struct report *);
 /* Give an outdated file the current key. REFUSED if more than the header must change. */

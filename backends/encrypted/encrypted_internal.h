@@ -2,9 +2,9 @@
 #define BACKENDS_ENCRYPTED_ENCRYPTED_INTERNAL_H
 
 /*
- * encrypted_internal - shared by the files of the encrypting backend.
+ * encrypted_internal - what the files of the encrypting backend share. Read encrypted.h first.
  *
- *     encrypted.c        the table; sizes; attributes
+ *     encrypted.c        the struct backend_kind; sizes; attributes
  *     encrypted_put.c    PUT: encrypts or decrypts the arriving bytes
  *     encrypted_read.c   read
  */
@@ -17,7 +17,7 @@
 enum {
     SPARES_MAX = 8,
     VERIFIED_MAX = 1024,
-    ENCRYPTED_TRIES = 16, /* the limit if a file is replaced continually */
+    ENCRYPTED_TRIES = 16, /* attempts to read a file that is replaced again and again */
 };
 
 struct backend {
@@ -48,7 +48,7 @@ const char *encrypted_owner(const struct backend *, const char *path, const char
 
 /* Turn stored attributes into plain attributes. They may be NULL. */
 void encrypted_plain_attributes(const struct backend *, const char *owner, struct attributes *);
-/* Return true for the path of a marker, which no place encrypts. */
+/* Return true for a file that identifies the place (backends/place/place.h), and stays plain. */
 bool encrypted_is_marker(const char *path);
 /* Return true if the stored size shows that the file is plain, however it begins. */
 bool encrypted_is_known_plain(const struct backend *, const struct reading *,

@@ -2,15 +2,17 @@
 #define BACKENDS_LOCAL_LOCAL_INTERNAL_H
 
 /*
- * local_internal - declarations shared by the files of the local backend.
+ * local_internal - what the files of the local backend share. That backend implements
+ * backends/backend.h for a directory on a disk, and stores each file under its own path.
  *
- *     local.c            open, close, space, and the table
+ *     local.c            open, close, space, and the struct backend_kind
  *     local_sync.c       flush, and durable changes
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
  *     local_partial.c    a temporary file that a later PUT continues
  *     local_slots.c      the parts of an upload, inside the file that they will become
+ *     local_share.c      lets a new version share its unchanged blocks with the old one
  *     local_extend.c     appends to a file
  *     local_change.c     MKDIR, REMOVE, REMOVE_TREE, CHMOD
  *     local_move.c       RENAME, LINK
@@ -43,11 +45,12 @@ enum {
 struct parent {
     int fd;
     unsigned references;
-    uint64_t generation;        /* of the backend when it was opened */
-    uint64_t verified_ns;       /* when the path last led to this directory */
-    bool is_read_only, is_lent; /* no write permission; permission lent. See local_rights.c */
-    mode_t mode_asked;          /* a file was created here with this mode */
-    mode_t mode_got;            /* and got this mode, after umask and default ACLs */
+    uint64_t generation;  /* of the backend when it was opened */
+    uint64_t verified_ns; /* when the path last led to this directory */
+    /* `is_lent`: we have added the missing write permission for now (local_rights.c). */
+    bool is_read_only, is_lent;
+    mode_t mode_asked; /* a file was created here with this mode */
+    mode_t mode_got;   /* and got this mode, after umask and default ACLs */
     size_t length;
     char path[]; /* "" is the root, else as "/a/b" */
 };
@@ -66,7 +69,7 @@ struct fs_limits {
     uint64_t oldest_ns, newest_ns; /* times outside this range are clamped */
     bool has_no_modes;
     bool folds_names; /* names that differ in case or accents may lead to one file */
-    bool drops_dots;  /* and spaces, at the end of names */
+    bool drops_dots;  /* dots and spaces at the end of a name are lost */
 };
 
 /* Set atime and mtime: some FUSE file systems, such as exfat-fuse, ignore a single time. */
@@ -82,20 +85,20 @@ struct backend {
     dev_t device;
     bool is_primary;
     bool never_tears;
-    bool has_unnamed;             /* see local_temporary.c */
-    bool has_attribute_files;     /* see local_attributes.c */
+    bool has_unnamed;             /* new files can begin without a name (O_TMPFILE) */
+    bool has_attribute_files;     /* attributes are in files of their own, for lack of xattrs */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
     uint64_t damaged_version;     /* of the last damaged file in the log */
     struct fs_limits limits;
     struct known_names *names; /* or NULL */
-    struct slots *assemblies;  /* in progress; see local_slots.c */
+    struct slots *assemblies;  /* PUTs that are joining parts now; see local_slots.c */
 
     struct parent *top;                  /* the root */
     struct parent *parents[PARENTS_MAX]; /* most recently used first */
     uint64_t generation;                 /* increases when a directory is moved or removed */
 
-    struct open_file *notes; /* the changed files and directories; see local_sync.c */
-    bool lacks_notes;        /* so the next flush is a syncfs */
+    struct open_file *notes; /* what the next flush must sync; see notes_add() */
+    bool lacks_notes;        /* `notes` is incomplete, so the next flush is a syncfs */
     uint64_t notes_paid_ms;  /* limits the rate of notes */
     bool is_lost;            /* a flush failed: the handle is no longer trusted */
     struct report loss;
@@ -104,8 +107,8 @@ struct backend {
     _Atomic int sync_error;             /* errno of a failed sync, from any thread */
     uint64_t root_changes, root_synced; /* count possible new directories in the root */
 
-    uint64_t swept_ns,
-        trash_ns;       /* wall clock: older trash is swept; of the last name in the trash */
+    /* Wall times: a sweep deletes the trash from before swept_ns; trash_ns is in the last name. */
+    uint64_t swept_ns, trash_ns;
     bool has_leftovers; /* a tree in the trash could not be deleted */
     bool has_lent;      /* some parent has is_lent set */
 };
@@ -133,11 +136,13 @@ enum outcome local_mark_lost(struct backend *, const struct report *);
 int names_check(struct backend *, const char *path, char *other);
 /* Check that a file may get this path. `from` is the file's current path, or NULL. */
 enum outcome names_allow(struct backend *, const char *path, const char *from, struct report *);
+/* Return false if the file system refuses one of the names in the path. */
 bool names_are_possible(const struct backend *, const char *path);
 /* Remove a path from the cache of names. NULL: clear the cache. */
 void names_forget(struct backend *, const char *path);
 
 mode_t mode_of(const struct stat *); /* without a lent write permission */
+/* Give a read-only directory write permission for a while, and take it back (local_rights.c). */
 void directory_lend(int fd);
 void directory_restore(int fd);
 void directory_at(int dir, const char *name, void (*act)(int fd)); /* act: lend or restore */
@@ -177,7 +182,7 @@ enum outcome temporary_publish_unnamed(struct backend *, struct temporary *, con
 enum outcome temporary_publish(struct backend *, struct temporary *, const char *path,
     struct report *);
 void temporary_drop(struct temporary *);
-/* Remove a crash's leftover of this attempt, when no new temporary is needed. */
+/* Remove the temporary file that a crash may have left for this seq, if no new one replaces it. */
 void temporary_forget(int dir, uint64_t seq);
 /* Copy the content, attributes, checksums and time of `from` to a file at `path`. */
 enum outcome temporary_copy(struct backend *, int from, const char *path, uint64_t seq,
@@ -189,12 +194,18 @@ enum outcome temporary_copy(struct backend *, int from, const char *path, uint64
  */
 bool temporary_needs_sync(const struct backend *, int dir, const char *name);
 
-/* Like temporary_create, for change.partial. Sets upload.kept. Drop the temporary after a failure. */
+/*
+ * Like temporary_create, for change.partial. Sets upload.kept. Drop the temporary after a failure.
+ */
 enum outcome partial_open(struct backend *, struct temporary *, struct upload *, struct report *);
 /* Call after the last byte. Returns 0, or -1 with errno. */
 int partial_seal(const struct backend *, struct temporary *, const struct change *);
 
-/* The open slot file of a PUT with change.slot. */
+/*
+ * The parts of a multipart upload are written into one *slot file*, each at the offset that it will
+ * have in the joined file (change.slot). A part's own path has only a *stub*, a file with the
+ * part's size and no content. This struct is the open slot file of one PUT.
+ */
 struct slots;
 
 /* Open the slot file. NULL: the PUT must write an ordinary file. */
@@ -202,7 +213,7 @@ struct slots *slots_open(struct backend *, const struct upload *);
 /* Take the slot of a part. The temporary becomes the stub. False: close, and use the temporary. */
 bool slots_claim(struct slots *, const struct temporary *);
 enum outcome slots_write(struct slots *, struct view, struct report *);
-/* Call after the last byte. An assembly gets its temporary here. */
+/* Call after the last byte. The PUT that joins the parts gets its temporary here. */
 enum outcome slots_finish(struct slots *, struct temporary *, struct report *);
 void slots_close(struct slots **);
 bool slots_is_stub(int fd); /* a copy of a stub would have no content */
@@ -241,13 +252,19 @@ enum outcome local_removal_failed(struct backend *, const char *path, struct rep
 /* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);
 
-/* Note a changed file or directory for the next flush. Every change of the place needs a note. */
+/*
+ * Note a changed file or directory, so that the next flush syncs it. Every change of the place
+ * needs a note. A note is an open descriptor.
+ */
 void notes_add(struct backend *, struct view path);
 /* Note the paths of a change and their parents. Call after the change, also after a failure. */
 void notes_add_change(struct backend *, const struct change *);
-/* Call when a file may have lost its last name. It needs no sync, and its note would keep its space. */
+/*
+ * Call when a file may have lost its last name. It needs no sync, and its note would keep its
+ * space.
+ */
 void notes_drop_removed(struct backend *);
-void notes_give_up(struct backend *); /* until the next flush */
+void notes_give_up(struct backend *); /* take no more notes: the next flush is a syncfs */
 
 /*
  * Take the result of syncing a published file outside a flush, and return it. The kernel reports a
@@ -258,7 +275,7 @@ enum outcome local_flush(struct backend *, struct fiber *, struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
 
-/* The first step of every change. `is_noop`: a removal has no work. */
+/* The first step of every change. Sets `is_noop` for a removal that has nothing to remove. */
 enum outcome local_prepare(struct backend *, const struct change *, bool *is_noop, struct report *);
 
 enum outcome local_begin(struct backend *, struct upload *, struct report *);
@@ -266,7 +283,9 @@ enum outcome local_write(struct backend *, struct upload *, struct view, struct 
 enum outcome local_finish(struct backend *, struct upload *, struct report *);
 /* Return true if so many more bytes of a large PUT cannot fit, even with its holes. */
 bool local_lacks_space(const struct backend *, const struct change *, uint64_t bytes);
-/* Send a large file to the disk in steps. Call after each write of a file that begins at `start`. */
+/*
+ * Send a large file to the disk in steps. Call after each write of a file that begins at `start`.
+ */
 int local_write_behind(const struct backend *, int fd, uint64_t start, uint64_t written,
     size_t length);
 void local_drop(struct backend *, struct draft *);
@@ -298,7 +317,7 @@ enum outcome attributes_save(struct backend *, const struct change *, struct rep
 /* Move, copy or remove the attribute file after a successful change other than PUT. */
 enum outcome attributes_follow(struct backend *, const struct change *, struct report *);
 
-/* Make a change with `whole`. The tail is the file `name` in `dir`. */
+/* Append the file `name` in `dir` to the file of a change that has change.whole. */
 enum outcome local_extend(struct backend *, int dir, const char *name, const struct change *,
     struct report *);
 /* Like fstat, or like fstatat with a name. A file looks unchanged until local_extend has ended. */

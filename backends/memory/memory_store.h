@@ -2,7 +2,8 @@
 #define BACKENDS_MEMORY_MEMORY_STORE_H
 
 /*
- * memory_store - the tree of files in a memory store.
+ * memory_store - the tree of files behind the memory backend (memory.c). All handles that are
+ * opened with the same name and generation (see struct backend_args) share one store.
  *
  *     store ─▶ root ─▶ node ─▶ node      children of a directory: a skip list,
  *                        │               so a lookup and a listing in byte
@@ -58,8 +59,8 @@ struct store {
     struct node *newest, *oldest;
 };
 
-struct store *store_acquire(const char *name, uint64_t generation,
-    uint64_t max_bytes); /* adds a handle */
+/* Find or create the store, and count one more handle on it. */
+struct store *store_acquire(const char *name, uint64_t generation, uint64_t max_bytes);
 void store_release(struct store **);
 
 struct content *content_new(struct store *);
@@ -74,6 +75,7 @@ void node_remove(struct store *, struct node *);
 void node_insert(struct node *directory, struct node *);
 void node_detach(struct node *); /* remove the node from its parent */
 struct node *node_find(const struct node *directory, struct view name);
+/* Return the first child whose name sorts after `name`, or NULL. */
 struct node *node_after(const struct node *directory, const char *name);
 void node_set_attributes(struct node *file, struct view);
 void node_used(struct store *, struct node *file); /* mark as most recently used */

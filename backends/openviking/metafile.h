@@ -2,7 +2,9 @@
 #define BACKENDS_OPENVIKING_METAFILE_H
 
 /*
- * metafile - a metadata file of OpenViking, in the directory that the file describes.
+ * metafile - reads and writes the small files that OpenViking keeps beside the clients' files on
+ * the primary, such as .redirect.json (redirectmap.h). Each lies in the directory that it
+ * describes. Write one with metafile_put(), or in pieces:
  *
  *     begin ──▶ append* ──▶ finish ──▶ drop
  *
@@ -23,7 +25,7 @@
 
 #define METAFILE_ASIDE ".knarr-unread" /* prefix for the name of a damaged file */
 
-/* A separate handle of the primary. */
+/* A handle of the primary that serves only these files; see metafile_open(). */
 struct metafile_home {
     const struct backend_kind *kind;
     struct backend *backend;
@@ -35,7 +37,7 @@ enum outcome metafile_open(struct metafile_home *, const struct backend_kind *,
     const struct backend_args *, struct report *);
 void metafile_close(struct metafile_home *);
 
-/* `directory` is a path in the place. */
+/* Names one such file. `directory` is a path in the place. */
 struct metafile {
     const struct metafile_home *home;
     const char *directory, *name;
@@ -51,6 +53,7 @@ enum outcome metafile_read(const struct metafile *, size_t bytes_max, char **tex
 /* Log that the file is unusable, and rename the file if the cause is DAMAGED. */
 void metafile_give_up(const struct metafile *, enum cause, const char *why);
 
+/* A file that is being written. */
 struct metafile_draft {
     int directory, fd;
     struct encryptor *encryptor; /* or NULL */

@@ -2,7 +2,10 @@
 #define BACKENDS_OPENVIKING_REDIRECTMAP_H
 
 /*
- * redirectmap - OpenViking's list of the files in a directory whose content is on backups:
+ * redirectmap - parses and prints a directory's *map*: the file in which OpenViking lists the
+ * redirected files of that directory, each with the backups that have its content. knarr reads the
+ * maps when it takes over OpenViking's files, and writes them so that OpenViking can take them
+ * back.
  *
  *     .redirect.json   {"version":1,"entries":{"big.pdf":{"targets":["one","two"]}}}
  *

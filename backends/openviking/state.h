@@ -2,15 +2,17 @@
 #define BACKENDS_OPENVIKING_STATE_H
 
 /*
- * state - the files on the primary in which OpenViking records the progress of its backups.
+ * state - recognises the files in which OpenViking, when it runs without knarr, records the
+ * progress of its own backups. They lie on the primary, and depend on its version:
  *
  *     up to 0.5.0    /_system/.multiwrite.global.json   written with every change
  *                    .sync_log.json                     in each directory
  *     later          /_system/.multiwrite.json          written at a start
  *                    /ACCOUNT/_system/partitions
  *
- * knarr neither reads nor writes these files.  An import removes them, and OpenViking then begins
- * as with new backups.  So a file in /_system shows that OpenViking has run after knarr.
+ * knarr neither reads nor writes their content. It removes them when it takes over the primary, so
+ * that OpenViking would later begin as with new backups. A file in /_system therefore shows that
+ * OpenViking has run after knarr.
  */
 
 #include "backends/openviking/metafile.h"

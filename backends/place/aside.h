@@ -1,21 +1,21 @@
 #ifndef BACKENDS_PLACE_ASIDE_H
 #define BACKENDS_PLACE_ASIDE_H
 /*
- * aside - keeps bytes that no client has replaced.
- *
- * Before knarr replaces a file by its own decision, the file gets a second name:
+ * aside - sets a file aside before knarr overwrites it by its own decision, as in a repair. Only a
+ * client may destroy content, so such a file first gets a second name:
  *
  *     a newer version on a backup    PATH.aside-TIME
  *     an unreplicated write          /.knarr-aside/unreplicated-ID/PATH
  *     any other wrong copy           /.knarr-aside/ID/PATH
  *
  * TIME and ID follow from the file, so a repetition makes no further name. `recover --unlisted`
- * brings the first kind to the primary, and no client or recovery sees the last kind. Both stay until
- * `knarr backup prune` (actors/journal/scans/extra_files.c).
+ * brings the first kind to the primary, and no client or recovery sees the last kind. Both stay
+ * until `knarr backup prune` (actors/journal/scans/extra_files.c).
  *
- * An unreplicated file may be an answered write that the history lacks. Its name says so, and thus
- * outlasts a lost catalog or a promotion. No prune removes it, but `knarr backup rescue` reads it,
- * and then turns it into the last kind.
+ * A file is *unreplicated* if it dates from before the loss of a primary, and may be an
+ * acknowledged write that the present server lacks. Its name says so, because a name outlasts a
+ * lost catalog or a promotion. No prune removes it, but `knarr backup rescue` reads it, and then
+ * turns it into the last kind.
  */
 #include "backends/place/verification.h"
 #include "base/names/path.h"
@@ -24,7 +24,10 @@
 #define ASIDE_INFIX ".aside-"
 enum { ASIDE_MODE = 0700 }; /* of ASIDE_DIRECTORY: a file may come from a private directory */
 
-/* Return the second name for a file. The caller frees the name. */
+/*
+ * Return the second name for a file, which the caller frees. `version` is its entry.version, and a
+ * verification (verification.h) describes a copy that has turned out wrong, or newer than its row.
+ */
 char *aside_name(const char *path, uint64_t version);
 char *aside_name_of_unreplicated(const char *path, uint64_t version);
 char *aside_name_of(const struct verification *wrong);

@@ -2,7 +2,8 @@
 #define BACKENDS_PLACE_FILE_WATCH_H
 
 /*
- * file_watch - notices that a file has changed or gone, and lets the file's disk sleep.
+ * file_watch - notices that a file has changed or gone, without waking a disk that sleeps. A backup
+ * watches its ID file and its manifest with it.
  *
  * A read would write the time of access. Even a stat reads the disk, after the kernel has dropped
  * the name from its cache. So the watch holds a descriptor: the kernel then keeps the inode and all

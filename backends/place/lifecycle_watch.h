@@ -2,10 +2,12 @@
 #define BACKENDS_PLACE_LIFECYCLE_WATCH_H
 
 /*
- * lifecycle_watch - the last known lifecycle rules of a place, for the verdict.
+ * lifecycle_watch - keeps the lifecycle rules of a bucket (base/bucket/lifecycle.h) up to date, so
+ * that the health report can warn of a rule that deletes or archives our files. The primary and
+ * each backup have one.
  *
- * A rule may appear at any time, so the owner of the place reads the rules once an hour. A rule
- * that expires objects is read more often, so that its problem ends soon after the remedy.
+ * A rule may appear at any time, so we read the rules once an hour. While a rule expires objects,
+ * we read them every ten seconds, so that the warning ends soon after the operator has removed it.
  */
 
 #include "backends/backend.h"
@@ -16,7 +18,10 @@ struct lifecycle_watch {
     uint64_t due_ms;
 };
 
-/* True once for each due read. The caller then starts a job with lifecycle_watch_read(). */
+/*
+ * Return true if a read is due. The caller must then call lifecycle_watch_read(), which blocks. A
+ * failed read leaves the rules as they were.
+ */
 bool lifecycle_watch_begin(struct lifecycle_watch *, const struct backend_kind *);
 void lifecycle_watch_read(struct lifecycle_watch *, struct blocking);
 

@@ -2,10 +2,11 @@
 #define BACKENDS_PLACE_OWNERSHIP_H
 
 /*
- * ownership - decide whose files are at a place.
+ * ownership - decides whether a server may use the files that it finds at a place.
  *
- * Pure functions compare the known state with the marker that was found (marker.h). The result is a
- * decision and a message for the operator.
+ * Pure functions compare what the server remembers with the place's marker, the file that names its
+ * owner and lists the runs of the server that it has seen (marker.h). The result is a decision, and
+ * a message for the operator.
  *
  *     knarr never writes to a place that is not its own.
  *
@@ -17,15 +18,19 @@
 #include "base/health/remedy.h"
 #include "base/limits.h"
 
-/* The facts about all places. Each backup has its own copy. */
+/* What the server remembers about its places. Each backup has its own copy. */
 struct known_places {
     struct marker primary; /* includes this run; no id: the primary has no marker */
     unsigned count;        /* configured backups */
     struct known_place {
         char name[MARKER_NAME_BYTES];
         char id[PLACE_ID_BYTES]; /* from the catalog; "": no place was seen yet */
-        bool may_be_marked;      /* the backup is older than the catalog, which lacks the id */
-        bool may_have_missing;   /* the last recovery did not read it, and reported missing files */
+        /*
+         * The backup is older than the catalog, so its place may have a marker although `id` is
+         * empty.
+         */
+        bool may_be_marked;
+        bool may_have_missing; /* the last recovery did not read it, and reported missing files */
     } backups[BACKUPS_MAX];
     bool has_left_cluster; /* other nodes may still use the places */
 };
@@ -34,8 +39,8 @@ enum ownership {
     PLACE_OURS,     /* use the place */
     PLACE_NEW,      /* take the place: write the marker and inform the journal */
     PLACE_UNUSABLE, /* do not read or write the place; the report has the reason */
-    PLACE_AHEAD,    /* like PLACE_UNUSABLE, but the primary may get the newer files */
-    PLACE_PROMOTED, /* like PLACE_UNUSABLE, and this server must take no more changes */
+    PLACE_AHEAD,    /* unusable: it has changes that the primary lacks, and could recover */
+    PLACE_PROMOTED, /* unusable: it is the primary now, so this server must take no changes */
 };
 
 /*
@@ -45,7 +50,7 @@ enum ownership {
 enum ownership ownership_of_backup(const struct known_places *, unsigned backup, const char *where,
     const struct place *, bool has_others, struct report *);
 
-/* True if no server has used the place since the last recovery. */
+/* Return true if a recovery has cut off the place's last run, and no server has used it since. */
 bool ownership_is_from_before_recovery(const struct marker *primary, const struct marker *found);
 /* True for the present primary, and false for a disk that a recovery has replaced. */
 bool ownership_is_primary(const struct marker *primary, const struct marker *found);
@@ -68,7 +73,7 @@ enum start_action {
     START_CONTINUE,
     START_EMPTY,      /* a new workspace: an empty place */
     START_IMPORT,     /* a new workspace, with existing files */
-    START_UNRECORDED, /* a server wrote these files, but the catalog is lost or older than they are */
+    START_UNRECORDED, /* a server wrote these files, but the catalog is lost or older */
     START_REFUSE,     /* nothing was changed; the report has the reason */
 };
 
@@ -77,7 +82,10 @@ bool ownership_is_of_workspace(const struct known_primary *, const struct marker
 enum start_action ownership_decide_start(const struct known_primary *, const char *where,
     const struct place *, struct report *);
 
-/* Returns REFUSED, with the way back from START_UNRECORDED. `is_node`: of a cluster. */
+/*
+ * Returns REFUSED, with advice on how to leave START_UNRECORDED. `is_node`: the server is a node of
+ * a cluster.
+ */
 enum outcome ownership_refuse_unrecorded(const struct known_primary *, const char *where,
     bool is_node, struct report *);
 /* Returns REFUSED: the workspace is new and empty, but this backup has files. */

@@ -2,14 +2,17 @@
 #define BACKENDS_PLACE_PLACE_H
 
 /*
- * place - the files that identify a place and its owner.
+ * place - inspects and writes the files at the top of a place that say whose it is, and whether it
+ * is encrypted. The server does this for the primary at a start, and each backup for its own place.
  *
- *     /.knarr-place        the marker: the owner of the place (backends/place/marker.h)
- *     /.knarr-place-seq    only on the primary: its highest change (actors/journal/primary/rollback.c)
- *     /.knarr-kit-KEY      only on a backup: the recovery kit for a root key (actors/encryption/kit.h)
- *     /backend_meta.json   OpenViking's storage shape guard: empty for plaintext
+ *     /.knarr-place        the *marker*, which names the owner (marker.h)
+ *     /.knarr-place-seq    on the primary: its highest seq (actors/journal/primary/rollback.c)
+ *     /.knarr-kit-KEY      on a backup: the recovery kit for a root key (actors/encryption/kit.h)
+ *     /backend_meta.json   the *guard*, as in OpenViking: a file without content that is stored
+ *                          like all others, and so shows whether they are encrypted, and how
  *
- * Backend kinds that lose their files at a restart have no marker. 
+ * The *shape* of a place says whether its files are plain, encrypted or mixed. Backend kinds that
+ * lose their files at a restart have no marker.
  */
 
 #include "backends/place/marker.h"
@@ -18,15 +21,20 @@
 #define PLACE_PROBE "/" INTERNAL_PREFIX "-doctor" /* begins the names of test files */
 #define REDIRECTED_DIRECTORY "/" INTERNAL_PREFIX "-kept"
 #define PLACE_SEQ PLACE_MARKER "-seq"
-#define PRIMARY_SEQ "primary_seq" /* in the catalog: the primary's file has at least this number */
+/* The name of a number in the catalog: PLACE_SEQ has at least that seq. */
+#define PRIMARY_SEQ "primary_seq"
 
 #define KIT_PREFIX INTERNAL_PREFIX "-kit-"
 enum { KIT_PATH_BYTES = sizeof KIT_PREFIX + 17, KIT_BYTES_MAX = 3 << 20 };
 const char *kit_path(char path[KIT_PATH_BYTES], uint64_t key_id);
 
-/* The path by which a server asks for redirected content. The stored file has a suffix, too. */
+/*
+ * A backup stores the content of a redirected file in REDIRECTED_DIRECTORY, under a *content id*,
+ * which is usually the seq of the write. The server asks for it by redirected_path(). The name of
+ * the stored file has a suffix, too.
+ */
 enum { REDIRECTED_PATH_BYTES = 40 };
-#define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are times, not seqs */
+#define CONTENT_ID_GENERATED (UINT64_C(1) << 62) /* ids from here on are made up, and are no seqs */
 const char *redirected_path(char path[REDIRECTED_PATH_BYTES], uint64_t content_id);
 uint64_t redirected_id(struct view path); /* with or without a suffix; 0: any other path */
 
@@ -52,7 +60,11 @@ enum outcome place_read_marker(const struct backend_kind *, const struct backend
 /* Lock the directory of a backup until the handle closes. RETRY: another handle has the lock. */
 enum outcome place_lock(const struct backend_kind *, struct backend *, const struct backend_args *,
     struct report *);
-/* As key_holder.open, with the keys or with their holder. */
+/*
+ * Check that a key decrypts the file with this header, like key_holder.open in
+ * backends/encrypted/encrypted_args.h. Uses the keys if `encrypted_args` has them, and else their
+ * holder.
+ */
 enum outcome place_try_keys(const struct encrypted_args *, const char *path, struct view header,
     bool *is_retired, struct report *);
 

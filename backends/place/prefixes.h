@@ -2,10 +2,12 @@
 #define BACKENDS_PLACE_PREFIXES_H
 
 /*
- * prefixes - the running hashes of files that grow, so that an append need not read the file.
+ * prefixes - caches the unfinished SHA-256 state of files that grow. After an append, the primary
+ * or a backup can then compute the new hash from the appended bytes alone, without reading the
+ * file.
  *
- * A cache in memory, with one slot for many paths. After a miss the caller reads the file. The
- * owner must forget a path before any other change of the path, because a client may write other
+ * The cache is in memory, and many paths compete for each slot. After a miss, the caller reads the
+ * file. Forget a path before any change other than an append, because a client may write other
  * content with the same size and time.
  */
 

@@ -2,7 +2,8 @@
 #define BACKENDS_PLACE_VERIFICATION_H
 
 /*
- * verification - shows that a copy is a version of a file.
+ * verification - checks that a copy has the content that its row records, by reading and hashing
+ * it.
  *
  * A copy with the recorded hash is right, whatever its name, time, mode or place. verify_copy() is
  * the only function that decides this: for reads, for repairs, for comparisons, and before the
@@ -12,7 +13,10 @@
 
 #include "backends/backend.h"
 
-/* One copy, and the progress of its hash. Start with the first fields, and zeros. */
+/*
+ * One copy, and the progress of its hash. Set the first five fields, and zero the rest. "A reading"
+ * is struct reading in backends/backend.h.
+ */
 struct verification {
     const char *path;
     const char *owner;   /* as in a reading; or NULL */
@@ -29,7 +33,7 @@ void verification_fini(struct verification *); /* a new verification of the same
 
 /* Use the bytes of a finished reading, as far as they continue the hashed bytes. */
 void verification_add(struct verification *, const struct reading *);
-/* Read and hash so many bytes behind the hashed bytes. Fails as verify_copy() does. */
+/* Read and hash the next `length` bytes after the hashed ones. Fails as verify_copy() does. */
 enum outcome verification_read_gap(struct blocking, struct verification *, size_t length,
     struct report *);
 

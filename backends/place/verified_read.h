@@ -2,14 +2,15 @@
 #define BACKENDS_PLACE_VERIFIED_READ_H
 
 /*
- * verified_read - reads that deliver bytes only from a copy with the recorded hash.
+ * verified_read - serves a client's reads from a copy, and checks on the way that the copy has the
+ * hash in its row.
  *
  * Clients read in pieces, so the verification of a copy (backends/place/verification.h) outlives
  * one read. A read from the first byte, or after some idle minutes, begins a new verification.
  *
  *     a copy of up to `first_bytes`    is verified before its first byte is delivered
- *     a larger copy, read in order     is hashed on the way; a wrong copy loses its last piece
- *     a part of a larger copy          has only the place's block checksums
+ *     a larger copy, read in order     is hashed on the way; if it is wrong, the last read fails
+ *     a part of a larger copy          is checked only by the place's block checksums
  *
  * A copy with another time than recorded, or that was wrong before, is always verified first. A
  * copy that was right before is hashed on the way, unless a new verification is cheap.
@@ -17,7 +18,7 @@
 
 #include "backends/backend.h"
 
-/* Values of `first_bytes`: a client waits some seconds for such a verification. */
+/* Values for `first_bytes`: what can be verified while a client waits a few seconds. */
 enum { VERIFIED_FIRST_BYTES = 16 << 20, VERIFIED_FIRST_DISK_BYTES = 1 << 30 };
 
 struct verified_copy;
@@ -32,9 +33,9 @@ struct verified_copies {
 void verified_copies_fini(struct verified_copies *); /* after the end of all jobs */
 
 /*
- * Like blocking_read, for a job. A reading with `got` bytes is not read again. The hash must be
- * known. DAMAGED: the copy is wrong. CONFLICT: the copy is wrong, and earlier reads have delivered
- * pieces of the copy.
+ * Like blocking_read(), from a job on a fiber. If the reading already has `got` bytes, they are not
+ * read again. `wanted` must have a hash. DAMAGED: the copy is wrong. CONFLICT: the copy is wrong,
+ * and earlier reads have already delivered pieces of it.
  */
 enum outcome read_verified(struct verified_copies *, struct blocking, struct reading *,
     const struct fingerprint *wanted, uint64_t first_bytes, struct report *);

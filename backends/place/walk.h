@@ -2,7 +2,7 @@
 #define BACKENDS_PLACE_WALK_H
 
 /*
- * walk - a traversal of a tree, one entry at a time.
+ * walk - visits every file and directory below a path of a place, one entry at a time.
  *
  *     walk_init ──▶ walk_next* ──▶ WALK_OVER or WALK_FAILED ──▶ walk_fini
  *

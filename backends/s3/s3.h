@@ -2,8 +2,10 @@
 #define BACKENDS_S3_S3_H
 
 /*
- * s3 - checks an object store before use: tests the features with a probe object, and counts
- * leftover uploads.
+ * s3 - questions about a bucket that backends/backend.h has no call for: which features its service
+ * has, how it keeps versions, and which uploads are unfinished. Commands such as `knarr doctor` ask
+ * them, and so does a recovery. The functions take the arguments of a place instead of a handle,
+ * and block the thread. The backend itself is described in s3_internal.h.
  */
 
 #include "backends/backend.h"
@@ -21,7 +23,7 @@ struct s3_traits {
  */
 enum outcome s3_examine(const struct backend_args *, struct s3_traits *, struct report *);
 
-/* Return the bucket that answers at BUCKET.HOST, on the heap; or NULL. */
+/* Return the name of the bucket that answers at BUCKET.HOST, which the caller frees; or NULL. */
 char *s3_bucket_at_host(const struct backend_args *);
 
 /* Read the lifecycle rules. Not DONE: the rules are unknown. */
@@ -43,9 +45,10 @@ enum outcome s3_examine_retention(const struct backend_args *, struct s3_retenti
 bool s3_was_never_versioned(const struct backend_args *);
 
 /*
- * Set bucket.as_of_ns, if the bucket's own versions reach back to that time: the file `witness`, such
- * as the marker, still has its version of that time. Call before any handle on the bucket opens. Not
- * DONE: the versions cannot be listed.
+ * Let all reads see the bucket as it was at `at_ns`, by setting bucket.as_of_ns. That happens only
+ * if the bucket's versions reach back so far, which we judge by one file: `witness` must still have
+ * its version of that time. Call before any handle on the bucket opens. Not DONE: the versions
+ * cannot be listed.
  */
 enum outcome s3_rewind(const struct backend_args *, const char *witness, uint64_t at_ns,
     struct report *);

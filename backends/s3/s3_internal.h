@@ -2,11 +2,12 @@
 #define BACKENDS_S3_S3_INTERNAL_H
 
 /*
- * s3_internal - declarations shared by the files of the S3 backend.
+ * s3_internal - what the files of the S3 backend share. That backend implements backends/backend.h
+ * for a bucket, and stores each file as one object.
  *
  * The backend is a library of blocking functions, whose first argument is a job or a task.
  *
- *     the calls     s3.c             the table
+ *     the calls     s3.c             the struct backend_kind
  *                   s3_job.c         waits, helper threads and background work
  *                   s3_task.c        the lock and the end of a change
  *                   s3_put.c         gathers the content of a PUT, and starts a job for each part
@@ -18,7 +19,7 @@
  *                   s3_examine.c     tests the features of the service
  *                   s3_cleanup.c     removes garbage
  *                   directory/       markers, listings, old versions, and changes of whole trees
- *                   request/         one request: window, fence, signature, retries, fallbacks, HTTP
+ *                   request/         one request: limits, signature, retries, fallbacks, HTTP
  *     objects       s3_key.c         maps paths to object keys
  *                   s3_describe.c    object metadata
  *                   s3_attributes.c  the attributes of a file, as headers
@@ -30,11 +31,15 @@
  *
  * Names in the code:
  *
- *     task     a change in progress
+ *     job      one call of backend.h, or some background work (s3_job.h)
+ *     task     a job that makes a change
  *     marker   the object "a/", which represents the directory "a"
  *     tag      an ETag
  *     label    a metadata header of an object
  *     record   an object that describes a multipart upload
+ *     window   the number of requests that may run at once (request/s3_window.c)
+ *     fence    the time until which we may change the bucket (struct fence in backend.h)
+ *     look     a read of the place's ID file, which renews the fence (request/s3_fence.c)
  */
 
 #include "backends/backend.h"
@@ -56,20 +61,23 @@ struct identity {
     uint64_t until_s; /* expiry, since the epoch; 0: never */
 };
 
-/* The requests of one kind in the window. */
+/*
+ * Small requests and bulk transfers are counted apart, each in a lane, so that neither blocks the
+ * other.
+ */
 struct lane {
     struct ticket *tickets; /* of the jobs that wait for a slot */
     size_t running_count;
 };
 
-/* The reads of the marker that renew the fence. */
+/* The looks that renew the fence. */
 struct looks {
     struct fibers fibers;
     struct waiter waiter;
     struct http *http;     /* their own connection; or NULL */
     size_t change_count;   /* requests under way that change the bucket */
     bool is_awaited;       /* a change cannot begin without the next look */
-    uint64_t ended;        /* so many looks */
+    uint64_t ended;        /* the number of looks that have ended */
     uint64_t again_ms;     /* the earliest time for the next one */
     struct report failure; /* of the last one; or an empty text */
 };
@@ -119,10 +127,11 @@ struct backend {
     struct tag *tags;                        /* s3_tag.c */
     bool is_unconditional;                   /* the service's ETags are of no use in a condition */
     unsigned condition_refusals[CONDITIONS]; /* in a row; s3_fallback.c */
-    bool refuses_unsigned;                   /* bodies; s3_fallback.c */
-    bool may_hide_keys;                      /* see directory/s3_hidden.c */
-    struct bytes hiding;                     /* the directories where it does, each with a NUL */
-    bool refuses_batches;                    /* of deletions; s3_sweep.c */
+    /* The service wants each body's SHA-256; s3_fallback.c. */
+    bool refuses_unsigned;
+    bool may_hide_keys;   /* see directory/s3_hidden.c */
+    struct bytes hiding;  /* the directories with hidden keys, each with a NUL */
+    bool refuses_batches; /* of deletions; s3_sweep.c */
     struct recent *recents;
     struct prefix_count *prefix_counts; /* s3_recent.c */
     struct etag_check *etag_checks;     /* s3_etag.c */
@@ -130,10 +139,13 @@ struct backend {
     struct job cleanup;
     uint64_t cleaned_ns; /* start of the last cleanup; since the epoch */
     struct read_ahead ahead;
-    unsigned ranges_due; /* s3_read.c */
+    unsigned ranges_due; /* so many more reads from offset 0 name a range; s3_read.c */
 };
 
-/* The handle's own pool has a turn only while the thread waits. */
+/*
+ * Return the fiber on which a call waits. If the handle has a pool of its own, nobody else serves
+ * that pool, so the whole thread must wait: NULL.
+ */
 static inline struct fiber *
 waiting_fiber(const struct backend *self, struct fiber *caller)
 {
@@ -285,7 +297,10 @@ void task_fini(struct task *);
 enum outcome task_prepare_parent(struct task *, const char *key);
 bool task_may_meet_directory(const struct task *, const char *key); /* at this key of a file */
 enum outcome task_refuse_existing(struct task *);                   /* for change.only_creates */
-/* Does the caller get the ETag? A service that loses metadata also forgets the ETags of its answers. */
+/*
+ * Return true if the change passes the new object's ETag to its caller. It does not with a service
+ * that loses metadata, because that also forgets the ETags which it has answered with.
+ */
 bool task_reports_etag(const struct task *);
 
 enum outcome s3_change(struct backend *, struct fiber *, const struct change *, struct report *);

@@ -2,7 +2,8 @@
 #define BACKENDS_S3_S3_JOB_H
 
 /*
- * s3_job - one call of backend.h, or one piece of background work, with its current request.
+ * s3_job - the unit of work in the S3 backend (s3_internal.h). A job is one call of
+ * backends/backend.h, or one piece of background work, and sends one request at a time.
  *
  * All jobs of a handle run in the caller's thread. Only http_do() and large hashes run in helper
  * threads (base/system/pool.h). So the handle changes under a job only during a request or a wait.

@@ -2,7 +2,9 @@
 #define BACKENDS_S3_S3_OBJECT_H
 
 /*
- * s3_object - object metadata, and checks that stored or received bytes match the uploaded bytes.
+ * s3_object - what the S3 backend (s3_internal.h) stores and remembers about single objects: their
+ * metadata, their ETags, and the hashes by which it checks that stored or received bytes are the
+ * uploaded ones. A parameter `head` or `response` is a request that has been answered.
  */
 
 #include "backends/backend.h"
@@ -56,7 +58,7 @@ void object_add_attributes(const struct backend *, struct s3_request *, const ch
 void object_attributes(const struct s3_request *response,
     struct attributes *into); /* may be NULL */
 
-/* ---- s3_tag.c ---- */
+/* ---- s3_tag.c: the ETag that we expect at each key, for conditional requests ---- */
 
 enum { S3_TAG_BYTES = 72, MD5_BYTES = 16 };
 
@@ -82,7 +84,7 @@ void recent_remember(struct backend *, const char *key, const char *etag, uint64
 void recent_forget(struct backend *, const char *key);
 void recents_free(struct backend *);
 
-/* ---- s3_blocks.c ---- */
+/* ---- s3_blocks.c: a hash for each block of an object, so that a part can be checked ---- */
 
 #define S3_BLOCKS_LABEL "x-amz-meta-knarr-blocks"
 #define S3_BLOCKS_IN_SIDECAR "beside"
@@ -110,7 +112,7 @@ enum piece_check object_verify(struct job *, const struct s3_request *, uint64_t
     uint64_t offset, struct view bytes);
 bool object_is_intact(const struct s3_request *, struct view all);
 
-/* ---- s3_sidecar.c ---- */
+/* ---- s3_sidecar.c: a second object, for block hashes that exceed the metadata ---- */
 
 /* Store the block hashes for the object version with this ETag. `take` NULL or empty: no hashes. */
 void sidecar_write(struct backend *, const char *key, const char *tag, struct blocks **take);

@@ -2,7 +2,9 @@
 #define BACKENDS_S3_S3_UPLOAD_H
 
 /*
- * s3_upload - multipart uploads.
+ * s3_upload - the multipart uploads by which the S3 backend (s3_internal.h) stores or copies a
+ * large file. For the upload of a PUT, a small object, its *record*, says which version of the file
+ * the upload is for. So it can resume after a failure or a crash.
  *
  *     multipart_begin ──▶ multipart_send, in several jobs at once ──▶ multipart_complete
  */

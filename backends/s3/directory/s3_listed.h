@@ -1,7 +1,11 @@
 #ifndef BACKENDS_S3_DIRECTORY_S3_LISTED_H
 #define BACKENDS_S3_DIRECTORY_S3_LISTED_H
 
-/* s3_listed - the response to a LIST (s3_list.c). */
+/*
+ * s3_listed - lists the keys of a bucket page by page, for the other files of the S3 backend
+ * (backends/s3/s3_internal.h, which also explains its terms). s3_list.c sends the requests. The
+ * files at the end save requests, and make up for services whose listings omit objects.
+ */
 
 #include "backends/s3/s3_internal.h"
 
@@ -47,30 +51,43 @@ struct list_query {
  */
 enum outcome listed_next(struct job *, const struct list_query *, struct listed_page *);
 /*
- * The same, but first wait until no key below the prefix is uncertain. A writer lists in order to
- * compare; the comparison would miss a late object, and the object would stay.
+ * The same, but first wait until no unanswered request can still change a key below the prefix
+ * (s3_uncertain.c). A writer lists in order to compare. It would miss an object that arrives late,
+ * and that object would stay.
  */
 enum outcome listed_next_settled(struct job *, const struct list_query *, struct listed_page *);
 void listed_free(struct listed_page *); /* also zeroes the page */
 
-/* The first objects below a key. Internal files may be late, and are no content. */
+/*
+ * What lies below a directory's key. knarr's internal files may arrive late, and do not count as
+ * content. `is_marked`: the directory has its marker, the object "KEY/".
+ */
 struct below {
     bool has_content, is_marked;
 };
 enum outcome listed_below(struct job *, const char *key,
-    struct below *); /* false after a failure */
-/* The same, for a caller who relies on a marked directory being empty. */
+    struct below *); /* after a failure, both flags are false */
+/*
+ * The same, but also search for objects that the service leaves out (hidden_add()). Use this if you
+ * rely on a directory being empty.
+ */
 enum outcome listed_below_with_hidden(struct job *, const char *key, struct below *);
 
-/* s3_hidden.c: add the objects that the service has left out below the page's directory markers. */
+/*
+ * s3_hidden.c: MinIO may list only the marker of a directory that has replaced a file. Add the
+ * objects that it has left out below the page's directory markers.
+ */
 enum outcome hidden_add(struct job *, const struct list_query *, struct listed_page *);
 /* Return true if hidden_add() has searched this directory, in which some names may stay hidden. */
 bool hidden_may_remain(const struct backend *, const char *directory);
-bool hidden_is_possible(const struct s3_request *); /* with the service that has answered */
+/* Return true if the service that has answered this request may omit objects. */
+bool hidden_is_possible(const struct s3_request *);
 
 /*
- * s3_flat.c: bring the first keys below a directory's prefix into the window. The other functions
- * need DONE, and a service that supports flat listings.
+ * s3_flat.c: a walk takes its directories from a *window*, a range of the sorted keys of the whole
+ * place, and so needs no request for each directory. flat_move_to() brings the first keys below a
+ * prefix into that window. Call the other functions only after DONE, and only if the listing is not
+ * `is_unsupported`.
  */
 enum outcome flat_move_to(struct job *, struct flat_listing *, const char *prefix);
 bool flat_has_tree(const struct flat_listing *, const char *prefix); /* all keys below the prefix */

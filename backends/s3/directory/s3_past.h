@@ -2,12 +2,12 @@
 #define BACKENDS_S3_DIRECTORY_S3_PAST_H
 
 /*
- * s3_past - shows a versioned bucket as it was at an earlier time (bucket.as_of_ns).
+ * s3_past - finds the objects that a versioned bucket had at an earlier time. The S3 backend lists
+ * and reads through it when a recovery has set bucket.as_of_ns (base/bucket/bucket.h).
  *
- * An intruder with knarr's keys can replace or delete every object, also the marker and the
- * manifest. But the intruder can neither destroy a version nor date a version back. The object of a
- * key at a time is the last version up to that time by the service's clock, unless that version is a
- * delete marker.
+ * An intruder with knarr's keys can replace or delete every object, including the manifest, but can
+ * neither destroy a version nor backdate one. The object of a key at a time is the last version up
+ * to that time by the service's clock, unless that version is a delete marker.
  *
  * Source: Amazon S3 API Reference, ListObjectVersions.
  */

@@ -2,11 +2,12 @@
 #define BACKENDS_S3_REQUEST_FLOW_H
 
 /*
- * flow - what the peer of a connection has acknowledged, and how much more may be in flight.
+ * flow - keeps the transfers of the HTTP client (http.c) from clogging a slow line. It tracks what
+ * the peer of a connection has acknowledged, and says how much more may be in flight.
  *
  * A send() only hands bytes to the kernel, which holds megabytes of them, and TCP then fills the
  * queue of the slowest router. On a home line, every other request would wait in that queue for
- * many seconds, including the read of a marker and the renewal of a lease. So a connection may have
+ * many seconds, including the small, urgent ones that renew a lease. So a connection may have
  * only as many bytes in flight as it has delivered in about the last second, plus a few packets:
  *
  *     a fast line    the allowance doubles with each round trip, and soon exceeds TCP's own window

@@ -2,7 +2,8 @@
 #define BACKENDS_S3_REQUEST_HTTP_H
 
 /*
- * http - a blocking HTTP client: one request at a time, on a connection that stays open.
+ * http - a blocking HTTP client for buckets and for Vault: one request at a time, on a connection
+ * that stays open.
  *
  * libcurl does the work. The simulator and the tests replace http.c by fake services.
  */
@@ -15,7 +16,7 @@
 #include <stdint.h>
 #include <strings.h>
 
-/* The reason of a request that the fence has kept from leaving. See `fence_ms`. */
+/* The report for a request that was not sent because its `fence_ms` had passed. */
 #define HTTP_FENCE_ENDED "the bucket answers too slowly to show that no other server has taken it"
 
 struct http;
@@ -46,13 +47,14 @@ struct http_call {
     void *into;
     size_t capacity;
     bool takes_start;
-    size_t answer_max;
+    size_t answer_max;   /* the limit for `answer`, in bytes */
     uint64_t silence_ms; /* replaces stall_ms once the server has the whole request; or 0 */
     struct pace *pace;   /* for the body, and for the bytes in `into`; or NULL */
     bool needs_lease;    /* no byte leaves without a valid lease (base/system/lease.h) */
     /*
-     * No byte leaves after this clock_boot_ms(), which another thread may advance; or NULL. A body
-     * waits for that, unless its last bytes are in the kernel. Then the request is cut off.
+     * The end of our right to change the bucket (struct fence in backends/backend.h), as
+     * clock_boot_ms(); or NULL. No byte leaves after it. A body waits until another thread advances
+     * that time, unless its last bytes are already in the kernel. Then the request is cut off.
      */
     const _Atomic uint64_t *fence_ms;
     _Atomic uint64_t *received_ms; /* gets clock_ms() whenever bytes arrive; or NULL */

@@ -2,7 +2,9 @@
 #define BACKENDS_S3_REQUEST_S3_REQUEST_H
 
 /*
- * s3_request - one signed request to the service, with retries. A job has one request at a time:
+ * s3_request - sends one signed request to an S3 service, with retries. All files of the S3 backend
+ * (backends/s3/s3_internal.h) reach the service through it. Each job (backends/s3/s3_job.h) has one
+ * request at a time:
  *
  *     s3_request_header(s3_next_request(job), "range", "bytes=0-9");
  *     outcome = s3_send(job, HTTP_GET, key);      DONE for a 2xx response; else see job->report
@@ -106,20 +108,27 @@ s3_response_etag(const struct s3_request *request)
     return request->http.status / 100 == 2 ? http_header(&request->http, "ETag") : NULL;
 }
 
-/* s3_window.c. Wait for a slot: in order, but retries first. False: the job is cancelled. */
+/*
+ * s3_window.c limits how many requests run at once. The limit, or *window*, narrows when the
+ * service is overloaded, and widens after a success. window_enter() waits for a free slot: in
+ * order, but retries first. False: the job is cancelled.
+ */
 bool window_enter(struct job *);
 void window_leave(struct job *);
 void window_narrow(struct backend *, const struct s3_request *);
 void window_widen(struct backend *);
 
-/* s3_fence.c, about the job's request. */
+/*
+ * s3_fence.c holds a change back until we know that the bucket is still ours (struct fence in
+ * backends/backend.h). These functions concern the job's current request.
+ */
 bool fence_applies(const struct job *);
 bool fence_blocks(const struct job *);  /* the fence has ended, or is about to */
 enum outcome fence_await(struct job *); /* until it no longer blocks */
 /* The fence is renewed between these two calls, if the request is a change. */
 void fence_begin_request(struct job *);
 void fence_end_request(struct job *);
-bool fence_is_look(const struct job *); /* the job reads the marker to renew the fence */
+bool fence_is_look(const struct job *); /* is this the job that renews the fence? */
 void fence_free(struct backend *);
 
 /* s3_refusal.c: the meaning of an error response. */
@@ -138,18 +147,20 @@ enum outcome refusal_report(const struct backend *, const struct s3_request *,
     const struct refusal *, struct report *);
 /* Append the missing permission, if any, to the report. */
 void refusal_add_permission(const struct s3_request *, struct report *);
-/* Append the answer to the same question in the host style, if its error code differs. */
+/* `other` is the same request, sent to BUCKET.HOST. Append its answer if the error code differs. */
 void refusal_add_other(const struct s3_request *, const struct s3_request *other, struct report *);
 bool refusal_has_known_code(const struct s3_request *); /* that says what is wrong */
 /* Adopt the service's clock, whichever clock is wrong. False if the clocks already agree. */
 bool refusal_sets_clock(struct backend *, const struct s3_request *);
 
-/* s3_fallback.c: after the last attempt of a request, learn from its outcome, or try another way. */
+/*
+ * s3_fallback.c: after the last attempt of a request, learn from its outcome, or try another way.
+ */
 enum outcome fallback_run(struct job *, enum outcome);
 /* Return the bucket that a listing at BUCKET.HOST names, on the heap; or NULL. */
 char *fallback_bucket_at_host(struct job *);
 bool fallback_allows(const struct backend *, enum s3_condition);
-/* For the fallbacks: s3_send() without them, and more attempts of the job's request. */
+/* For s3_fallback.c: send without any fallback; and send the job's current request again. */
 enum outcome s3_send_plain(struct job *, enum http_method, const char *key);
 enum outcome s3_repeat(struct job *);
 

@@ -2,7 +2,8 @@
 #define BACKENDS_S3_REQUEST_S3_SIGN_H
 
 /*
- * s3_sign - AWS Signature Version 4, in a header.
+ * s3_sign - computes the Authorization header (AWS Signature Version 4) and the MD5 of a request
+ * that the S3 backend sends.
  *
  * Source: "Authenticating Requests: Using the Authorization Header", Amazon S3 API Reference.
  */
