@@ -2,10 +2,11 @@
 #define TRANSPORT_FLAT_H
 
 /*
- * flat - checks and measures a flat msgpack array of numbers, texts and bytes.
+ * flat - checks that received bytes are a msgpack array of only numbers, texts and bytes, as the
+ * header of a message must be (message.h). It allocates nothing.
  *
- * msgpack-c allocates memory according to the array header: with five bytes, an attacker could
- * request 128 GiB. So this check comes first.
+ * msgpack-c allocates as much memory as the array's header announces: with five bytes, an attacker
+ * could request 128 GiB. So this check comes before it sees the bytes.
  */
 
 #include "base/view.h"

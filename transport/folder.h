@@ -2,7 +2,10 @@
 #define TRANSPORT_FOLDER_H
 
 /*
- * folder - the values in the messages FOLDERS, FOLDER and FOLDER_REPORT.
+ * folder - the numbers and formats on which the server, the commands and the *watchers* agree. A
+ * watcher is the client that copies a watched folder to the primary. It reports its state in the
+ * message FOLDER_REPORT. A command sends FOLDERS, and gets a FOLDER for each watched folder
+ * (transport/messages/client.def).
  */
 
 #include <inttypes.h>
@@ -11,21 +14,35 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+/* What a command asks for in FOLDERS. */
 enum folder_order {
-    FOLDER_LIST,
-    FOLDER_FLUSH,
-    FOLDER_ACCEPT,
-    FOLDER_CONFIRM_EXCLUDES,
+    FOLDER_LIST,             /* only describe the folders */
+    FOLDER_FLUSH,            /* send all changes now */
+    FOLDER_ACCEPT,           /* carry out the removals and overwrites that wait for the operator */
+    FOLDER_CONFIRM_EXCLUDES, /* the operator agrees to the present excludes */
     FOLDER_ORDERS
 };
+/*
+ * A watcher is STARTING while the server still expects its first report, and SILENT if it is
+ * overdue.
+ */
 enum watcher_state { WATCHER_SILENT, WATCHER_STARTING, WATCHER_ALIVE };
 
+/* How often a watcher reports when busy and when idle, and how long it may go without a report. */
 enum { FOLDER_REPORT_MS = 1000, FOLDER_REPORT_AT_REST_MS = 5000, FOLDER_SILENCE_MS = 15000 };
-enum { FOLDER_NEVER_CURRENT = 1 }; /* instead of a time: not since the server's start */
+/*
+ * In place of the time at which a folder's copy was last up to date: it has not been since the
+ * server's start.
+ */
+enum { FOLDER_NEVER_CURRENT = 1 };
 enum { FOLDER_TROUBLE_BYTES = 768, FOLDER_LIST_BYTES = 4096 }; /* a sentence; a list of paths */
 enum { FOLDER_FREE_PERCENT = 5 }; /* of the primary's disk; a watcher leaves this part free */
 
-/* A baseline has a line for the top, with the path "", and for each mount: an identity and a path. */
+/*
+ * A *baseline* records the file systems that a folder's copy was made from, so that a missing mount
+ * is not taken for a removal. It has a line for the top directory, with the path "", and one for
+ * each mount: an identity and a path.
+ */
 #define FOLDER_BASELINE_LINE "%" PRIx64 " %s\n"
 enum { FOLDER_BASELINE_BYTES = 16384 }; /* further mounts are not remembered */
 

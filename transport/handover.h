@@ -7,8 +7,8 @@
  *     client ──token, descriptor──▶ ENDPOINT.files      a datagram socket
  *            ──WRITE(token), DATA─▶ ENDPOINT
  *
- * On XFS and btrfs, the primary's file can then share the blocks of the client's file. ZeroMQ cannot
- * pass a descriptor, and the server may lack the right to open the file by its name.
+ * On XFS and btrfs, the primary's file can then share the blocks of the client's file. ZeroMQ
+ * cannot pass a descriptor, and the server may lack the right to open the file by its name.
  *
  * The file is only a hint. The client sends every byte as usual, and the primary writes each block
  * that differs. So a failed handover costs only space.
@@ -16,7 +16,9 @@
 
 #include <stdint.h>
 
-/* Send the descriptor to the server at the endpoint. Never waits. Returns the token; 0: not sent. */
+/*
+ * Send the descriptor to the server at the endpoint. Never waits. Returns the token; 0: not sent.
+ */
 uint64_t handover_send(const char *endpoint, int fd);
 
 struct handover;

@@ -2,17 +2,18 @@
 #define TRANSPORT_LIMIT_H
 
 /*
- * limit - the values in the message LIMIT.
+ * limit - the values in the message LIMIT (transport/messages/client.def), by which a command
+ * pauses or resumes a backup, or limits its rate of transfer.
  */
 
 #include <stdint.h>
 
 enum limit_action {
-    LIMIT_DESCRIBE,
+    LIMIT_DESCRIBE, /* change nothing, and only describe the limits */
     LIMIT_PAUSE,
     LIMIT_RESUME,
     LIMIT_RATE,
-    LIMIT_TIMED_RATE,
+    LIMIT_TIMED_RATE, /* set the rate for a time of day */
     LIMIT_DESCRIBE_JSON,
     LIMIT_ACTIONS
 };

@@ -2,10 +2,13 @@
 #define TRANSPORT_LINK_H
 
 /*
- * link - the messages of one session between a worker and the server.
+ * link - carries messages between a worker and the server. Each end has a struct link, which
+ * numbers the messages, limits their rate and sends heartbeats. A message travels as a *parcel* of
+ * up to three frames, shown below.
  *
- * A session lives on one connection, and no message is repeated. After a broken connection, the
- * backup begins again at its cursor. The numbers only reveal a gap.
+ * A *session* lasts as long as its connection, and no message is ever repeated. After a broken
+ * connection, the backup continues from the last row that it has applied. So the numbers only serve
+ * to reveal a lost message.
  *
  *     frame 0   session, number, 0, 0              8 bytes each, little-endian
  *     frame 1   header                             as in message.h; missing: a heartbeat
@@ -13,9 +16,10 @@
  *
  * A session can have a rate limit; waiting messages then leave with link_pump().
  *
- * Session 0 is for messages outside of sessions, which may get lost. Such messages begin a session.
- * The server refuses a worker with a different LINK_PROTOCOL. Both sides can report the refusal,
- * because frame 0, the first fields of HELLO, and ADMIT are the same in every version.
+ * Session 0 is for messages outside of sessions, which may get lost. The worker's HELLO and the
+ * server's ADMIT, which begin a session, travel like that. The server refuses a worker with a
+ * different LINK_PROTOCOL. Both sides can report the refusal, because frame 0, the first fields of
+ * HELLO, and ADMIT are the same in every version.
  */
 
 #include "transport/message.h"
@@ -41,7 +45,10 @@ struct link_message {
  */
 int link_message_receive(void *socket, bool has_peer, struct link_message *);
 void link_message_clear(struct link_message *);
-/* Open the message and take its body. NULL: malformed. */
+/*
+ * Unpack the message, and move its body into the envelope. NULL: it is malformed, or only
+ * a heartbeat.
+ */
 struct envelope *link_message_open(struct link_message *);
 
 struct link {
@@ -67,7 +74,9 @@ bool link_heartbeat(struct link *, void *socket, const struct body *peer);
 /* Send a message outside of the session. */
 void link_send_control(void *socket, const struct body *peer, const struct message *);
 
-/* Take a message or a heartbeat. False after a gap: the session must end. */
+/*
+ * Count a received message or heartbeat. False: one before it is missing, so the session must end.
+ */
 bool link_receive(struct link *, struct link_message *);
 /*
  * Look at the connection, once for each heartbeat. True: the next message has not arrived yet, but

@@ -2,10 +2,13 @@
 #define TRANSPORT_MARKS_H
 
 /*
- * marks - keeps the marks of advice (base/health/remedy.h) from peers that do not know them.
+ * marks - removes *marks* from messages to peers that would not understand them. Marks are the
+ * bytes that enclose a command in a text, so that the program which prints it can adapt the command
+ * to its reader (base/health/remedy.h).
  *
- * Inside the server, any text may have marks. A client gets them only if its GREET asks for them, and
- * a worker gets none. In the other direction, WELCOME and ADMIT say that the server knows them.
+ * Inside the server, any text may have marks. A client gets them only if its first message, GREET,
+ * asks for them, and a worker gets none. In the other direction, the server's WELCOME to a client
+ * and its ADMIT to a worker say that it knows them.
  *
  *     struct envelope *plain = marks_remove(&message, &take_body);
  *
@@ -21,11 +24,17 @@
  */
 struct envelope *marks_remove(const struct message **, struct body **take_body);
 
-/* The same for a client, as its GREET demands. An earlier command also gets only options that it knows. */
+/*
+ * The same for a client, with the last two arguments from its GREET. For a client of an earlier
+ * version, also remove the options that it does not know from the commands.
+ */
 struct envelope *marks_adapt(const struct message **, struct body **take_body, bool knows_marks,
     uint64_t revision);
 
-/* The same for a peer that may be hostile, but with remedy_restrict(). */
+/*
+ * The same for a message from a peer that may be hostile. Its marks stay, but only the `trusted`
+ * commands are adapted later; see remedy_restrict().
+ */
 struct envelope *marks_restrict(const struct message **, struct body **take_body,
     const char *const *trusted);
 

@@ -2,13 +2,15 @@
 #define TRANSPORT_MESSAGE_H
 
 /*
- * message - the messages between actors and clients, packed and unpacked.
+ * message - packs, sends, receives and unpacks the messages that the server's actors, its clients
+ * and its workers exchange over ZeroMQ. messages.def lists them with their fields, and this header
+ * makes a tag and a struct from each. On the wire:
  *
  *     frame 0   msgpack array ["TAG", field, field, ...]     the header
  *     frame 1   content of a file                            the body, optional
  *
- * Texts and bytes in a struct message are views of the envelope. Copy them to use them after
- * envelope_close().
+ * A received message comes in an *envelope*, which owns its bytes. Texts and bytes in a struct
+ * message are only views of them, so copy what you need after envelope_close().
  */
 
 #include "base/bytes.h"

@@ -2,10 +2,12 @@
 #define TRANSPORT_PEER_H
 
 /*
- * peer - no message from outside the process counts unless we can tell who sent it.
+ * peer - sets up ZeroMQ sockets so that we can tell who has sent each message from outside the
+ * process. A message without a known sender is dropped.
  *
  * libzmq still speaks ZMTP 1.0 and 2.0. Those versions have no handshake, so their messages come
- * without an address, a user or a process id, and a gateway could use them to hide what it is.
+ * without an address, a user or a process id, and a client with few rights, such as the process
+ * that serves HTTP, could use them to hide what it is.
  */
 
 #include <stdbool.h>
@@ -26,7 +28,9 @@ void peer_require_handshake(void *socket);
  */
 void peer_choose_family(void *socket, const char *endpoint);
 
-/* Return true if a received frame has a Peer-Address, or if the socket's last endpoint is inproc. */
+/*
+ * Return true if a received frame has a Peer-Address, or if the socket's last endpoint is inproc.
+ */
 bool peer_is_known(void *socket, const zmq_msg_t *frame);
 
 #endif
