@@ -3,7 +3,7 @@
 
 /*
  * link - carries messages between a worker and the server. Each end has a struct link, which
- * numbers the messages, limits their rate and sends heartbeats. A message travels as a *parcel* of
+ * numbers the messages, limits their rate and sends heartbeats. Each message consists of
  * up to three frames, shown below.
  *
  * A *session* lasts as long as its connection, and no message is ever repeated. After a broken
