@@ -2,7 +2,8 @@
 #define CLIENT_CONFINE_H
 
 /*
- * confine - searches for a user with limited rights.  Not part of the installed library.
+ * confine - keeps listings and searches within what a user with limited rights may see. The gateway
+ * sets this on a connection before it serves a request. Not part of the installed library.
  */
 
 #include "client/knarr.h"

@@ -10,8 +10,10 @@
 
 struct context;
 
-struct context *context_take(void); /* NULL: errno has the reason */
+/* Take a reference to the context, which is created if necessary. NULL: see errno. */
+struct context *context_take(void);
 void *context_zmq(const struct context *);
-void context_return(struct context **); /* the last call frees the context */
+/* Give the reference back. The last one frees the context. */
+void context_return(struct context **);
 
 #endif

@@ -1,20 +1,31 @@
 #ifndef CLIENT_FOLDER_H
 #define CLIENT_FOLDER_H
 /*
- * folder - the watched folders of a server, for operators and for watchers. Not part of the installed
- * library.
+ * folder - the requests about watched folders. Not part of the installed library.
+ *
+ * Each folder has a watcher, the process that keeps its copy on the primary up to date
+ * (client/mirror/watch/watcher.h). The server stands between the watchers and the operator.
+ * Commands and the gateway use folders_ask() to list the folders or to leave an order, such as
+ * "send all changes now". A watcher sends regular reports, and finds its settings and orders in the
+ * answers.
  */
 #include "base/health/health.h"
 #include "client/knarr.h"
 #include "transport/folder.h"
 #include "transport/message.h"
 
-/* A FOLDER with its own texts. */
+/*
+ * The settings and the state of one folder, with texts that it owns. The message FOLDER in
+ * docs/reference/protocol.md explains each field.
+ */
 struct folder {
-    struct message_folder state; /* only numbers and flags */
+    struct message_folder state; /* use only its numbers and flags: its texts are not valid */
+    /*
+     * `uri` names the copy, and `directory` the original. `trouble` describes a problem, or is "".
+     */
     char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline;
-    char **missing;        /* ends with NULL */
-    char **excludes;       /* ends with NULL */
+    char **missing;        /* files whose content the server has lost; ends with NULL */
+    char **excludes;       /* patterns; ends with NULL */
     enum health_code code; /* of the trouble */
 };
 
@@ -26,7 +37,10 @@ struct folders {
 
 void folders_fini(struct folders *);
 
-/* Give the order to the folders that overlap the URI, and replace the list. NULL: all folders. */
+/*
+ * Give the order to the folders at, above or below the URI, or with NULL to all. FOLDER_LIST orders
+ * nothing. These folders replace the content of the list, which you free with folders_fini().
+ */
 enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_order, struct folders *,
     struct knarr_result *);
 
@@ -34,17 +48,19 @@ enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_orde
 const char *folder_state_name(const struct folder *);
 
 /*
- * Return where a path of the server is in the folder. `top` is the path of the folder's copy, and any
- * path that is not below it gives the folder itself. The caller frees the result.
+ * Return where a path of the server is in the folder. `top` is the path of the folder's copy, and
+ * any path that is not below it gives the folder itself. The caller frees the result.
  */
 char *folder_local_path(const struct folder *, const char *top, const char *path);
 
-/* Return the digest of this machine's id and name for GREET. Never 0. */
+/* Return the number by which the server tells this machine from others. Never 0. */
 uint64_t folder_this_machine(void);
 
 /* From now on, the connection may change the copies of watched folders. */
 void folder_become_watcher(struct knarr *);
-/* Replace the list by the one folder of the report. */
+/*
+ * Send a watcher's report. The server's answer, a single folder, replaces the content of the list.
+ */
 enum knarr_outcome folder_send_report(struct knarr *, struct message_folder_report,
     struct folders *, struct knarr_result *);
 

@@ -2,7 +2,9 @@
 #define CLIENT_PAGES_H
 
 /*
- * pages - long answers, requested page by page.
+ * pages - sends a request to the server and reads its answer, page by page if it is long. Most
+ * calls of the library are built on this, and so are the commands that send messages of their own.
+ * The names in capitals are messages (docs/reference/protocol.md).
  *
  * The request contains a position (`after`), and each PAGE contains the position of the next page.
  * No request is open between two pages, so the caller may take time, stop, or use the connection.
@@ -23,12 +25,14 @@ struct pages {
     struct knarr *session;
     struct message request; /* gets its `id` from pages_read */
     struct view *after;     /* the position in `request`; NULL: the answer has a single page */
+    /* Is called for each message in the body of a page. */
     enum page_step (*each)(void *context, const struct message *, struct texts *);
     void *context;
     struct knarr_cursor *cursor; /* not NULL: read a single page, and then move this cursor */
     char *position;              /* the text of `after`, owned by pages_read */
 };
 
+/* Send the request again and again, until the last page has come or `each` stops the reading. */
 enum knarr_outcome pages_read(struct pages *, struct knarr_result *);
 
 /* Send a request that gets an ANSWER, and no page. */

@@ -2,7 +2,9 @@
 #define CLIENT_PUT_H
 
 /*
- * put - further ways to write a file.  Not part of the installed library.
+ * put - the ways to write a file that knarr.h does not offer: from an open file, from other files
+ * on the server, without blocking, or piece by piece. The gateway and the commands use them. Not
+ * part of the installed library.
  *
  * A small write in steps, for an event loop:
  *
@@ -35,21 +37,25 @@ enum knarr_outcome put_file(struct knarr *, const char *uri, int fd, uint64_t si
  */
 bool put_may_start_again(const struct knarr *, const struct knarr_result *);
 
-/* A source of put_assemble. The fields are as in the message PART. */
+/*
+ * A source of put_assemble: the file in `from` whose name is `number` in five digits, or with 0
+ * `from` itself. It must still have this version.
+ */
 struct put_part {
     uint64_t number, version;
 };
 
 /*
- * Write a file with the content of other files, which stay on the server. `from` is the directory of
- * an upload's parts. The cause `invalid_operation`: the primary lacks a right file with that version.
+ * Write a file with the content of other files, which stay on the server. `from` is the directory
+ * of an upload's parts. The cause "invalid_operation" means that a source is missing, changed,
+ * damaged or redirected.
  */
 enum knarr_outcome put_assemble(struct knarr *, const char *uri, const char *from,
     const struct put_part *, size_t count, const struct knarr_write_options *,
     struct knarr_result *);
 /*
- * The same for the copy of a large file. False, and no result: read and write the content, because
- * the file is small, or because only a backup may have the right content.
+ * Have the server copy a large file by itself. If this returns false, there is no result, and you
+ * must read and write the content: the file is small, or only a backup may have the right content.
  */
 bool put_copy(struct knarr *, const char *uri, const struct knarr_entry *source,
     const struct knarr_write_options *, struct knarr_result *);
@@ -78,10 +84,11 @@ enum knarr_outcome put_end(struct put **, struct knarr_result *);
 struct put *put_open(struct knarr *, const char *uri, uint64_t size,
     const struct knarr_write_options *);
 /*
- * Send the next bytes. May wait for credit. False: the write has failed, and put_close has the
- * reason.
+ * Send the next bytes. May wait until the server has room for them. False: the write has failed,
+ * and put_close has the reason.
  */
 bool put_add(struct put *, struct view bytes);
+/* Send the last bytes, commit the write, and free it. */
 enum knarr_outcome put_close(struct put **, struct view last_bytes, struct knarr_result *);
 /* Cancel the write. Never waits. False: the server was not told, so close the connection. */
 bool put_cancel(struct put **);

@@ -2,12 +2,17 @@
 #define CLIENT_RESULT_H
 
 /*
- * result - conversion of reports and answers to struct knarr_result.
+ * result - fills in the struct knarr_result that every call of the library returns, either from the
+ * server's ANSWER or from the report of a local failure. A call begins with result_init(), and ends
+ * with result_end().
  */
 
 #include "client/session.h"
 
-/* A program that prints with text_advice() sets this. Otherwise no text has marks (remedy.h). */
+/*
+ * A reason may contain marks around the commands that it suggests (base/health/remedy.h). They are
+ * removed, unless the program sets this because it prints with text_advice().
+ */
 extern bool result_keeps_marks;
 
 /* Set the reason, with marks only if the program keeps them. */
@@ -19,11 +24,14 @@ void result_init(struct knarr_result *);
 /* Copy the outcome and, after a failure, the report. */
 enum knarr_outcome result_report(struct knarr_result *, enum outcome, const struct report *);
 
-/* Copy an ANSWER with its COPYs. Returns DONE, or REFUSED after a protocol error. */
+/*
+ * Copy an ANSWER, with the state of each backup. Returns DONE even if the answer is a refusal,
+ * which is then in the result. Only a malformed answer gives REFUSED.
+ */
 enum outcome result_answer(struct knarr_result *, struct knarr *, struct envelope *,
     struct report *);
 
-/* Copy the source and the version of a CONTENT. */
+/* Copy the source and the version from the message that answers a read. */
 void result_content(struct knarr_result *, const struct message_content *);
 
 /* Write the sentence for a failed result, with its code. */

@@ -2,7 +2,9 @@
 #define CLIENT_SESSION_H
 
 /*
- * session - a connection to a server, with heartbeats.
+ * session - the inside of a struct knarr: one connection to a server, with heartbeats. The
+ * library's calls send and receive their messages through it. The names in capitals are messages
+ * (docs/reference/protocol.md).
  *
  *     closed ──session_open──▶ open ──lost, silent or invalid──▶ closed
  *              GREET WELCOME    │
@@ -10,8 +12,8 @@
  *
  * Every wait for an answer is in session_receive_message. After two seconds without a sign of life,
  * session_receive_message sends a PING. Busy servers also answer PINGs, so a request may take any
- * time. Only expected answers count as signs of life, and the bytes of a message that is still on its
- * way in either direction (transport/tcp_meter.h).
+ * time. Only expected answers count as signs of life, and the bytes of a message that is still on
+ * its way in either direction (transport/tcp_meter.h).
  *
  * Before a clean stop, the server says which unanswered requests had no effect. If that is true of
  * the only open request, the session sends it to the next server, and waits as long as for an
@@ -33,9 +35,9 @@ enum {
 struct knarr {
     bool is_confined;          /* client/confine.h */
     bool is_watcher;           /* client/folder.h */
-    uint64_t machine;          /* of a watcher, as in GREET */
+    uint64_t machine;          /* of a watcher: folder_this_machine() */
     bool is_monitor, has_news; /* client/news.h */
-    bool server_knows_marks;   /* as in the WELCOME */
+    bool server_knows_marks;   /* it marks the commands in its texts (base/health/remedy.h) */
     char *endpoint, *account, *user, *client;
     char *nodes; /* a cluster's endpoints, with commas; or NULL. `endpoint` is the last tried */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */
@@ -51,16 +53,15 @@ struct knarr {
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
     char server[128];
 
-    uint64_t open_requests; /* requests without an answer */
-    struct message
-        last_sent; /* the last message with its body; contains views of the caller's texts */
+    uint64_t open_requests;   /* requests without an answer */
+    struct message last_sent; /* with its body, to send again; borrows the caller's texts */
     struct body last_body;
     bool is_leaving;     /* the server has announced its stop */
     uint64_t last_taken; /* then requests up to this id may have had an effect */
     bool was_closed;     /* by the server, at the last loss of a connection */
 };
 
-/* A consecutive range of requests with expected answers. */
+/* The ids of the requests whose answers the caller expects, from `first` to `last`. */
 struct span {
     uint64_t first, last;
 };

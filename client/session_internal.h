@@ -2,7 +2,8 @@
 #define CLIENT_SESSION_INTERNAL_H
 
 /*
- * session_internal - shared functions of connect.c and session.c.
+ * session_internal - what the two halves of session.h share: connect.c, which opens a connection,
+ * and session.c, which sends and receives on it.
  */
 
 #include "client/session.h"
@@ -11,10 +12,10 @@ enum { SESSION_FRAMES = 32 }; /* limit of the receive queue, and of messages in 
 
 uint64_t session_min(uint64_t a_ms, uint64_t b_ms);
 
-/* Read the events of the monitor into is_connected, has_handshake, is_lost and is_key_refused. */
+/* Update is_connected, has_handshake, is_lost and is_key_refused from ZeroMQ's socket monitor. */
 void session_read_events(struct knarr *);
 
-/* After a lost connection: look for a LEAVING among the last messages. */
+/* After a lost connection, check whether the server had announced a clean stop. */
 void session_find_leaving(struct knarr *);
 
 /* Sleep until the socket is ready for `events`, the connection is lost, or `at_ms` has come. */

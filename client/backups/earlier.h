@@ -2,9 +2,15 @@
 #define CLIENT_BACKUPS_EARLIER_H
 
 /*
- * earlier - the files of an earlier time, from all backups together. For the command and the page.
+ * earlier - lists and reads the files as they were at an earlier time. `restore`, `versions`, the
+ * option --at and the web page use it.
  *
- * Paths are the paths in the places: /default/resources/a.txt.
+ * The server merges the histories that the backups keep of their versions. A backup *covers* a time
+ * if its history begins before that time and reaches it. If none does, the answer may be incomplete
+ * or outdated, and the listing says so. Times are nanoseconds since 1970, and the texts that a
+ * callback gets are valid only until it returns.
+ *
+ * A path begins with the account, as it does in a place: /default/resources/a.txt.
  */
 
 #include "base/bytes.h"
@@ -13,68 +19,88 @@
 
 struct earlier_time {
     uint64_t at_ns;
-    /* Show the newest recovery point up to `at_ns`, without the changes that came after it. */
+    /*
+     * Go back to the newest recovery point up to `at_ns`, which is a state that the primary really
+     * had. A backup then counts as covering `at_ns` only if its point has exactly that time.
+     */
     bool is_consistent;
     const char *backup; /* the only backup to ask; or NULL */
 };
 
-/* The fields of both structs are as in PAST_BACKUP and PAST_ENTRY. */
+/* A backup that the server has asked. */
 struct earlier_backup {
-    const char *name, *failure;
+    const char *name, *failure; /* `failure` says why it has not answered; or "" */
+    /*
+     * How long it keeps versions, and the times of its recovery points on both sides of the
+     * requested time: the last one up to it, and the first one after it. 0: there is no such point.
+     */
     uint64_t keep_days, point_ns, next_ns;
     bool covers;
 };
 
+/* One version of a path, or its absence if `exists` is false. */
 struct earlier_entry {
-    struct knarr_entry entry; /* `uri` is "" for a path without a URI */
-    const char *path, *backups;
-    struct view row;
-    uint64_t since_ns;
+    struct knarr_entry entry;   /* `uri` is "" for a path without a URI */
+    const char *path, *backups; /* in a list of versions, `backups` names those with the content */
+    struct view row;            /* opaque: tells the server which version earlier_get() wants */
+    uint64_t since_ns;          /* when this version, or the absence, began */
+    /*
+     * `has_gap`: this version may have been followed by one that no backup has seen.
+     * `has_hash`: the content has the listing's `hash`.
+     * `is_excluded`: rules keep the file from all backups that were asked.
+     */
     bool exists, has_gap, has_hash, is_excluded;
-    bool is_unsure; /* it has a gap, or the backups that know it are behind the time */
+    /* The entry may be wrong: it has a gap, or the backups that know it do not reach the time. */
+    bool is_unsure;
 };
 
+/* A request for a listing. Fill in everything but `is_uncertain`. */
 struct earlier_listing {
     struct earlier_time time;
     const char *path;
-    enum history_scope scope;
-    bool (*on_entry)(void *context, const struct earlier_entry *);
+    enum history_scope scope; /* the path itself, its children, or all below it */
+    bool (*on_entry)(void *context, const struct earlier_entry *);   /* false stops the listing */
     void (*on_backup)(void *context, const struct earlier_backup *); /* for each page; or NULL */
     void *context;
-    struct view hash; /* for `has_hash` */
-    enum history_rows rows;
+    struct view hash;       /* a SHA-256 to compare each file with; or empty */
+    enum history_rows rows; /* which versions of each path; by default, the one at the time */
 
-    bool
-        is_uncertain; /* a result: no history covers the time, so paths may be missing or outdated */
+    bool is_uncertain; /* set by the call if no backup covers the time */
 };
 
-/* The callbacks may use the connection. */
+/* Pass each entry to `on_entry`. The callbacks may use the connection. */
 enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
 
 /*
- * List the last version of each path that the primary does not have now, even if no backup has heard
- * of the removal yet. `time` must be the present; `rows` is ignored. Skips paths without a URI.
+ * List the last version of each path that the primary lacks now, even if no backup has heard of the
+ * removal yet. `time` must be the present, and `rows` is ignored. Paths without a URI are left out.
  */
 enum knarr_outcome earlier_list_deleted(struct knarr *, struct earlier_listing *,
     struct knarr_result *);
 
-/* Return a time at which the history gives an entry of that listing, with all that was in it. */
+/*
+ * Return the time from which to restore an entry of earlier_list_deleted(). For a directory, that
+ * is a time when its files were still in it.
+ */
 uint64_t earlier_time_of_deleted(struct knarr *, struct earlier_time, const struct earlier_entry *);
 
 struct earlier_deletion {
     uint64_t at_ns;
-    uint64_t left_out; /* paths below the directory that were gone for good at that time */
+    uint64_t left_out; /* paths below it that had been removed earlier, and never came back */
 };
 
 /*
- * Return the time at which a deleted directory was last complete: just before the first removal that
- * followed its last write. Watchers and WebDAV clients delete entry by entry, at any pace, so at a
- * later time the directory may be half empty. `time` must be the present.
+ * Return the time at which a deleted directory was last complete: just before the first removal
+ * that followed its last write. Watchers and WebDAV clients delete entry by entry, at any pace, so
+ * at a later time the directory may be half empty. `time` must be the present.
  */
 struct earlier_deletion earlier_before_deletion(struct knarr *, struct earlier_time,
     const char *path, struct knarr_result *);
 
-/* Like knarr_get, from any backup or from the named backup. An offset at the end only verifies. */
+/*
+ * Read a version like knarr_get(), from the named backup or, with NULL, from any. If `offset` is
+ * the file's size, the server only verifies the copy, and sends no bytes.
+ */
 enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,
     uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,

@@ -2,7 +2,8 @@
 #define CLIENT_BACKUPS_HEALTH_H
 
 /*
- * health - gets the server's verdict as a list, for the command line and for HTTP.
+ * health - asks the server whether all is well, for the command line and the gateway. The answer,
+ * called the verdict, is a list of problems and notes (base/health/health.h).
  */
 
 #include "base/health/health.h"
@@ -12,7 +13,10 @@
 enum knarr_outcome health_fetch(struct knarr *, uint64_t max_lag_ms, struct health *,
     struct knarr_result *);
 
-/* The verdict after a failed request. `endpoint` is a server, or the list of a cluster's nodes. */
+/*
+ * Return a verdict that explains why the request has failed. `endpoint` is the server, or the list
+ * of a cluster's nodes. The caller calls health_fini().
+ */
 struct health health_of_failure(const char *endpoint, const struct knarr_result *);
 
 #endif

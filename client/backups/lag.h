@@ -2,7 +2,8 @@
 #define CLIENT_BACKUPS_LAG_H
 
 /*
- * lag - the meaning of a status, for the command line and for HTTP.
+ * lag - interprets two fields of what knarr_status() reports, so that the command line and the
+ * gateway agree on them.
  */
 
 #include "client/knarr.h"

@@ -4,8 +4,9 @@
 /*
  * numbers - the plain numbers in a backup's status, by name.
  *
- * `knarr status --json`, the HTTP API and the metrics all walk this list, so a new number needs only
- * a row in it. Durations are not listed, because each of the three has its own name and unit for them.
+ * `knarr status --json`, the HTTP API and the metrics all walk this list, so a new number needs
+ * only a row in it. Durations are not listed, because each of the three has its own name and unit
+ * for them.
  */
 
 #include "client/knarr.h"

@@ -2,13 +2,17 @@
 #define CLIENT_BACKUPS_ROLLBACK_H
 
 /*
- * rollback - writes an earlier file to the primary. For `restore` and for the page.
+ * rollback - writes an earlier version of a file (earlier.h) back to the primary, without
+ * destroying the only copy of any content. `knarr restore` and the web page use it.
  *
  *     the primary has      without `overwrites`   with `overwrites`
  *     no such file         restored               restored
  *     the same content     nothing                gets the earlier mode
  *     other content        stays                  replaced, if a backup keeps that content
  *                                                 as a version, or the primary sets it aside
+ *
+ * Fill in a struct rollback, call rollback_directory() or rollback_file() for each entry, parents
+ * first, and always end with rollback_finish().
  */
 
 #include "client/backups/earlier.h"
@@ -17,7 +21,10 @@
 
 enum content_match { CONTENT_NOT_COMPARED, CONTENT_SAME, CONTENT_DIFFERENT };
 
-/* The primary's present entry, at the path of an earlier file. A failed read counts as different. */
+/*
+ * What we know about the entry that the primary has now at the path of the earlier file. Content
+ * that cannot be read counts as different.
+ */
 struct rollback_facts {
     bool may_overwrite, may_set_aside;
     bool is_directory;
@@ -29,44 +36,48 @@ struct rollback_facts {
 enum rollback_action {
     ROLLBACK_COMPARE_EARLIER, /* set `earlier`, and ask again */
     ROLLBACK_COMPARE_BACKUP,  /* set `backup`, and ask again */
-    ROLLBACK_UNCHANGED,
-    ROLLBACK_KEEP_DIRECTORY,
-    ROLLBACK_KEEP_CHANGED,
-    ROLLBACK_KEEP_ONLY_COPY,
+    ROLLBACK_UNCHANGED,       /* the primary has the earlier content already */
+    ROLLBACK_KEEP_DIRECTORY,  /* a directory is in the way */
+    ROLLBACK_KEEP_CHANGED,    /* the file differs, and we may not overwrite it */
+    ROLLBACK_KEEP_ONLY_COPY,  /* it differs, no backup keeps it, and we may not set it aside */
     ROLLBACK_CREATE,
     ROLLBACK_REPLACE,
     ROLLBACK_SET_ASIDE, /* and replace */
 };
 
+/* A pure function. Comparisons are costly, so it asks for each one only when it needs it. */
 enum rollback_action rollback_decide(struct rollback_facts);
 
 /* ---- the work ------------------------------------------------------------------------------- */
 
 struct rollback {
-    struct knarr *reader, *writer; /* reads and writes overlap */
-    struct earlier_time time;
-    uint64_t began_ns; /* a backup is asked for the present version as of this time */
+    struct knarr *reader, *writer; /* two connections, because reads and writes overlap */
+    struct earlier_time time;      /* to go back to */
+    uint64_t began_ns;             /* the start of the restore, which counts as the present */
     bool overwrites, sets_aside, is_dry;
-    void (*on_bytes)(void *context, uint64_t count); /* or NULL */
+    void (*on_bytes)(void *context, uint64_t count); /* reports the progress; or NULL */
     void *context;
 
     struct knarr_result aside; /* after ROLLBACK_SET_ASIDE: `reason` is the file's new path */
-    struct bytes modes;        /* for rollback_finish() */
+    struct bytes modes;        /* private: the modes that rollback_finish() will set */
 };
 
 /*
- * Return true if the primary's entry, from knarr_describe(), is itself the answer for the time,
- * because nothing has changed it since. Backups that lag cannot know that. `earlier` is what they
- * answer, or NULL. If that is newer, the primary was set back, and the backups are right.
+ * Return true if the primary's entry, from knarr_describe(), has not changed since the chosen time,
+ * so that there is nothing to restore. A backup that lags cannot know that. `earlier` is what the
+ * backups answer, or NULL. If that is newer, the primary was set back, and the backups are right.
  */
 bool rollback_is_answer(const struct rollback *, const struct knarr_entry *present,
     const struct earlier_entry *earlier);
-/* The same by URI, but a file's bytes must also be intact. */
+/* Like rollback_is_answer(), but look the entry up, and also check a file against its hash. */
 bool rollback_is_needless(struct rollback *, const char *uri, const struct earlier_entry *earlier);
 
-/* Return true if the path had this content at the time. */
+/* Return true if the path had the content with this SHA-256 at the chosen time. */
 bool rollback_had_content(struct rollback *, const char *path, struct view hash);
-/* Return true if a backup that keeps versions has this content at the path, and has just verified it. */
+/*
+ * Return true if a backup that keeps versions has this content at the path, and has just verified
+ * it.
+ */
 bool rollback_keeps_content(struct rollback *, const char *path, struct view hash);
 
 /* Restore a file. The action counts only if the result is KNARR_DONE. */
@@ -77,7 +88,7 @@ enum knarr_outcome rollback_directory(struct rollback *, const struct earlier_en
     struct knarr_result *);
 /* Create the missing parents of a path with their earlier modes, as far as possible. */
 void rollback_parents(struct rollback *, const char *path);
-/* Give the directories their modes. */
+/* Give the directories their earlier modes, and free `modes`. */
 enum knarr_outcome rollback_finish(struct rollback *, struct knarr_result *);
 
 #endif

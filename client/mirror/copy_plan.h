@@ -2,15 +2,17 @@
 #define CLIENT_MIRROR_COPY_PLAN_H
 
 /*
- * copy_plan - compares a source tree with a target tree, and lists the work.  Changes nothing.
+ * copy_plan - compares a local tree with a tree on the server, and lists what must be copied. It
+ * changes nothing: tree_copy.h carries the plan out, for `put -r`, `get -r` and the watcher of a
+ * folder. The *tops* are the roots of the two trees.
  *
  * A file with equal size, time and hash is already there, so a second run continues an
  * interrupted copy without any saved state.  The plan lists both trees one directory at a time, and
  * keeps only the directories and the files with work.  A directory comes before its entries.
  * Below the two tops, no symbolic link is followed.
  *
- * An upload leaves out what `excludes` matches (base/names/patterns.h), knarr's own directories, and
- * its secrets (own_secrets.h).
+ * An upload leaves out what `excludes` matches (base/names/patterns.h), knarr's own directories,
+ * and its secrets (own_secrets.h).
  */
 
 #include "client/mirror/frontend.h"
@@ -19,11 +21,12 @@
 
 #include <stdatomic.h>
 
+/* One file or directory of the source, and how the target differs from it. */
 struct copy_item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
-    uint64_t stamp; /* of a local file */
+    uint64_t stamp; /* local_stamp() of a local file */
     char *hash;     /* of a file on the server, during the comparison */
     uint32_t mode;  /* permission bits */
     bool is_directory;
@@ -38,7 +41,7 @@ struct copy_item {
     bool has_grown; /* the target has a shorter file */
     bool has_other_mode;
     bool has_other_time;   /* a directory: now, or after the work on its entries */
-    bool keeps_attributes; /* a directory that keeps mode and time: an existing top */
+    bool keeps_attributes; /* leave mode and time alone, as for a top that exists already */
     bool is_failed;        /* cannot be examined; or a directory that cannot be created */
 };
 
@@ -59,10 +62,14 @@ struct copy_plan {
     int top_fd; /* of `directory`, for all local access; or -1. A watcher sets the field itself */
     struct copy_items items;
     struct hash_cache hashes;
-    struct own_secrets secrets;                 /* a watcher reads them itself */
-    uint64_t files, files_there, bytes_missing; /* without excluded files */
-    uint64_t skipped;                           /* entries that cannot be copied, such as pipes */
-    uint64_t copied;                            /* files, by tree_copy.h */
+    struct own_secrets secrets; /* a watcher fills this in itself */
+    /*
+     * The source's files, those that the target has already, and the bytes still to copy. Excluded
+     * files do not count.
+     */
+    uint64_t files, files_there, bytes_missing;
+    uint64_t skipped; /* entries that cannot be copied, such as pipes */
+    uint64_t copied;  /* files, by tree_copy.h */
     bool has_failed;
     bool keeps_errors;     /* for a watcher: the frontend hears of no error */
     struct report error;   /* the newest one, if `keeps_errors` */
@@ -86,23 +93,30 @@ void copy_plan_fini(struct copy_plan *);
 void copy_plan_clear(struct copy_plan *);
 /* Check the two tops, and create a new plan with the top. */
 void copy_plan_tops(struct copy_plan *);
-/* Fill in an item from its path. False: nothing is there; or see `has_failed`. */
+/* Fill in an item from its path. False: nothing is there, or an error has set `has_failed`. */
 bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
 /* Return true if the item is a special file, is excluded, or belongs to knarr. */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
 /* Return the bytes that the copy of a local file takes on the primary. */
 uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
-/* Compare a local item without its entries, and add the work. A blocked item gets no work. */
+/*
+ * Compare a local item without its entries, and add the work. An item with `is_blocked` gets no
+ * work.
+ */
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
- * Names the entries of a directory that need a full comparison, and all subdirectories. `is_extra`:
- * the item is the server's, and would have to go, perhaps because it is excluded. Reads no file.
+ * List a directory on both sides without reading any file. The callback gets all subdirectories,
+ * and the entries that need a full comparison. With `is_extra`, the item is on the server and does
+ * not belong there, because it is gone locally or is excluded.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);
 void copy_list_differences(struct copy_plan *, const struct copy_item *directory, copy_differs *,
     void *context);
-/* Visit the local or the server's entries of a directory, except the excluded ones. False: an error. */
+/*
+ * Visit the local or the server's entries of a directory, except the excluded ones. False: an
+ * error.
+ */
 typedef void copy_visit(void *context, const struct copy_item *);
 bool copy_list_local(struct copy_plan *, char *directory, copy_visit *, void *context);
 bool copy_list_stored(struct copy_plan *, char *directory, copy_visit *, void *context);

@@ -2,11 +2,13 @@
 #define CLIENT_MIRROR_HASH_CACHE_H
 
 /*
- * hash_cache - remembers the hashes of local files, so that the next copy need not read the files.
+ * hash_cache - remembers the hashes of local files, so that the next comparison of a tree
+ * (copy_plan.h) need not read them again.
  *
- * An entry says: the file with this stamp (client/mirror/local.h) has this hash.  The entry is a 64-bit
- * digest of both, and needs no clock of the server.  Each local top has a file in the user's cache
- * directory, with the sorted entries of the last run.  A lost or damaged file costs only time.
+ * An entry says: the file with this stamp has this hash. A stamp is a number that changes whenever
+ * the file does (local_stamp() in local.h).  The entry is a 64-bit digest of both, and needs no
+ * clock of the server.  Each local tree has a file in the user's cache directory, with the sorted
+ * entries of the last run.  A lost or damaged file costs only time.
  */
 
 #include "base/bytes.h"
@@ -19,11 +21,13 @@
 
 struct hash_cache {
     char *path;
-    struct bytes earlier, present; /* arrays of uint64_t */
-    bool has_read;                 /* a file had no entry */
+    struct bytes earlier, present; /* of uint64_t: the loaded entries, and those of this run */
+    bool has_read;                 /* we had to read a file, because it had no entry */
 };
 
+/* Load the entries for the tree at the local directory `top`, if there are any. */
 void hash_cache_init(struct hash_cache *, const char *top);
+/* Replace the saved entries by those that this run has added or found. A failure is no error. */
 void hash_cache_save(struct hash_cache *, const struct frontend *);
 /* Move the present entries to the earlier entries, between two runs in the same process. */
 void hash_cache_merge(struct hash_cache *);

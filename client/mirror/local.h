@@ -2,14 +2,19 @@
 #define CLIENT_MIRROR_LOCAL_H
 
 /*
- * local - the user's own files: names, times, modes, and errors in the form of the server's errors.
+ * local - helpers for the user's own files, which the mirror library (frontend.h) and the commands
+ * copy to and from the server. They handle names, times, modes and links, and report a local error
+ * in a struct knarr_result, just like an error of the server.
  */
 
 #include "client/knarr.h"
 
 #include <sys/stat.h>
 
-/* An entry of a local tree, for base/system/nofollow.h. */
+/*
+ * Names an entry of a local tree by the tree's open root, its *top*, and a relative path. This lets
+ * base/system/nofollow.h reach the entry without following a symbolic link.
+ */
 struct tree_file {
     int top_fd;
     const char *below; /* the path from the top */
@@ -51,7 +56,9 @@ bool local_set_mode(struct tree_file, uint32_t mode);
 void local_set_mtime(struct tree_file, uint64_t mtime_ns);
 /* Give a new file the owner and the group of the entry that it will replace, if this user may. */
 void local_keep_owner(int fd, int directory, const char *replaced);
-/* While this is set, an entry that replaces nothing gets the owner and the group of its directory. */
+/*
+ * While this is set, an entry that replaces nothing gets the owner and the group of its directory.
+ */
 void local_inherit_owners(bool);
 /* Create a directory unless it exists, and open it with O_PATH. -1: see errno. */
 int local_make_directory(int parent, const char *name, mode_t);
@@ -66,16 +73,16 @@ bool local_is_alias(const char *path);
 #define LOCAL_ALIAS "%s is not fetched: the local disk cannot tell %s from another name"
 
 /*
- * Return a number that changes with every change of a file. No program can set the number back.
- * Never 0.
+ * Return a file's *stamp*, a number that changes with every change of the file. Unlike the
+ * modification time, no program can set it back. Never 0.
  */
 uint64_t local_stamp(const struct stat *);
 
 /*
  * interrupt - the last actions before SIGINT, SIGTERM or SIGHUP end the program.
  *
- * A signal that the caller of the program ignores, as with nohup, stays ignored.  Both texts must
- * stay valid until the next call.
+ * A signal that the caller of the program ignores, as with nohup, stays ignored.  The name and the
+ * text are not copied, and must stay valid until the next call.
  */
 
 void interrupt_remove(int directory, const char *name); /* a temporary file; NULL: no file */

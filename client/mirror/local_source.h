@@ -2,15 +2,15 @@
 #define CLIENT_MIRROR_LOCAL_SOURCE_H
 
 /*
- * local_source - the user's content on the way to the server: an argument, a file, or standard
- * input.
+ * local_source - reads a local file or standard input, and uploads it. The commands and the copy of
+ * a tree use it.
  *
  * The user's own files may be pipes and are not part of the storage, so plain system calls read
  * them, not base/disk.
  *
- * Another program may write to a regular file during the read. Unless the file's stamp rules that
- * out, a second read must give the same bytes. Else the upload ends before its last bytes, so the
- * server keeps the earlier version. A file that only grows passes this check.
+ * Another program may write to a regular file during the read. Unless local_stamp() shows that the
+ * file is unchanged, a second read must give the same bytes. Else the upload ends before its last
+ * bytes, so the server keeps the earlier version. A file that only grows passes this check.
  */
 
 #include "base/content_hash.h"
@@ -32,7 +32,7 @@ struct local_source {
     uint64_t stamp;      /* local_stamp() before the first read; 0: the stamp may miss a write */
     off_t start, offset; /* of the first byte and the next byte */
     XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */
-    bool is_torn;
+    bool is_torn;        /* the file has changed during the read, so the upload fails */
     const atomic_bool *is_cancelled; /* by another thread; or NULL */
     const struct frontend *frontend; /* set it before you send the file, or read it whole */
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */

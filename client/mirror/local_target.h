@@ -2,11 +2,13 @@
 #define CLIENT_MIRROR_LOCAL_TARGET_H
 
 /*
- * local_target - the user's file that receives content from the server.
+ * local_target - downloads a file from the server into a local file, the target. The commands and
+ * the copy of a tree use it.
  *
  * The content goes to a temporary file beside the target.  The temporary file is synced and
  * renamed, so the target is always the complete old or the complete new file.  An interrupt removes
- * the temporary file.  No symbolic link on the way from the target's top is followed.
+ * the temporary file.  No symbolic link on the way from the root of the local tree is followed
+ * (struct tree_file, in local.h).
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
  * version.  Long runs of zeros become holes.  The server verifies a whole file.
@@ -17,8 +19,8 @@
 #include "client/mirror/local.h"
 
 /*
- * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout, is
- * followed.  An error of the local file becomes the result's reason.
+ * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout,
+ * is followed.  An error of the local file becomes the result's reason.
  */
 enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct tree_file,
     const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
@@ -44,6 +46,7 @@ struct stream_target {
     char last_byte;      /* is set with each write */
 };
 
+/* Download that range of a file into the descriptor. */
 enum knarr_outcome target_stream(struct knarr *, const char *uri, struct stream_target *,
     const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 

@@ -2,7 +2,8 @@
 #define CLIENT_MIRROR_OVERWRITE_H
 
 /*
- * overwrite - decides whether a command replaces an existing file.
+ * overwrite - decides whether a copy replaces an entry that the target already has. The comparison
+ * of two trees (copy_plan.h) and the watcher of a folder collect the facts, and act on the answer.
  *
  * The functions are pure.  A costly fact, such as equal content, is no input at first: the result
  * tells the caller when that fact is needed.
@@ -10,7 +11,7 @@
 
 #include <stdbool.h>
 
-/* ---- import, put -r and get -r --------------------------------------------------------------- */
+/* ---- the copy of a tree --------------------------------------------------------------------- */
 
 enum entry_type { TYPE_NONE, TYPE_FILE, TYPE_DIRECTORY, TYPE_LINK, TYPE_SPECIAL };
 
@@ -38,11 +39,12 @@ struct rename_facts {
 };
 
 enum rename_action {
-    RENAME_SKIP, /* the comparison of both names does the work */
+    RENAME_SKIP, /* no: each name is compared and copied on its own */
     RENAME_IF_TARGET_IS_FREE,
     RENAME_AND_REPLACE,
 };
 
+/* Decide whether the server repeats the rename, which saves an upload. */
 enum rename_action overwrite_for_rename(struct rename_facts);
 
 #endif

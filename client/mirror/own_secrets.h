@@ -2,7 +2,8 @@
 #define CLIENT_MIRROR_OWN_SECRETS_H
 
 /*
- * own_secrets - recognises knarr's keys and settings in a tree that is uploaded.
+ * own_secrets - recognises knarr's own keys and settings in a local tree, so that an upload of that
+ * tree (copy_plan.h) can leave them out.
  *
  * A home directory may have ov.conf and the root key. As ordinary files, they would lie on every
  * backup, beside the recovery kit that the key protects, and every client could read them.
@@ -27,7 +28,10 @@ bool own_secrets_read(struct own_secrets *, const char *given_conf_file /* or NU
 bool own_secrets_are_outdated(const struct own_secrets *); /* ov.conf has changed */
 void own_secrets_fini(struct own_secrets *);
 
-/* `path` is below the directory `top_fd`, and `found` describes it. */
+/*
+ * Return true if the entry is a secret. `path` is below the directory `top_fd`, and `found` is its
+ * status.
+ */
 bool own_secrets_have(const struct own_secrets *, int top_fd, const char *path,
     const struct stat *found);
 

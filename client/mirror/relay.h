@@ -2,11 +2,11 @@
 #define CLIENT_MIRROR_RELAY_H
 
 /*
- * relay - writes a file with the content of another file on the server, for cp.
+ * relay - copies a file on the server by reading it and writing it back, for `knarr cp`.
  *
- * For files that the server does not copy by itself (client/put.h). A connection
- * carries a single transfer, so a second connection reads. All reads ask for the same version. If
- * the source is replaced, the copy fails and the target stays unchanged.
+ * This is the fallback for the files that put_copy() in client/put.h declines. A connection carries
+ * a single transfer, so a second connection reads. All reads ask for the same version. If the
+ * source is replaced, the copy fails and the target stays unchanged.
  */
 
 #include "client/knarr.h"

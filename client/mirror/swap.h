@@ -2,7 +2,9 @@
 #define CLIENT_MIRROR_SWAP_H
 
 /*
- * swap - puts a file into a folder in which people are working, and destroys nothing.
+ * swap - puts a restored file into a watched folder, in which people may be working, and destroys
+ * nothing. `knarr restore` calls swap_open(), swap_take(), swap_seal(), swap_publish() and
+ * swap_close(), in this order.
  *
  * The new file is complete and synced before it gets a name, and a rename never replaces anything.
  * What happens to an entry that has that name depends on whether its content is safe elsewhere:
@@ -12,14 +14,15 @@
  *     not safe  ─────────────────────────────────────────▼
  *               move the old one to .knarr/replaced/TIME/ ──▶ sync ──▶ give the new one its name
  *
- * So after a kill or a power cut, each old file has a name, or is safe elsewhere. The watcher leaves
- * out every directory called .knarr. No symbolic link below the top is followed.
+ * So after a kill or a power cut, each old file has a name, or is safe elsewhere. The watcher
+ * leaves out every directory called .knarr. No symbolic link below the top of the folder is
+ * followed.
  */
 
 #include "base/content_hash.h"
 #include "client/mirror/local.h"
 
-/* The entry that has the name, as it was before we read it. */
+/* The entry that already has the target's name, as it was before we read it. */
 struct existing_entry {
     struct stat found;
     bool is_safe;     /* a backup keeps its content */
@@ -31,7 +34,7 @@ struct swap {
     struct tree_file target;
     int directory, fd; /* of the target, and of the new file */
     char *name;        /* temporary */
-    bool has_name;
+    bool has_name;     /* the temporary name exists in the directory */
     off_t written;
     int error; /* errno of the first failure, or 0 */
 };
@@ -45,7 +48,9 @@ struct view swap_hash(struct tree_file, uint64_t size, uint8_t hash[CONTENT_HASH
 /* Each of these steps returns false after a failure; see `error`. Always end with swap_close(). */
 bool swap_open(struct swap *, struct tree_file target);
 bool swap_take(void *swap, const void *bytes, size_t length, uint64_t size); /* for knarr_get */
-/* Give the new file the entry's mode and time, or turn it into the link that the entry stands for. */
+/*
+ * Give the new file the entry's mode and time, or turn it into the link that the entry stands for.
+ */
 bool swap_seal(struct swap *, const struct knarr_entry *);
 /* Give the new file its name. Without an existing entry, the name must be free. */
 bool swap_publish(struct swap *, struct existing_entry *);

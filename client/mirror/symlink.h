@@ -2,7 +2,7 @@
 #define CLIENT_MIRROR_SYMLINK_H
 
 /*
- * symlink - a symbolic link of the user, stored as a small file.
+ * symlink - uploads and downloads the user's symbolic links, which knarr stores as small files.
  *
  * The content is the link's target, and the attribute `symlink` marks the file.  So the server
  * treats the link like any other file, and a place never has a link that a program could follow.
@@ -28,7 +28,10 @@ bool symlink_has_hash(struct tree_file, const char *hash);
 /* Upload a local link.  An error of the local link becomes the result's reason. */
 enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
-/* Replace a file or a link in one step, but never a directory. `backup` is the source, or NULL. */
+/*
+ * Download a link from the named backup, or with NULL like any other file. It replaces a file or a
+ * link in one step, but never a directory.
+ */
 enum knarr_outcome symlink_get(struct knarr *, const char *backup, const struct knarr_entry *,
     struct tree_file, const struct frontend *, struct knarr_result *);
 

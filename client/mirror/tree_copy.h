@@ -2,7 +2,8 @@
 #define CLIENT_MIRROR_TREE_COPY_H
 
 /*
- * tree_copy - carries out a plan: sends or fetches the entries that differ.
+ * tree_copy - uploads or downloads the entries in which two trees differ, as a plan (copy_plan.h)
+ * lists them. `put -r`, `get -r` and the watcher of a folder use it.
  *
  *     plan (copy_plan.h) ──▶ directories and files ──▶ modes and times of directories
  *
@@ -19,8 +20,8 @@ void tree_send(struct copy_plan *, const struct knarr_write_options *);
 void tree_fetch(struct copy_plan *, const struct knarr_read_options *);
 
 /*
- * After tree_send(), wait for the backups of the files that the server already had, so that all files
- * get the same guarantee.
+ * After tree_send(), wait for the backups of the files that the server already had, so that all
+ * files get the same guarantee.
  */
 void tree_await_backups(struct copy_plan *, const struct knarr_write_options *);
 

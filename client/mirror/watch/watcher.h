@@ -2,7 +2,9 @@
 #define CLIENT_MIRROR_WATCH_WATCHER_H
 
 /*
- * watcher - `knarr folder watch`: keeps the copy of a local directory an exact mirror.
+ * watcher - `knarr folder watch`: keeps the copy of a watched folder on the primary an exact
+ * mirror. The command needs only watch_run(), its arguments and watch_add_excludes(). The rest is
+ * shared by the files of this directory.
  *
  *     events.c ──▶ pace.c ──▶ paths ──▶ work.c ──small files, directories, removals──▶ server
  *                               ▲        │ └────large files──▶ lanes ────────────────▶ server
@@ -23,6 +25,22 @@
  *
  * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
  * disk ends the reports, and the server notices the silence.
+ *
+ * The words that these files use:
+ *
+ *     top         the watched directory itself
+ *     stored      on the server, as opposed to local
+ *     lane        a thread that uploads one large file
+ *     held        not removed or replaced in the copy until the user runs `knarr folder accept`
+ *     source      the top, or a mount below it
+ *     baseline    the identities of the sources that the copy was made from; the server keeps it
+ *     absence     a path that a comparison finds only on the server
+ *     review      a listing of the copy, to tell which absent files are lost and which have moved
+ *     pool        a file system that joins several disks, such as mergerfs
+ *     flush       an order to send all changes now
+ *     external    said of a folder whose watcher the server does not start
+ *
+ * FOLDER and FOLDER_REPORT are messages, which docs/reference/protocol.md describes.
  */
 
 #include "client/folder.h"
@@ -65,7 +83,7 @@ struct lane {
     atomic_bool is_cancelled, is_done;
     bool is_stale; /* the path needs a new comparison afterwards */
     bool has_compared;
-    bool destroys; /* as in the item */
+    bool destroys; /* as in struct copy_item */
 };
 
 /* Each `struct bytes` is a set of 64-bit digests. */
@@ -111,20 +129,21 @@ struct watcher {
     const struct watch_args *args;
 
     /* watcher.c */
-    uint64_t number;                /* as in FOLDER_REPORT */
+    uint64_t number;                /* random: tells this watcher from another one */
     struct report unusable;         /* why the work has stopped; or "" */
     uint64_t identity;              /* of the open top; 0: begin again */
     uint64_t report_ms, compare_ms; /* when these are due; a comparison at 0: events were lost */
-    uint64_t flushes, flushed, accepts; /* as in FOLDER */
+    /* The numbers of the last flush ordered, the last one completed, and the last `accept`. */
+    uint64_t flushes, flushed, accepts;
     bool is_comparing, has_compared, is_flush_due;
     bool has_ever_compared; /* with this top, this server and the last `accept` */
     bool has_new_server;
     enum {
         WATCH_RUNS,
-        WATCH_IS_RECONFIGURED,
-        WATCH_IS_WIDENED,
-        WATCH_IS_REMOVED,
-        WATCH_IS_REFUSED
+        WATCH_IS_RECONFIGURED, /* the folder's settings have changed */
+        WATCH_IS_WIDENED,      /* an external folder has lost an exclude, so we would read more */
+        WATCH_IS_REMOVED,      /* the server no longer has this folder */
+        WATCH_IS_REFUSED       /* the server has refused our report */
     } course;
     char *last_logged; /* the last state for on_state() */
 
@@ -139,7 +158,7 @@ struct watcher {
 
     /* work.c */
     struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
-    struct watch_job *missing; /* as in FOLDER, until the next step */
+    struct watch_job *missing; /* files whose content the server has lost, until the next step */
     struct watch_job *failed;
     bool has_dropped; /* `failed` was full */
     struct lane lanes[LANES];
@@ -173,7 +192,7 @@ void events_close(struct watcher *);
 void events_watch(struct watcher *, const struct copy_item *directory); /* before its listing */
 void events_read(struct watcher *);
 
-/* pace.c */
+/* pace.c: lets a busy file wait between two uploads, because each one becomes a version. */
 enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
 void pace_note_event(struct watcher *, const char *path, enum file_event);
 void pace_note_replaced(struct watcher *, const char *path, uint64_t size);
@@ -186,11 +205,12 @@ void pace_close(struct watcher *);
 
 /* work.c */
 extern const struct knarr_write_options watch_write_options;
-bool watch_remove(struct watcher *, const struct copy_item *stored); /* past the protection */
+/* Remove an entry of the copy, without asking protection.c. */
+bool watch_remove(struct watcher *, const struct copy_item *stored);
 struct watch_job *job_find(struct watch_job *queue, const char *path);
 struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
-struct watch_job *job_covering(struct watch_job *queue,
-    const char *path); /* at or above the path */
+/* Return a job at or above the path, or NULL. */
+struct watch_job *job_covering(struct watch_job *queue, const char *path);
 /* Rename the jobs within `from`; or drop them if `to` is NULL. False: there is none. */
 bool jobs_move(struct watch_job **queue, const char *from, const char *to);
 void job_drop(struct watch_job **queue, struct watch_job *); /* accepts NULL */
@@ -221,25 +241,30 @@ bool protection_covers(const struct watcher *, const char *path);
 bool protection_overlaps(const struct watcher *, const char *path); /* also below the path */
 /* The server may have other content at the path. That matters only if the path is protected. */
 void protection_suspect(struct watcher *, const char *path);
+/*
+ * Record a comparison: drop the path's protection if both sides agree, or hold it if they differ.
+ */
 void protection_note(struct watcher *, const char *path, struct protection_look);
 void protection_pass_to_parent(struct watcher *, const char *path); /* the local parent has gone */
-void protection_follow_rename(struct watcher *, const char *from,
-    const char *to); /* of a directory */
+/* Carry the protection over to the new name of a directory. */
+void protection_follow_rename(struct watcher *, const char *from, const char *to);
 bool protection_allows_removal(struct watcher *, const struct copy_item *stored);
 /* These three also cover the held absences and the held excluded entries. */
 uint64_t protection_hash_held(const struct watcher *); /* 0 during a first comparison */
+/* Release the held paths, but only if they still have the hash that the user has seen. */
 void protection_accept(struct watcher *, uint64_t seen_hash);
-uint64_t protection_list_held(const struct watcher *,
-    char list[FOLDER_LIST_BYTES]); /* returns all */
+/* Write the first held paths, a line each, and return the number of all of them. */
+uint64_t protection_list_held(const struct watcher *, char list[FOLDER_LIST_BYTES]);
 
 /* sources.c */
 uint64_t sources_identify(int directory_fd);               /* 0: an error */
 void sources_take_baseline(struct watcher *, char *lines); /* as in FOLDER */
 char *sources_print_baseline(struct watcher *);            /* the caller frees the text */
-void sources_read(struct watcher *, bool begins);          /* protects those in doubt */
-void sources_follow_mounts(struct watcher *);              /* cheap if no mount has changed */
-char *sources_find_renamed_top(
-    struct watcher *); /* beside its old path; or NULL. The caller frees it */
+/* Identify the sources, and protect those that may not be the ones in the baseline. */
+void sources_read(struct watcher *, bool begins);
+void sources_follow_mounts(struct watcher *); /* cheap if no mount has changed */
+/* Look for the top beside its old path. The caller frees the result, which may be NULL. */
+char *sources_find_renamed_top(struct watcher *);
 bool sources_is_on_pool(const struct watcher *, const char *path); /* which need not exist */
 void sources_note_pool_loss(struct watcher *, bool has_loss);
 bool sources_have_within(const struct watcher *, const char *directory);
@@ -247,8 +272,8 @@ void sources_review(struct watcher *); /* queues the changed ones, and updates t
 void sources_forget(struct watcher *);
 
 /* excluded.c */
-bool excluded_take(struct watcher *,
-    const struct copy_item *stored);                               /* false: it is not excluded */
+/* Take over an entry of the copy if an exclude matches it. False: none does. */
+bool excluded_take(struct watcher *, const struct copy_item *stored);
 void excluded_look_again(struct watcher *, const char *directory); /* it may have left the copy */
 void excluded_confirm(struct watcher *);
 const struct watch_job *excluded_held(const struct watcher *);
