@@ -2,8 +2,8 @@
 #define CLI_TABLE_H
 
 /*
- * table - all commands of knarr. The parser, the help, the completion and the manual's synopsis come
- * from these rows.
+ * table - all commands of knarr. The parser, the help, the completion and the manual's synopsis
+ * come from these rows.
  *
  * Some commands open the workspace or a backup themselves, and need the server's code. Loading its
  * libraries would double the start-up time of every `knarr ls`, so the table is compiled twice:

@@ -2,7 +2,8 @@
 #define CLI_COMMANDS_VERIFY_H
 
 /*
- * verify - the commands that let the server scan all places: verify and key audit.
+ * verify - has the server scan all places. This is the work of `knarr verify` and `key audit`,
+ * which `drill`, `promote` and `key encrypt` borrow through the functions below.
  *
  * The server scans, classifies and repairs (actors/journal/scans/scans.h).  The commands only
  * print.
@@ -12,10 +13,14 @@
 #include "cli/line/call.h"
 #include "transport/verify.h"
 
-/* Count the keys silently. `answer` gets the VERIFIEDs and their COUNTERs. False: the failure is printed. */
+/*
+ * Count the files of each root key, without printing. `answer` gets the server's packed messages: a
+ * VERIFIED for each place, and its COUNTERs (docs/reference/protocol.md). False: the failure is
+ * printed.
+ */
 bool verify_keys(struct call *, struct bytes *answer);
 
-/* Scan without content, and only leave the findings in the server. */
+/* Scan without reading content, and print nothing. The server remembers what it finds. */
 void verify_silently(struct call *);
 
 /*
@@ -24,7 +29,7 @@ void verify_silently(struct call *);
  */
 bool verify_and_repair(struct call *, const char *backup);
 
-/* Takes `old_history` of a VERIFIED, and the ending of "file". */
+/* A format for printf: takes the number of such files, and then "s" or "". */
 #define OLD_HISTORY_ADVICE                                                                    \
     "its history from the time as a backup has %" PRIu64                                      \
     " file%s without the current key, and knarr does not convert them. To give that history " \

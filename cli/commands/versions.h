@@ -5,6 +5,7 @@
 
 #include "cli/line/call.h"
 
+/* Print `ls --deleted` for a directory. */
 enum exit_code versions_list_deleted(struct call *, const char *uri);
 
 #endif

@@ -2,7 +2,8 @@
 #define CLI_KNARR_WORKER_JOIN_H
 
 /*
- * join - makes this machine a worker, with a line of `knarr backup invite` (conf/invitation.h).
+ * join - `knarr-worker join`: makes this machine a worker. It needs an invitation, the line of text
+ * that `knarr backup invite` prints on the server (conf/invitation.h).
  *
  * The worker's key pair is created here, and only the public key leaves the machine.  A line works
  * once, so local problems are reported before the line is used.  No file is replaced.

@@ -2,7 +2,8 @@
 #define CLI_KNARR_WORKER_PRUNE_H
 
 /*
- * prune - `knarr-worker --versions-before`.
+ * prune - `knarr-worker --versions-before`, which frees space by removing the old versions on this
+ * worker's backup.
  *
  * Only the operator of this machine frees versions, because the server may be hostile. The command
  * measures them itself, and leaves their removal to the running worker
@@ -12,10 +13,10 @@
 #include "conf/conf.h"
 
 struct prune_request {
-    const char *uri; /* or a path of the server; NULL: all paths */
-    const char *time;
-    bool removes; /* else only show the preview */
-    bool overrules_alarms;
+    const char *uri;       /* or a path of the server; NULL: all paths */
+    const char *time;      /* remove the versions that ended up to then; as the user has typed it */
+    bool removes;          /* else only show the preview */
+    bool overrules_alarms; /* even those that are kept because a watched folder lost many files */
 };
 
 /* Return the exit status. */

@@ -2,8 +2,9 @@
 #define CLI_KNARR_WORKER_STATUS_H
 
 /*
- * status - shows how far this region's backup has got, so that an operator can choose the region
- * that takes over. It reads only the directory, and needs neither the server nor a running worker.
+ * status - shows how far this worker's backup has got. After the loss of the server, that helps an
+ * operator to choose the backup that takes over. It reads only the directory, and needs neither the
+ * server nor a running worker.
  */
 
 #include "conf/conf.h"

@@ -2,7 +2,8 @@
 #define CLI_LINE_ARGUMENTS_H
 
 /*
- * arguments - prepares the arguments of a command by its usage, and runs the command.
+ * arguments - checks and completes the arguments of a command, as its usage (usage.h) describes
+ * them, and then runs the command.
  *
  * A command sees only whole URIs: "photos/a.jpg" arrives as "viking://resources/photos/a.jpg".
  */

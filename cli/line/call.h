@@ -4,7 +4,8 @@
 /*
  * call - one run of one command: its arguments, its connection and its result.
  *
- * A command checks its arguments before it connects, so you learn of a mistake even without a server.
+ * A command checks its arguments before it connects, so you learn of a mistake even without a
+ * server.
  */
 
 #include "base/names/uri.h"
@@ -25,10 +26,10 @@ struct call {
     const char **arguments; /* ends with NULL */
     int count;
     bool is_wait;         /* the command only waits, for `delay` */
-    bool is_for_own_node; /* of a cluster, and not for the leader */
-    struct delay delay;
-    uint64_t timeout_ms; /* silence after which the server counts as gone; 0: the default */
-    struct knarr *knarr; /* NULL until connected */
+    bool is_for_own_node; /* in a cluster, talk to this machine's node, and not to the leader */
+    struct delay delay;   /* the change that the command waits for (cli/output/delay.h) */
+    uint64_t timeout_ms;  /* silence after which the server counts as gone; 0: the default */
+    struct knarr *knarr;  /* NULL until connected */
     enum exit_code status;
 };
 
@@ -48,7 +49,10 @@ bool call_connect_for(struct call *, const char *path, char uri[URI_BYTES_MAX + 
 bool call_has_server(void);
 bool call_workspace_is_locked(const struct conf *); /* by a server */
 
-/* Return true if the user has given this `endpoint`, `account` or `user` of the options, and not ov.conf. */
+/*
+ * Return true if the user has given this option, rather than ov.conf. Pass options.endpoint,
+ * options.account or options.user.
+ */
 bool call_is_given(const char *option);
 
 /* Print the mistake in the arguments, and the usage. */

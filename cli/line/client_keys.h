@@ -2,8 +2,9 @@
 #define CLI_LINE_CLIENT_KEYS_H
 
 /*
- * client_keys - certificates for encrypted connections (ZeroMQ's CURVE), in czmq's format: FILE
- * contains the public key, and FILE_secret the public and the secret key.
+ * client_keys - loads and creates the keys with which a command encrypts its connection to the
+ * server (ZeroMQ's CURVE). They are certificates in czmq's format: FILE contains the public key,
+ * and FILE_secret the public and the secret key.
  */
 
 #include "cli/line/call.h"
@@ -15,7 +16,8 @@ struct client_keys {
 };
 
 /*
- * Load the keys of --server-key and --client-key.  The identity borrows the keys until client_keys_fini().
+ * Load the keys of --server-key and --client-key.  The identity borrows the keys until
+ * client_keys_fini().
  */
 enum exit_code client_keys_load(const struct call *, struct client_keys *, struct knarr_identity *);
 void client_keys_fini(struct client_keys *);

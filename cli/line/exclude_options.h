@@ -4,10 +4,10 @@
 /*
  * exclude_options - turns --exclude and --exclude-from into one list of patterns.
  *
- * A file has rsync's format: one pattern on each line, optionally after "- ". Blank lines don't count,
- * nor do comments, which begin with '#' or ';'. knarr has no includes, so it refuses a file with
- * them: to ignore such a line would leave out the very files that you want to keep. A pattern on the
- * command line follows the same rules, but is never a comment.
+ * A file has rsync's format: one pattern on each line, optionally after "- ". Blank lines don't
+ * count, nor do comments, which begin with '#' or ';'. knarr has no includes, so it refuses a file
+ * with them: to ignore such a line would leave out the very files that you want to keep. A pattern
+ * on the command line follows the same rules, but is never a comment.
  *
  * Patterns start at the top of the tree, but restic, Borg and the shell's completion have taught
  * people to write paths. For the directory ~/Documents, all of these therefore become /private:

@@ -1,7 +1,10 @@
 #ifndef CLI_LINE_HELP_H
 #define CLI_LINE_HELP_H
 
-/* help - prints the help of the program, of a group and of a command, from the table. */
+/*
+ * help - prints the help of the program, of a group such as `backup`, and of a single command. The
+ * texts come from cli/table.h.
+ */
 
 #include "cli/table.h"
 

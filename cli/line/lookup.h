@@ -1,7 +1,11 @@
 #ifndef CLI_LINE_LOOKUP_H
 #define CLI_LINE_LOOKUP_H
 
-/* lookup - finds commands in the table. Every list of words ends with NULL. */
+/*
+ * lookup - finds the command that a user's words name in cli/table.h, for the parser, the help and
+ * the completion. A group is the commands with the same first word, such as `backup`. Every list of
+ * words ends with NULL.
+ */
 
 #include "cli/table.h"
 

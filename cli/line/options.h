@@ -57,7 +57,9 @@ enum { SHARED_OPTIONS_ROWS = 5 };
 /* Fill a table with the shared options that the command takes; with NULL, with all of them. */
 void options_shared(const struct command *, struct poptOption table[SHARED_OPTIONS_ROWS]);
 
-/* Refuse options that would have no effect. False: "--NAME `reason`" is printed for the first one. */
+/*
+ * Refuse options that would have no effect. False: "--NAME `reason`" is printed for the first one.
+ */
 bool options_refuse(const struct call *, const struct poptOption *table, const char *reason);
 
 /* Refuse --account and --user if the command, for lack of a PATH, concerns all accounts. */

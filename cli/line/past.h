@@ -4,8 +4,9 @@
 /*
  * past - the files of an earlier time, for every command with --at, and for versions.h.
  *
- * The server merges the rows of all backups (client/backups/earlier.h). These functions print every
- * doubt about the answer, and the command then ends with 1.
+ * The server merges the rows of all backups (client/backups/earlier.h). The answer is in doubt if
+ * no backup's history reaches the time, or if a file may have had a version that no backup has
+ * seen. These functions print every such doubt, and the command then exits with status 1.
  *
  * Without --at, these functions are call_connect, knarr_stat, knarr_list and knarr_get.
  */
@@ -34,14 +35,19 @@ enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, ui
     const struct knarr_read_options *, struct knarr_result *);
 
 /*
- * Like earlier_list(), but name the backups that do not answer. The caller must pass on all other doubts:
- * that no backup reaches the time, and that a path may have had a version that none has seen.
+ * Like earlier_list(), but name the backups that do not answer. The caller reports the two doubts
+ * itself, with past_note_uncertainty() and past_note_gap().
  */
 enum knarr_outcome past_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
+/*
+ * Note that no backup reaches the time, or that a file may have had a version that none has seen.
+ */
 void past_note_uncertainty(void);
 void past_note_gap(const char *name);
 
-/* Return false, with a reason, if `get --at` would replace a file of a watched folder with a guess. */
+/*
+ * Return false, with a reason, if `get --at` would replace a file of a watched folder with a guess.
+ */
 bool past_may_replace(struct knarr *, const char *uri, const char *local_path,
     struct knarr_result *);
 
@@ -49,6 +55,7 @@ bool past_may_replace(struct knarr *, const char *uri, const char *local_path,
 enum knarr_outcome past_visit_rows(struct knarr *, const char *path, enum history_scope,
     enum history_rows, bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *);
+/* Return the time to read from. Call after past_connect() or past_connect_now(). */
 struct earlier_time past_chosen_time(void);
 
 #endif

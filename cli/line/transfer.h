@@ -2,7 +2,8 @@
 #define CLI_LINE_TRANSFER_H
 
 /*
- * transfer - runs the mirror library for put, get, write and read, and shows its progress.
+ * transfer - uploads and downloads files and trees for put, get, write and read, and shows the
+ * progress. The mirror library (client/mirror/frontend.h) does the work.
  *
  * The copy of a tree ends with a line of counts: "50,000 files: 12 sent, 49,988 were there".
  */
@@ -13,7 +14,9 @@
 /* Upload an open file. */
 void transfer_put_file(struct knarr *, struct local_source *, const char *uri,
     const struct knarr_write_options *, struct knarr_result *);
-/* Print the bytes [offset, offset + length) on standard output. Returns the last one, or a newline. */
+/*
+ * Print the bytes [offset, offset + length) on standard output. Returns the last one, or a newline.
+ */
 char transfer_print(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
     const struct knarr_read_options *, struct knarr_result *);
 

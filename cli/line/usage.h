@@ -2,7 +2,8 @@
 #define CLI_LINE_USAGE_H
 
 /*
- * usage - the meaning of the words after a command's name, read from the command's row.
+ * usage - the meaning of the words after a command's name, read from its row in cli/table.h. The
+ * check of the arguments and the tab completion use it.
  *
  * The `arguments` of a row are a text for people, and also the grammar for short paths, several
  * sources and completion.  So a new row needs no code for these features.

@@ -11,7 +11,8 @@
  *     a                     a short path if knarr has ever had     a short path
  *                           that file; else the copy
  *
- * The local file need not exist any more.
+ * A short path is one below viking://resources (arguments.h). The local file need not exist any
+ * more.
  */
 
 #include "cli/line/call.h"
@@ -22,8 +23,8 @@ char *watched_path_uri(struct call *, const char *word);
 
 bool watched_path_is_in_folder(struct knarr *, const char *local_path);
 /*
- * Return true if more than the server's word ties the folder's directory to its URI: the user has typed
- * a local path in it, or it is in an ov.conf that belongs to this user or to root.
+ * Return true if we need not rely on the server for where this folder is. That holds if the user
+ * has typed a local path in it, or if it is in an ov.conf that belongs to this user or to root.
  */
 bool watched_path_is_trusted(const struct folder *);
 

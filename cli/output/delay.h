@@ -19,6 +19,7 @@ struct delay { /* the awaited change; see knarr_sync_wait */
     bool shows_progress; /* the command has no progress line of its own */
 };
 
+/* Start the child, unless it runs already. */
 void delay_watch(const struct delay *, const char *endpoint, const struct knarr_identity *);
 void delay_end(void); /* does nothing if no child runs */
 

@@ -2,7 +2,8 @@
 #define CLI_OUTPUT_ENTRY_H
 
 /*
- * entry - prints files and directories: as a name, a line, a sheet, or JSON.
+ * entry - prints a file or a directory for commands such as ls, stat and tree: as a name, as a line
+ * of a long listing, with all details, or as JSON.
  *
  * With `base`, the name is the part of the URI after the base.  With NULL, the name is the last
  * part.
@@ -12,7 +13,7 @@
 #include "client/knarr.h"
 
 void entry_name(const struct knarr_entry *, const char *base);
-/* `has_units`: "1.5 GiB". */
+/* `has_units` prints a size as "1.5 GiB". `time` is the text for the column of the time. */
 void entry_line(const struct knarr_entry *, const char *base, bool has_units, const char *time);
 void entry_details(const struct knarr_entry *);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);

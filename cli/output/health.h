@@ -2,7 +2,8 @@
 #define CLI_OUTPUT_HEALTH_H
 
 /*
- * health - prints the verdict: as a line for monitors, as a list for people, or as JSON.
+ * health - prints the server's list of problems and notes (base/health/health.h): as one line for
+ * monitoring tools, as a list for people, or as JSON.
  */
 
 #include "base/health/health.h"

@@ -32,7 +32,8 @@ struct json {
 void json_open(struct json *, const char *key, char bracket);
 void json_close(struct json *, char bracket);
 void json_text(struct json *, const char *key, const char *text);
-void json_sentence(struct json *, const char *key, const char *text); /* without its marks */
+/* Like json_text(), for a message. Removes the marks around commands (base/health/remedy.h). */
+void json_sentence(struct json *, const char *key, const char *text);
 void json_number(struct json *, const char *key, uint64_t number);
 void json_mtime(struct json *, const char *key, uint64_t mtime_ns); /* negative before 1970 */
 void json_flag(struct json *, const char *key, bool flag);

@@ -3,6 +3,8 @@
 
 /*
  * receipt - prints how a change or a read ended: results on stdout, errors on stderr.
+ *
+ * A receipt says which seq a change got and which backups have it, or where a read came from.
  */
 
 #include "cli/line/call.h"

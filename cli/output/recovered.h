@@ -11,11 +11,11 @@
 
 #include "cli/output/progress.h"
 
-/* Start with the first fields, and zeros. */
+/* Set the fields up to `lacks_changes`, and zero the others. */
 struct recovered {
     const char *workspace; /* NULL: a drill */
     bool wants_json;
-    bool is_only_files; /* `workspace` gets the files themselves */
+    bool is_only_files; /* --to: `workspace` is a plain directory that gets the files */
     bool is_in_place;   /* a promotion, which usually fetches nothing */
     bool lacks_changes; /* the server has changes that reach no backup */
 
@@ -25,7 +25,9 @@ struct recovered {
     bool is_ok;           /* the result has come, and nothing lacks */
 };
 
-/* Print a report of progress, or the result.  The callback of knarr_drill() and serve_recovery(). */
+/*
+ * Print a report of progress, or the result.  The callback of knarr_drill() and serve_recovery().
+ */
 bool recovered_show(void *recovered, const char *json);
 /* Return the closing sentence of a drill that has failed. */
 const char *recovered_failure(const struct recovered *);

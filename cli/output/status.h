@@ -2,7 +2,9 @@
 #define CLI_OUTPUT_STATUS_H
 
 /*
- * status - prints the state of the backups, and of every path on each backup.
+ * status - prints `knarr status`: the state of the backups, and of every path on each backup. Pass
+ * one set of the callbacks below, for text or for JSON, to knarr_status(), with a struct status as
+ * the context. Then call the matching status_end function, with `is_done` false after a failure.
  *
  * The JSON of the paths has OpenViking's format; "backups" is an addition.  OpenViking's
  * "cache_hits" count here the reads from backups in memory.
@@ -24,8 +26,8 @@ struct status {
     const char *path;
     struct json json;
     bool has_begun, has_backups, has_targets; /* open parts of the JSON */
-    char *current;                            /* the path of the current targets */
-    bool is_synced;                           /* so far, on every backup of the path */
+    char *current;  /* the path whose backups, or "targets", we are printing */
+    bool is_synced; /* so far, on every backup of the path */
     struct excluded *excluded;
     size_t excluded_count;
     uint64_t paths, pending;

@@ -2,7 +2,9 @@
 #define CLI_OUTPUT_TERMINAL_H
 
 /*
- * terminal - prints what the mirror library reports, and gives it the user's options.
+ * terminal - connects the code that copies files and trees (client/mirror/frontend.h) to the
+ * command line. It prints that library's progress, notices and errors, and gives it the user's
+ * options.
  */
 
 #include "cli/output/progress.h"

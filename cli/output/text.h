@@ -20,7 +20,10 @@ bool text_is_terminal(FILE *);
 void text_print(FILE *, const char *);
 /* Format a line, print the line like text_print(), and add a newline. */
 void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The same for a message that may name commands: each fits the reader, and ends its line. */
+/*
+ * The same for a message that suggests commands. Each is adapted, for example with sudo, so that
+ * this user can run it as printed (base/health/remedy.h).
+ */
 void text_advice(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Print at most `characters` characters, always escaped; for a line that is redrawn. */
 void text_print_cut(FILE *, const char *, size_t characters);
@@ -33,7 +36,10 @@ const char *text_count(uint64_t, char into[TEXT_FIELD_BYTES]);
 /* Write a duration as "1:35" or "2:01:35". */
 const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
 
-/* Write a local time as "2026-11-22 19:30:01"; with its offset in the hour that a year has twice. */
+/*
+ * Write a local time as "2026-11-22 19:30:01"; with its UTC offset in the hour that repeats when
+ * daylight saving time ends.
+ */
 const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
 /* The same with the fraction that --at needs to arrive at exactly this time. */
 const char *text_moment(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);

@@ -1,7 +1,11 @@
 #ifndef CLI_SETUP_ADMIN_H
 #define CLI_SETUP_ADMIN_H
 
-/* admin - the frame of the commands that open the workspace or the backups without the server. */
+/*
+ * admin - the first and last steps of the commands that open the workspace or the backups
+ * themselves, instead of asking the server: load the configuration, check the user, and print a
+ * failure.
+ */
 
 #include "cli/line/call.h"
 #include "conf/conf.h"

@@ -2,7 +2,8 @@
 #define CLI_SETUP_DRAFT_H
 
 /*
- * draft - checks the answers for a first configuration (conf/draft.h), and writes the file.
+ * draft - checks a first configuration, and writes it as ov.conf. A draft is the few answers, such
+ * as the workspace and a first backup, that `init` and `recover` start from (conf/draft.h).
  */
 
 #include "base/outcome.h"

@@ -3,8 +3,8 @@
 /*
  * install - steps of the commands that set a server up on this machine.
  *
- * The server is the package's service if its ov.conf is SERVICE_CONF. Otherwise, the user starts
- * the server.
+ * The server is the package's service if its ov.conf is the one that the package installs
+ * (SERVICE_CONF). Otherwise, the user starts the server.
  */
 #include "base/view.h"
 #include "conf/conf.h"
@@ -15,8 +15,8 @@ bool install_may_exist(const char *path); /* also true in a directory that this 
 /* Return the ov.conf that --config or the environment names; or NULL. */
 const char *install_named_file(const char *config);
 /*
- * Give the absolute path of the ov.conf that all commands find, or of a user's new file. From now on,
- * the commands in messages are for that file.
+ * Give the absolute path of the ov.conf that all commands find, or of a user's new file. From now
+ * on, the commands in messages are for that file.
  */
 enum outcome install_choose_file(const char *config, char **file, struct report *);
 
@@ -25,7 +25,7 @@ uid_t install_owner(const struct conf *); /* the user of the server */
 enum outcome install_provide_root_key(const char *file, struct report *);
 
 /*
- * Return true if another process has the lock of the file or directory; the two parts are joined.
+ * Return true if another process has locked the path that `directory` and `name` form together.
  */
 bool install_is_locked(const char *directory, const char *name);
 bool install_server_runs(const char *workspace);

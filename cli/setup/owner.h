@@ -1,5 +1,6 @@
 /*
- * owner - root becomes the user of the server, so that new files belong to that user.
+ * owner - lets a command that runs as root become the server's user, so that the files it creates
+ * belong to that user.
  *
  * The server's user owns the workspace. If the workspace was on the lost disk, the new disk
  * belongs to root. Then the service's ov.conf means the service's user, and another ov.conf means

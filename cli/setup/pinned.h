@@ -6,8 +6,8 @@
  *
  * Such a user can put a symbolic link into the path, before the command or while it runs. So root
  * opens the directory once, and follows her links only to her own directories, as `get` does. Code
- * that works with paths then uses /proc/self/fd/N, which leads to the open directory whatever happens
- * to its name.
+ * that works with paths then uses /proc/self/fd/N, which leads to the open directory whatever
+ * happens to its name.
  *
  * Other users simply get the ordinary path. So does root on a machine without /proc.
  */

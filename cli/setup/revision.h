@@ -1,5 +1,6 @@
 /*
- * revision - one change of ov.conf by a command: complete, or not at all.
+ * revision - one edit of ov.conf by a command such as `config set` or `backup add`. Either the file
+ * and the running server both get the whole edit, or neither gets any of it.
  *
  *     lock, read ──▶ edit the text ──▶ check ──▶ replace the file ──▶ reload
  *                                                   the old text ◀──refused─┘
@@ -26,8 +27,8 @@ struct revision {
     struct conf_problems problems; /* of the last check */
     struct call server;            /* connected if a server runs */
     char path[PATH_MAX];           /* without links */
-    int directory;
-    char *old, *text;
+    int directory;                 /* open, and locked */
+    char *old, *text;              /* the file's content before the edit, and after it */
     const char *lost;         /* a removed backup whose redirected files are given up; or NULL */
     bool is_forced;           /* a removal may leave files with no backup */
     bool has_changed_setting; /* the reload has changed a setting */
@@ -45,8 +46,9 @@ void revision_set(struct revision *, const char *key, json_t *take_value);
 void revision_ask(struct revision *, const char *key, const char *question);
 bool revision_check(struct revision *);
 bool revision_apply(struct revision *); /* checks, too */
-/* For a caller that restarts the server: check and replace the file; put the old text back. */
+/* For a caller that restarts the server itself: check and replace the file, without a reload. */
 bool revision_save(struct revision *);
+/* Put the old text back after revision_save(). */
 void revision_undo(struct revision *);
 enum exit_code revision_end(struct revision *);
 

@@ -11,13 +11,16 @@
 
 /* ---- openviking attach ----------------------------------------------------------------------- */
 
-/* Return true for an entry that only describes its place, and so is copied in neither direction. */
+/* Return true for an entry that only describes its place. Neither attach nor detach copies it. */
 bool safeguard_move_skips(const char *path);
 
 enum snapshot_presence { SNAPSHOT_PRESENT, SNAPSHOT_ABSENT, SNAPSHOT_UNKNOWN };
 enum old_bucket_action { OLD_BUCKET_SET_ASIDE, OLD_BUCKET_REMOVE };
 
-/* Decide about the bucket of an earlier move, by the snapshot of OpenViking's state. */
+/*
+ * Decide what happens to the bucket that an earlier attach has filled. That depends on whether
+ * there is a snapshot of OpenViking's state (cli/commands/openviking/state.h).
+ */
 enum old_bucket_action safeguard_old_bucket(enum snapshot_presence);
 
 struct snapshot_facts {
@@ -46,6 +49,7 @@ struct export_facts {
 
 enum export_action { EXPORT_KEEP, EXPORT_REWRITE, EXPORT_REFUSE };
 
+/* Decide whether `openviking export` keeps a file as it is, rewrites it, or must refuse. */
 enum export_action safeguard_export(struct export_facts);
 
 /* ---- cluster switch -------------------------------------------------------------------------- */

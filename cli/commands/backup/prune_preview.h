@@ -2,11 +2,12 @@
 #define CLI_COMMANDS_BACKUP_PRUNE_PREVIEW_H
 
 /*
- * prune_preview - shows what a prune would free and give up, for `knarr` and `knarr-worker`.
+ * prune_preview - shows how much space the removal of old versions would free, and what the user
+ * would give up. `knarr backup prune` and `knarr-worker` print it for --versions-before.
  *
- * It has a row for the time that the user has given, and for a few ages down to all versions. The
- * oldest come first, and a row has a command only if it frees more than the one above. So whoever
- * takes the first command gives up the least, and gets further each time.
+ * The table has a row for the time that the user has given, and for a few ages down to all
+ * versions. The oldest come first, and a row has a command only if it frees more than the one
+ * above. So whoever takes the first command gives up the least, and gets further each time.
  */
 
 #include "base/outcome.h"
@@ -15,7 +16,7 @@
 #include <stdint.h>
 
 struct prune_row {
-    uint64_t bytes;
+    uint64_t bytes;                 /* that the prune would free */
     char losses[REPORT_TEXT_BYTES]; /* as from prune_describe_losses(); "" from a server of 1.1 */
 };
 
@@ -24,7 +25,7 @@ struct prune_preview {
     const char *command; /* up to --versions-before, quoted for a shell */
     const char *time;    /* as the user has written it */
     uint64_t before_ns;
-    /* False: the function has printed why it cannot measure this time. */
+    /* Fill in the row for a time. False: the function has printed why it cannot. */
     bool (*measure)(void *context, uint64_t before_ns, struct prune_row *);
     void *context;
 };

@@ -2,8 +2,9 @@
 #define CLI_COMMANDS_BACKUP_WORKERS_H
 
 /*
- * workers - decides which worker may have which backup.  The commands change files of
- * conf/authorized_keys.h on the server's machine, and a running server notices the change.
+ * workers - what the commands `backup invite`, `allow`, `revoke` and `list` share. They manage the
+ * public keys that decide which worker may serve which backup. These keys are files on the server's
+ * machine (conf/authorized_keys.h), and a running server notices a change by itself.
  */
 
 #include "cli/line/call.h"
@@ -17,13 +18,19 @@
 struct conf *workers_conf(void);
 /* REFUSED: this node of a cluster gets its keys from a leader, which would undo a change. */
 enum outcome workers_check_own_keys(const struct conf *, struct report *);
-/* After a change in a cluster, wait until every member has the keys. A failure is printed. */
+/*
+ * After a change in a cluster, wait until every node that may lead has the keys. A failure is
+ * printed.
+ */
 enum exit_code workers_share(const struct conf *, bool is_revocation);
-zsock_t *workers_reach_hub(const struct conf *); /* of the server on this machine; or NULL */
+/* Connect to the hub, the part of this machine's server that talks to workers. NULL on failure. */
+zsock_t *workers_reach_hub(const struct conf *);
 
 extern const struct poptOption invitation_options[];
 
-/* Check the words of an invitation, and make the directory and the server's key if necessary. */
+/*
+ * Check the arguments for an invitation, and make the directory and the server's key if necessary.
+ */
 enum exit_code invite_prepare(const struct call *, const struct conf *);
 /* Print the workers of one backup, or with NULL those of all backups. */
 enum exit_code workers_list(const char *backup);

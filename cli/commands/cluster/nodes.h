@@ -1,7 +1,8 @@
 #ifndef CLI_COMMANDS_CLUSTER_NODES_H
 #define CLI_COMMANDS_CLUSTER_NODES_H
 /*
- * nodes - the set-up of a cluster, with one command on each machine.
+ * nodes - sets a cluster up, with one command on each machine. The first machine prints an
+ * invitation for each other node: one line of text, which the operator pastes there.
  *
  *     the first machine                        each other machine
  *     cluster init, cluster invite ──a line──▶ cluster join
@@ -10,12 +11,12 @@
  *
  *     cluster.c            the options
  *     first_node.c         `cluster init`
- *     invite.c             the lines
+ *     invite.c             the invitations
  *     ../recover/join.c    `cluster join`
  *     checks.c             steps that `init` and `join` share
  *
- * A line has no lasting secret (conf/invitation.h). No secret passes through etcd, because etcd
- * keeps removed values.
+ * An invitation has no lasting secret (conf/invitation.h). No secret passes through etcd, because
+ * etcd keeps removed values.
  */
 #include "conf/conf.h"
 
@@ -36,18 +37,26 @@ enum outcome first_node_init(const struct first_node_options *, struct report *)
 
 /* invite.c */
 enum outcome invite_check(const struct conf *, struct report *); /* that the nodes can be invited */
-/* Print a command for the node `guest`; with NODES_MAX, for each other node. */
+/*
+ * Print the invitation for the node `guest`, or with NODES_MAX for each other node. `own` is this
+ * node. Both are indexes into the nodes of the configuration.
+ */
 enum outcome invite_print(const struct conf *, unsigned own, unsigned guest, struct report *);
 enum outcome invite_command(const struct conf *, const char *name, struct report *);
 
 /* checks.c */
 struct cluster;
 
-/* Read the keys in etcd. `needs_all`: a silent member is a refusal, and not only a warning. */
+/*
+ * Read the cluster's state from etcd. With `needs_all`, a member of etcd that does not answer
+ * causes a refusal, and not only a warning.
+ */
 enum outcome nodes_check_etcd(const struct conf_cluster *, bool needs_all, struct cluster *,
     struct report *);
+/* Check that this machine can listen on the node's ports. */
 enum outcome nodes_check_ports(const struct conf_node *, struct report *);
 bool nodes_is_local(const char *host); /* an address of this machine; IPv6 may be in brackets */
+/* Write the file that tells the server which node it is. */
 enum outcome nodes_save_name(const struct conf *, unsigned own, uid_t owner, struct report *);
 void nodes_advise_group(const struct conf *);
 void nodes_advise_start(const struct conf *);

@@ -1,13 +1,13 @@
 #ifndef CLI_COMMANDS_CONFIG_CONFIG_H
 #define CLI_COMMANDS_CONFIG_CONFIG_H
 
-/* config - the advice that follows a change of ov.conf. */
+/*
+ * config - warnings and advice that commands print after they have changed ov.conf.
+ */
 
 #include <stdbool.h>
 
-/*
- * Warn of a backup on the primary's disk, in this machine's configuration.  NULL: of all backups.
- */
+/* Warn if ov.conf puts the named backup, or with NULL any backup, on the primary's disk. */
 void config_warn_of_disks(const char *name);
 
 /*
@@ -15,6 +15,7 @@ void config_warn_of_disks(const char *name);
  * does not show that, so the command prints advice.
  */
 bool config_is_rule(const char *key);
+/* Say that existing files stay where they are until `knarr config apply`. */
 void config_advise_apply(void);
 
 #endif

@@ -2,15 +2,16 @@
 #define CLI_COMMANDS_CONFIG_PLAN_H
 
 /*
- * plan_preview - shows the effect of a new configuration, without a change.
+ * plan_preview - `knarr config plan`: shows what a new configuration would do, and changes nothing.
  *
- * A plan lists the changed settings.  For every backup, it counts the files by the
- * policies of both configurations: files that the backup gets in addition (copy), no longer gets
+ * A plan lists the changed settings.  For every backup, it counts the files by the excludes and
+ * redirects of both configurations: files that the backup gets in addition (copy), no longer gets
  * (drop), or keeps at another place (move).
  *
- * The files come from the catalog, so redirected files count, too. Without a running server, that is
- * the last checkpoint. Before the first start, the command lists the primary. A plan does not say
- * when the server copies a file: most files stay where they are until the next write.
+ * The files come from the catalog, so redirected files count, too. Without a running server, the
+ * catalog may lack the latest changes. Before the first start, the command lists the primary. A
+ * plan does not say when the server copies a file: most files stay where they are until the next
+ * write.
  */
 
 #include "conf/changes.h"
@@ -35,6 +36,7 @@ struct plan_preview {
     struct amount all;
 };
 
+/* Compare the old configuration with the new one. The plan borrows both. */
 enum outcome plan_preview_make(struct plan_preview *, const struct conf *was, const struct conf *is,
     struct report *);
 void plan_preview_print(const struct plan_preview *);

@@ -2,9 +2,9 @@
 #define CLI_COMMANDS_DOCTOR_DOCTOR_H
 
 /*
- * doctor - checks the installation with real requests.
+ * doctor - `knarr doctor`, which checks the installation with real requests, in this order:
  *
- *     Config ──valid──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ verdict ─▶ places ─▶ Disk
+ *     Config ──valid──▶ System ─▶ Workspace ─▶ Journal ─▶ Catalog ─▶ health ─▶ places ─▶ Disk
  *        └─ invalid: end
  *
  * The output looks like OpenViking's doctor: one line for each check, with PASS, WARN or FAIL, and

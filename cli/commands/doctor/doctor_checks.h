@@ -2,10 +2,12 @@
 #define CLI_COMMANDS_DOCTOR_DOCTOR_CHECKS_H
 
 /*
- * doctor_checks - the checks of doctor, and their results.
+ * doctor_checks - the single checks of `knarr doctor` (doctor.h), and how they report. Only the
+ * files of this directory use it.
  *
- * Every check ends with checks_pass, checks_warn or checks_fail.  Warnings and failures include a
- * remedy.
+ * Every check ends with checks_pass, checks_warn or checks_fail.  The `label` names what was
+ * checked, such as "Backup usb". Warnings and failures include a remedy, which tells the operator
+ * what to do next.
  */
 
 #include "actors/catalog/catalog.h"
@@ -70,7 +72,7 @@ struct place_result {
     struct place place;
     struct space space;
     uint64_t own_bytes;                 /* size of the files; UINT64_MAX: incomplete count */
-    uint64_t wanted_bytes[BACKUPS_MAX]; /* the primary's: the least size of each backup */
+    uint64_t wanted_bytes[BACKUPS_MAX]; /* only for the primary: the least that each backup needs */
 };
 
 /* doctor_workspace.c: doctor_check_workspace() takes the lock until release_workspace(). */
@@ -81,7 +83,7 @@ void doctor_check_catalog(struct doctor *);
 void doctor_check_disk(struct doctor *);
 void release_workspace(struct doctor *);
 
-/* doctor_backend.c: checks one backend; 0 is the primary. */
+/* doctor_backend.c: checks one place. `number` is 0 for the primary, and 1 for the first backup. */
 void doctor_check_backend(struct doctor *, size_t number);
 
 /* doctor_places.c: checks all places in parallel, then compares the places. */
@@ -90,6 +92,7 @@ void label_place(const struct conf *, size_t number, char label[CHECK_LABEL_BYTE
 
 /* doctor_health.c */
 void doctor_check_health(const struct conf *, struct checks *); /* of a running server */
+/* Run the checks that the server would make at its start, in a child process. */
 void doctor_check_start(struct doctor *);
 
 /* doctor_endpoint.c */
@@ -120,6 +123,7 @@ bool are_one_store(const struct doctor *, const struct conf_backend *, const str
  */
 enum outcome probe_backend(const struct backend_kind *, struct backend *, bool needs_rename,
     struct report *);
+/* Return true if a file with attributes cannot be written, or comes back without them. */
 bool probe_loses_attributes(const struct backend_kind *, struct backend *);
 
 #endif

@@ -6,8 +6,11 @@
  *
  *     folder.c         folder list, watch and accept; the wait for the watchers
  *     setup.c          folder add, folder remove
- *     new_excludes.c   the consent to new excludes
- *     unit.c           the systemd unit of an external watcher
+ *     new_excludes.c   asks for --yes before new excludes remove files from a copy
+ *     unit.c           the systemd unit of a watcher that the server does not start itself
+ *
+ * A watcher is the process that keeps a folder's copy on the primary up to date
+ * (client/mirror/watch/watcher.h). A revision is one edit of ov.conf (cli/setup/revision.h).
  */
 
 #include "cli/line/call.h"
@@ -20,8 +23,8 @@
 bool watch_is_named(const char *word, const char *directory, const char *uri);
 
 /*
- * Make the watchers of the folders that overlap the URI send all changes, and wait. NULL: all folders.
- * `timeout_ms` 0: no limit. Prints each folder that is not complete on the primary.
+ * Make the watchers of the folders that overlap the URI send all changes, and wait. NULL: all
+ * folders. `timeout_ms` 0: no limit. Prints each folder that is not complete on the primary.
  */
 enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms);
 
@@ -35,8 +38,8 @@ struct revision;
 enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);
 
 /*
- * new_excludes.c: like revision_apply(), but needs --yes if new excludes take files out of a copy. All
- * excludes of the folder with the directory `named` count as new; it may be NULL.
+ * new_excludes.c: like revision_apply(), but needs --yes if new excludes take files out of a copy.
+ * All excludes of the folder with the directory `named` count as new; it may be NULL.
  */
 bool watch_apply(struct revision *, const struct conf *old, const char *named);
 

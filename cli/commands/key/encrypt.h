@@ -2,7 +2,9 @@
 #define CLI_COMMANDS_KEY_ENCRYPT_H
 
 /*
- * encrypt - `knarr key encrypt`, and `knarr key rotate`.
+ * encrypt - `knarr key encrypt`, which encrypts an existing installation, and `knarr key rotate`,
+ * which moves it to a new root key. Both *convert* the files by writing them again, and then
+ * *audit* all places, which counts their files by key.
  *
  *     plain ──restart──▶ both forms allowed ──convert, audit──▶ ──restart──▶ only encrypted files
  *
@@ -10,7 +12,7 @@
  * second restart needs an audit of all places, because the server then refuses a plain backup.
  *
  *     encrypt.c   the order of the steps, and the edits of ov.conf
- *     restart.c   the server restarts itself; for a stopped server, the command runs a private server
+ *     restart.c   the server restarts itself; for a stopped server, the command runs one of its own
  *     convert.c   the conversion, and the audit
  *     leftovers.c the plain data that no conversion reaches, and the commands that remove it
  */
@@ -26,7 +28,7 @@ struct conversion {
     struct conf *conf;    /* the present ov.conf */
     bool is_stopped;      /* no server ran at the beginning */
     bool is_rotation;     /* the command is `key rotate` */
-    pid_t private_server; /* or 0 */
+    pid_t private_server; /* the server that the command has started; or 0 */
 };
 
 /* restart.c */
@@ -45,12 +47,12 @@ enum convert_result conversion_convert(struct conversion *);
 
 struct audit {
     bool has_plain;           /* a place that must be encrypted has plain files */
-    bool has_retired;         /* files or kept versions need a retired key */
+    bool has_retired;         /* files or kept versions need an earlier root key */
     bool has_open_plain;      /* a backup that is in use still has plain files */
     bool may_have_plain_rows; /* a backup has rows without a copy, whose hashes no scan can judge */
-    bool has_old_history;     /* on the primary, as in VERIFIED */
-    bool is_complete;         /* no place has plain files, or may hide such files */
-    char *text;               /* lines about each place; the caller frees the text */
+    bool has_old_history; /* the primary was a backup, and has versions without the current key */
+    bool is_complete;     /* no place has plain files, or may hide such files */
+    char *text;           /* lines about each place; the caller frees the text */
 };
 /* False: the failure is printed. */
 bool conversion_audit(struct conversion *, struct audit *);

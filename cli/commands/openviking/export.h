@@ -2,13 +2,14 @@
 #define CLI_COMMANDS_OPENVIKING_EXPORT_H
 
 /*
- * export - prepares the workspace for OpenViking of any version.  Works only without a server.
+ * export - `knarr openviking export`: prepares the workspace so that any version of OpenViking can
+ * use it without knarr. It works only while no server runs.
  *
  * OpenViking knows nothing of knarr's pending changes, and its later versions have no redirects. So
  * the export refuses, with the necessary commands, unless
  *
  *     the last stop was clean, and every backup was idle
- *     no file is redirected, and no finding calls a file missing or damaged
+ *     no file is redirected, and none is known to be missing or damaged
  *     OpenViking can read every file (export_files.c)
  *
  * The server moves and converts files (`knarr config apply`).  The export never opens a backup.

@@ -2,13 +2,14 @@
 #define CLI_COMMANDS_OPENVIKING_MOVE_H
 
 /*
- * move - openviking attach: puts an installation of OpenViking on knarr's S3 API, and back.
+ * move - `knarr openviking attach` moves the files of an OpenViking installation into knarr, and
+ * points OpenViking at knarr's S3 API. `detach` moves them back.
  *
  *     start knarr ─▶ stop OpenViking ─▶ copy, verify ─▶ replace ov.conf ─▶ start OpenViking
  *
  * The move only reads the old files and the old backups. The rename of ov.conf is the commit, so
  * after any interruption the same command may run again. After the commit, the command only starts
- * knarr, and brings back the state of a lost workspace (state.h).
+ * knarr, and restores OpenViking's search index if its workspace was lost (state.h).
  *
  * A function that returns false has written the report.
  */
@@ -23,7 +24,7 @@
 #define MOVE_BUCKET "openviking"
 #define BELOW_OLD_BACKUP "_knarr" /* no account has such a name */
 
-/* How a stopped server starts again. */
+/* How to start OpenViking again after we have stopped it. */
 struct launch {
     bool is_stopped;
     const char *unit, *scope; /* of systemd, and "--user" or "--system"; or NULL */
@@ -39,8 +40,8 @@ struct service {
 struct move_options {
     const char *file;      /* OpenViking's configuration */
     const char *directory; /* knarr's workspace, or NULL */
-    bool goes_back;
-    bool allows_new_index; /* if no complete snapshot has come back */
+    bool goes_back;        /* detach */
+    bool allows_new_index; /* go on even if no complete snapshot (state.h) has come back */
 };
 
 struct move {
@@ -50,8 +51,8 @@ struct move {
     struct knarr *knarr;
     struct launch launch;
     struct service service;
-    int lock; /* of OpenViking's workspace, or -1 */
-    json_t *texts;
+    int lock;      /* of OpenViking's workspace, or -1 */
+    json_t *texts; /* owns the results of move_text() */
     struct report report;
 };
 
@@ -63,14 +64,18 @@ bool move_openviking(const struct move_options *);
 
 /* Format a text that lives as long as the move. */
 const char *move_text(struct move *, const char *format, ...) __attribute__((format(printf, 2, 3)));
-bool move_errno(struct move *, const char *verb, const char *path); /* false */
-bool move_read(const char *file, struct bytes *);                   /* sets errno, not the report */
+/* Report "cannot VERB PATH" with the text of errno. Always returns false. */
+bool move_errno(struct move *, const char *verb, const char *path);
+bool move_read(const char *file, struct bytes *); /* sets errno, not the report */
 
 /* move_settings.c */
 bool settings_write_file(struct move *, const char *file, const char *text, mode_t);
 bool settings_read(struct move *);
+/* Return true if OpenViking's settings point at knarr already. */
 bool settings_are_moved(const struct move *);
+/* Load knarr's own configuration, after creating it if necessary. */
 bool settings_for_knarr(struct move *, const char *directory);
+/* Save OpenViking's configuration as `old_file`, and point it at knarr. */
 bool settings_switch(struct move *);
 bool settings_switch_back(struct move *);
 

@@ -2,7 +2,9 @@
 #define CLI_COMMANDS_OPENVIKING_STATE_H
 
 /*
- * state - snapshots of the data that OpenViking keeps outside its files.
+ * state - saves and restores snapshots of OpenViking's *state*: the data that it keeps in its own
+ * workspace, and not in the files that knarr stores. The server saves them regularly, and `knarr
+ * openviking attach` restores the last one after a loss.
  *
  * The search index with the tags is a LevelDB, and the queue is an SQLite database. Their files
  * stay open and depend on each other, so single copies would not fit together. A snapshot has each
@@ -15,8 +17,8 @@
  *
  * The primary gets the new pieces, then the list, then the removals of old pieces. So each recovery
  * point has a complete snapshot, and a recovery takes the bucket from such a point
- * (base/names/object.h). Only a *marked* workspace is saved, so the empty index on a new disk never
- * replaces the snapshot.
+ * (base/names/object.h). A workspace is saved only if it is *marked* by a directory .knarr-state,
+ * so the empty index on a new disk never replaces the snapshot.
  *
  * A function that returns false has written the report. The workspace becomes the working
  * directory.
@@ -32,6 +34,7 @@ extern const struct knarr_write_options without_acks;
 bool result_is_done(struct knarr_result *, struct report *); /* also frees the result's copies */
 void state_remove_tree(const char *directory);
 
+/* Ask the server whether it has a snapshot. */
 enum snapshot_presence state_presence(struct knarr *);
 bool state_is_marked(const char *workspace);
 bool state_mark(const char *workspace, bool is_marked, struct report *);
@@ -44,8 +47,8 @@ bool state_restore(struct knarr *, const struct conf *, struct report *);
 bool state_give_up(struct knarr *, const char *workspace, struct report *);
 
 /*
- * Fork a process that saves `openviking_workspace` until the server ends. Call before threads. Returns
- * the pid, or 0.
+ * Fork a process that saves `openviking_workspace` until the server ends. Call before threads.
+ * Returns the pid, or 0.
  */
 pid_t state_start_saving(const struct conf *);
 

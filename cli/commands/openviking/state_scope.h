@@ -2,7 +2,8 @@
 #define CLI_COMMANDS_OPENVIKING_STATE_SCOPE_H
 
 /*
- * state_scope - what belongs to OpenViking's state.
+ * state_scope - decides which files in OpenViking's workspace belong in a snapshot of its state
+ * (state.h).
  *
  * Each version of OpenViking may add a directory, so we save everything in its workspace except:
  *
@@ -23,7 +24,7 @@ struct state_scope {
     struct stat *excluded; /* we compare inodes, because a link can give a file any name */
     size_t excluded_count;
     const char *key_file;
-    struct keys *keys; /* or NULL */
+    struct keys *keys; /* read from `key_file`; or NULL */
 };
 
 void state_scope_init(struct state_scope *, const struct conf *);

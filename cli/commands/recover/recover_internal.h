@@ -2,7 +2,11 @@
 #define CLI_COMMANDS_RECOVER_RECOVER_INTERNAL_H
 
 /*
- * recover_internal - one recovery, shared by
+ * recover_internal - the state and the steps of one run of `knarr recover` (recover.h).
+ *
+ * The operator names one backup, the *origin*. We read its marker, the file that says whose backup
+ * it is, and open its recovery kit. From the kit we make the ov.conf and the keys for this machine.
+ * With --to, we only extract the files into a directory. These files share the work:
  *
  *     recover.c       the options, and the order of the steps
  *     origin.c        the backup: its marker, the key, and the kit
@@ -10,7 +14,7 @@
  *     newest_kit.c    the kit of another backup, if that is newer
  *     attempt.c       what an unfinished recovery has written
  *     settings.c      the ov.conf for this machine
- *     survivor.c      a primary in the place of the backup
+ *     survivor.c      the named place is a surviving primary, and not a backup
  *     primary_dir.c   the directory of the new primary
  *     files.c         the root key and the other files that ov.conf names
  *     machine.c       the package's service, and the workspace
@@ -45,13 +49,18 @@
 
 enum { DIRECTORY_MODE = 0750 }; /* of those that we make for the server */
 
+/* The search for a newer kit on the other backups. */
 struct newest_kit {
     json_t *answers; /* by name: whether an asked backup has answered; null if the search failed */
     char *backup;    /* whose kit we have taken; NULL: that of --location */
-    struct report failure;      /* newer settings were not taken; or an empty text */
-    uint64_t ahead, uncompared; /* --to: the old server's backups that have later changes, or may */
+    struct report failure; /* newer settings were not taken; or an empty text */
+    /*
+     * For --to, a bit for each of the old server's backups: it has later changes, or it may have.
+     */
+    uint64_t ahead, uncompared;
 };
 
+/* What an interrupted run of the command has left on this machine. */
 struct earlier_attempt {
     json_t *record;    /* or NULL */
     struct conf *conf; /* the present ov.conf, if it is as that attempt wrote it; else NULL */
@@ -61,7 +70,7 @@ struct earlier_attempt {
 };
 
 struct recovery {
-    /* The options. The draft has the place, --dir and --port. */
+    /* The options. The draft (conf/draft.h) has the backup's location, --dir and --port. */
     struct draft draft;
     char *location, *from, *to, *key, *vault_settings, *config, *at;
     int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites;
@@ -72,11 +81,11 @@ struct recovery {
     const char **without; /* the backups that a promotion does not read; or NULL */
 
     /* origin.c */
-    struct conf *probe;        /* has the place as its only backup; NULL in a join */
+    struct conf *probe;        /* settings with the origin as the only backup; NULL in a join */
     struct bucket *configured; /* --to: the backup's bucket, as ov.conf has it; or NULL */
     struct place place;
     struct keys *keys;  /* NULL: the files are plain, and no kit is open */
-    struct kit kit;     /* without `settings`: no kit is open, or the kit is suspect */
+    struct kit kit;     /* lacks `settings` if no kit is open, or if the kit is suspect */
     char *suspect_text; /* the settings of a suspect kit, which nothing obeys; or NULL */
 
     /* settings.c */
@@ -90,7 +99,7 @@ struct recovery {
     uid_t owner;           /* the user of the server */
 
     char *old_primary; /* the kit's directory for the primary; or NULL */
-    char *own_item;    /* the backup's item in the first kit; or NULL */
+    char *own_item;    /* the backup's entry in the settings of the first kit; or NULL */
 
     struct newest_kit newest;
     struct earlier_attempt attempt;
@@ -154,15 +163,23 @@ enum outcome origin_take_configured(struct recovery *, const struct conf *,
 void origin_share_bucket(const struct recovery *, struct conf *);
 /* Find the key, and open the kit. `present` is the ov.conf of this machine, or NULL. */
 enum outcome origin_unlock(struct recovery *, const struct conf *present);
-/* Refuse a kit that may be a replay. `conf` has the kit's other backups, or is NULL. */
+/*
+ * Refuse a kit that may be outdated or forged, because it would switch the verification of files
+ * off. `conf` has the kit's other backups, or is NULL.
+ */
 enum outcome origin_check_kit(struct recovery *, const struct conf *);
 
 /* newest_kit.c */
-/* Ask the backups that can answer by now. True: we have another kit, so prepare the settings again. */
+/*
+ * Ask the backups that can answer by now. True: we have another kit, so prepare the settings again.
+ */
 bool newest_kit_take(struct recovery *);
-uint64_t newest_kit_unanswered(
-    const struct recovery *); /* the backups that we have asked in vain */
-/* Return false, and say why, if newer settings were left behind. `has_read_all`: the recovery has. */
+/* Return the backups that we have asked in vain, a bit for each. */
+uint64_t newest_kit_unanswered(const struct recovery *);
+/*
+ * Return false, and say why, if we could not take the newest settings. `has_read_all` means that
+ * the recovery has read every backup.
+ */
 bool newest_kit_confirm(struct recovery *, bool has_read_all);
 /* For --to: find out which other backups of the old settings have later changes at this path. */
 void newest_kit_compare(struct recovery *, const char *path, const char *redone_directory);
@@ -173,6 +190,7 @@ uint64_t attempt_kit_ns(const struct recovery *); /* the date of its kit; or 0 *
 /* Return the settings for a surviving primary that it has written or extended; or NULL. */
 const char *attempt_survivor(const struct recovery *);
 void attempt_remove_files(const struct recovery *); /* those from its kit, but not ov.conf */
+/* Remember a file that we write from the kit, so that a later attempt can remove it. */
 void attempt_note_file(struct recovery *, const char *path, const char *text);
 enum outcome attempt_save(struct recovery *, const char *settings); /* before ov.conf itself */
 void attempt_end(const struct recovery *);
@@ -193,7 +211,9 @@ bool settings_lead_here(const struct recovery *, const struct conf_backend *);
 const struct conf_backend *settings_find_backup(const struct recovery *, const struct conf *);
 enum outcome settings_choose_file(struct recovery *); /* the first step of settings_prepare() */
 enum outcome settings_prepare(struct recovery *);
-/* Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards. */
+/*
+ * Change one setting of the new text; NULL removes the setting. Call settings_parse() afterwards.
+ */
 enum outcome settings_set(struct recovery *, const char *key, const char *text);
 enum outcome settings_parse(struct recovery *);
 void settings_show(const struct recovery *);
@@ -201,8 +221,8 @@ void settings_show_warnings(const struct recovery *); /* among them each unset v
 enum outcome settings_save(struct recovery *);
 
 /* survivor.c */
-enum outcome survivor_open(
-    struct recovery *); /* checks the options, and may choose the workspace */
+/* Check the options for a surviving primary. This may choose the workspace. */
+enum outcome survivor_open(struct recovery *);
 enum outcome survivor_check_workspace(struct recovery *);
 enum outcome survivor_refuse_promotion(struct recovery *); /* with the command that works */
 /* Return true if these settings were written for the surviving primary of the recovery's backup. */
@@ -246,11 +266,14 @@ const char *recovery_key_mistake(const struct recovery *);
 enum outcome recovery_open_backup(struct recovery *);
 enum outcome recovery_plan(struct recovery *);
 enum outcome recovery_set_up(struct recovery *);
+/* Record that the operator has a copy of the root key, if she has given one. */
 void recovery_note_key_copy(struct recovery *);
 /* Say what to do once the files are back. */
 void recovery_advise_start(const struct recovery *, const struct conf *);
 void recovery_advise_folders(const struct recovery *, const struct conf *);
-/* Print a line of explanation. A text of the backup may be hostile, so no control character passes. */
+/*
+ * Print a line of explanation. A text of the backup may be hostile, so no control character passes.
+ */
 void recovery_say(const struct recovery *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void recovery_fini(struct recovery *);
@@ -279,8 +302,12 @@ struct tree;
 enum outcome tree_open(struct tree **, const struct outdir *, struct report *);
 void tree_close(struct tree **); /* also after a failed open */
 bool tree_find(void *tree, struct fiber *, const char *path, struct present_file *);
+/* Return true if the disk ignores case, and has the path or a parent in another spelling. */
 bool tree_collides(void *tree, const char *path);
-/* Move the files of a recovered workspace into the tree. Each failure is named, and clears the flag. */
+/*
+ * Move the files of a recovered workspace into the tree. Each failure is printed, and sets *has_all
+ * to false.
+ */
 enum outcome tree_deliver(struct tree *, const char *workspace, const char *path, bool *has_all,
     struct report *);
 

@@ -2,7 +2,8 @@
 #define CLI_COMMANDS_RESTORE_RESTORE_H
 
 /*
- * restore - the one way back from a mistake.
+ * restore - `knarr restore`, which brings files back as they were at an earlier time, while the
+ * server runs. "The time" below is the one that the user has chosen. These files share the work:
  *
  *     restore.c    chooses the time, and visits the paths of that time
  *     folder.c     puts one path back into a watched folder. All others go to the primary, through
@@ -24,7 +25,7 @@
 /* The watched folder in which the named path lies. */
 struct restore_folder {
     const struct folder *settings; /* NULL: the files go to the primary */
-    const char *copy;              /* the path of its copy */
+    const char *copy;              /* the path of the folder's copy on the primary */
     int top_fd;                    /* -1 while the folder itself is missing */
     struct bytes directories;      /* that get their mode and time at the end */
     char time[MOMENT_BYTES];       /* names this run below .knarr/replaced */
@@ -34,16 +35,16 @@ struct restore {
     struct call *writer, reader; /* reading and writing overlap, so each has a connection */
     struct rollback rollback;
     struct folders folders; /* that overlap the restored tree */
-    char (
-        *copies)[PATH_BYTES_MAX + 1]; /* their paths, which a change of the account must not move */
+    /* The paths of their copies. We find them once, because the account may change later. */
+    char (*copies)[PATH_BYTES_MAX + 1];
     struct restore_folder folder;
     char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
-    struct seen_path *seen;       /* in a folder: the paths that had their turn */
+    struct seen_path *seen;       /* in a folder: the paths that we have dealt with */
     bool asks_backups;            /* false: only the primary has files to offer */
     bool is_file;                 /* the named path, at the time */
     bool is_uncertain;            /* no backup reaches the time, so paths may be missing */
     bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
-    bool skipped_access; /* the account with the keys and the bucket settings */
+    bool skipped_access; /* we left out the account with the access keys and bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
     uint64_t younger; /* files that came after the time, and have changed since */
     uint64_t changed; /* the skipped files that --overwrite would replace */
@@ -55,10 +56,11 @@ struct restore {
 bool restore_is_within(const char *path, const char *top); /* or equal */
 /* Return true if the path is in a watched folder other than the one that we write to. */
 bool restore_skips(const struct restore *, const char *path);
-bool restore_lacks(struct restore *, const char *path); /* the folder, or else the primary */
+/* Return true if the path is missing where we restore to: in the folder, or on the primary. */
+bool restore_lacks(struct restore *, const char *path);
 /*
- * After a failure: if no backup has the content of the wanted version, restore the newest one before it,
- * and name the path. True: that has happened, and the failure is cleared.
+ * After a failure: if no backup has the content of the wanted version, restore the newest one
+ * before it, and name the path. True: that has happened, and the failure is cleared.
  */
 bool restore_older_version(struct restore *, const struct earlier_entry *wanted,
     struct knarr_result *failure);
@@ -69,9 +71,10 @@ char *restore_arguments(const struct restore *, const char *path, const char *ti
     bool overwrites);
 
 /* folder.c */
-bool restore_folder_open(struct restore *,
-    const struct folder *);                   /* false: the reason is printed */
-void restore_folder_finish(struct restore *); /* the directories */
+/* Begin to restore into a watched folder. False: the reason is printed. */
+bool restore_folder_open(struct restore *, const struct folder *);
+/* Give the restored directories their modes and times. */
+void restore_folder_finish(struct restore *);
 void restore_folder_close(struct restore *);
 bool restore_folder_lacks(const struct restore *, const char *path);
 /* Create a private directory, for one whose mode at the time nobody knows. */
@@ -86,6 +89,7 @@ struct removals_left {
 };
 
 struct removals_left restore_list_removals(struct restore *);
+/* Print commands for the files that were written after the time, and then deleted. */
 void restore_list_later_work(struct restore *);
 
 /* report.c */
@@ -99,7 +103,10 @@ void restore_report_file(struct restore *, const char *path, enum rollback_actio
 void restore_report_younger(struct restore *, const char *path);
 void restore_report_growth(struct restore *, const char *path);
 void restore_report_mode(struct restore *, const char *path, uint32_t replaced);
-/* Name the path if the backups' answer may be wrong. Without a gap, only if we have used it. */
+/*
+ * Name the path if the backups' answer may be wrong: always if they may have missed a version, and
+ * otherwise only if we have used the answer.
+ */
 void restore_report_doubt(struct restore *, const struct earlier_entry *, bool is_used);
 enum exit_code restore_end_report(struct restore *, bool lists_removals);
 /* Return the path as the user knows it: a local path, or a URI. The caller frees it. */

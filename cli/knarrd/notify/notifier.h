@@ -1,8 +1,9 @@
 #ifndef CLI_KNARRD_NOTIFY_NOTIFIER_H
 #define CLI_KNARRD_NOTIFY_NOTIFIER_H
 /*
- * notifier - sends the verdict to `notify_url`, for each new problem, after the last one has ended,
- * and at intervals.
+ * notifier - tells the operator about the server's health. It sends the verdict, which is the list
+ * of problems from `knarr status --check`, to `notify_url`: for each new problem, after the last
+ * one has ended, and at intervals.
  *
  *     the server ──starts──▶ notifier ──runs──▶ knarr status --check
  *                                └──POST──▶ notify_url

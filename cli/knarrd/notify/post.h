@@ -1,7 +1,8 @@
 #ifndef CLI_KNARRD_NOTIFY_POST_H
 #define CLI_KNARRD_NOTIFY_POST_H
 /*
- * post - one message to `notify_url`: a POST of plain text.
+ * post - sends one of the notifier's messages to `notify_url`, as a POST of plain text. It knows
+ * the conventions of two services, Healthchecks and ntfy.
  *
  * Healthchecks takes any request to the URL itself for a success, so other news get a suffix. ntfy
  * has one URL, and the header Priority decides whether a phone rings. The URL is a secret, and
