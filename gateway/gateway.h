@@ -12,6 +12,9 @@
  * job thread, and a slow disk no HTTP thread.  Cached files and small writes need no job
  * (server/direct.h, http/quick.h).
  *
+ * A *handler* answers one kind of request, and a *route* says which one, and for whom. A *session*
+ * is a connection to knarrd (server/sessions.h).
+ *
  * Invariants:
  *
  *     - A handler runs only for an identity with the role that its route needs, and an S3 operation
@@ -21,12 +24,12 @@
  *     - An HTTP thread never waits for the server.  Only a job gives a request a session that may
  *       block, and only one job at a time.
  *     - The job of a handler always ends with an answer.
- *     - Links and keys that cannot write get only a share of the gateway (core/budget.h).  A request
- *       returns to a budget only what it has taken from that budget.
+ *     - Links and keys that cannot write get only a share of the gateway (core/budget.h).  A
+ *       request returns to a budget only what it has taken from that budget.
  *
- * We assert these, because only our own code can break them.  Never assert what depends on a client,
- * on the server or on libmicrohttpd: assertions are live in production, so a request could end the
- * process.
+ * We assert these, because only our own code can break them.  Never assert what depends on a
+ * client, on the server or on libmicrohttpd: assertions are live in production, so a request could
+ * end the process.
  *
  * Each part calls and includes only the parts below it.  The parts on one line do not use each
  * other.  http/ reaches the upper parts only through a protocol and a route (request/protocol.h,

@@ -3,7 +3,8 @@
 
 /*
  * api - the handlers of OpenViking's API below /api/v1: files, searches, versions and waits.
- * docs/reference/http.md describes the behaviour.
+ * gateway/routes/routes.def says which request goes to which handler, gateway/request/request.h
+ * what a handler may do, and docs/reference/http.md describes the behaviour.
  */
 
 #include "gateway/request/request.h"

@@ -2,8 +2,8 @@
 #define GATEWAY_API_DECODE_H
 
 /*
- * decode - the text of a file with an unknown encoding.  Tries UTF-8, GBK and Latin-1, in the order
- * of OpenViking.
+ * decode - turns a file of unknown encoding into a new JSON string, for the answers of OpenViking's
+ * API. Like OpenViking, it tries UTF-8, then GBK, then Latin-1, which fits any bytes.
  */
 
 #include "base/view.h"

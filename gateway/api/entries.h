@@ -2,7 +2,8 @@
 #define GATEWAY_API_ENTRIES_H
 
 /*
- * entries - sorts files and directories, and prints them for OpenViking's clients.
+ * entries - sorts the files and directories of a listing, and turns them into JSON for OpenViking's
+ * clients. The default order is:
  *
  *     directories first, then by name, ignoring case; a directory comes before its content
  *
@@ -22,7 +23,7 @@ struct entry entry_copy(const struct knarr_entry *); /* free() the URI */
 
 struct entries {
     struct request *request; /* whose tags select the entries; or NULL */
-    size_t base;             /* bytes of the URI above the entries */
+    size_t base; /* length of the listed directory's URI, with which each entry begins */
     bool by_mtime, is_descending;
     bool directories_only;
     size_t offset, limit; /* the requested part of the sorted entries */

@@ -2,13 +2,17 @@
 #define GATEWAY_API_SUMMARY_H
 
 /*
- * summary - OpenViking's texts about a directory, in the files .abstract.md and .overview.md.  The
- * file may begin with YAML between two lines `---`.
+ * summary - reads the texts with which OpenViking describes a directory, for listings and for the
+ * routes that return them. They are the files .abstract.md and .overview.md. We drop the YAML
+ * between two lines `---` with which such a file may begin.
  */
 
 #include "gateway/request/request.h"
 
-/* Return the text of `file` in the directory, or a sentence about the missing text. */
+/*
+ * Return the text of `file` in the directory, as a new string. If it is missing, return a sentence
+ * which says that `what`, "abstract" or "overview", is not ready.
+ */
 json_t *summary_read(struct request *, const char *directory, const char *file, const char *what);
 
 /* Return a summary for a list, cut to `max` characters. */

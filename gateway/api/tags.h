@@ -2,7 +2,8 @@
 #define GATEWAY_API_TAGS_H
 
 /*
- * tags - OpenViking's tags of a file: each tag "key=value" is an attribute `tag`, in lower case.
+ * tags - the tags that OpenViking's clients put on a file, and by which they filter listings. We
+ * store each tag "key=value", in lower case, as an attribute `tag` of the file (client/knarr.h).
  */
 
 #include "gateway/request/request.h"

@@ -2,18 +2,20 @@
 #define GATEWAY_CORE_BUDGET_H
 
 /*
- * budget - the share of a gateway for the credentials that are made to be given away.
+ * budget - limits how much of a gateway its least trusted clients can occupy: the *readers*, whose
+ * keys cannot write, and the *guests*, who have no key of their own.
  *
  *     all clients   ├───────────────────────────────┤
  *     readers       ├───────────────┤                 read-only keys, and the guests
  *     guests        ├───────┤                         links, forms and public readers
  *
  * A budget bounds connections, job threads, and the bytes that answers hold in memory or in a
- * spool. So guests cannot lock out a read-only key, and no reader can lock out a key that writes.
+ * temporary file. So guests cannot lock out a read-only key, and no reader can lock out a key that
+ * writes.
  *
  * Nor may readers hold up the writes. The journal and each backup have one thread, and answer all
- * waiting questions before they go on. So the requests of readers for HEAVY routes, such as those about
- * the history, take turns on two threads.
+ * waiting questions before they go on. So the requests of readers for HEAVY routes
+ * (gateway/request/route.h), such as those about old versions, take turns on two threads.
  *
  * Any thread may call these functions. A budget of NULL has no limits.
  */
@@ -33,12 +35,11 @@ enum resource { CONNECTIONS, ANSWER_BYTES, RESOURCES };
 struct budget {
     struct budget *parent;   /* pays for everything, too; or NULL */
     struct jobs *jobs;       /* gateway/core/jobs.h */
-    struct jobs *heavy_jobs; /* the same for all readers */
+    struct jobs *heavy_jobs; /* for HEAVY routes; both budgets share this pool */
     size_t max[RESOURCES];
     atomic_size_t used[RESOURCES];
     size_t waits_max;
-    atomic_size_t
-        waits; /* gateway/server/wait.h; these count neither in the parent nor in the gateway */
+    atomic_size_t waits; /* gateway/server/wait.h; not counted in the parent or the gateway */
 };
 
 /* Set up both budgets of a gateway that can have so many connections. */

@@ -2,8 +2,8 @@
 #define GATEWAY_CORE_CONTEXT_H
 
 /*
- * context - the state that all requests of a gateway share.  gateway_start() fills it in, and from
- * then on only the atomic fields change.
+ * context - the state that all requests of a gateway process (gateway/gateway.h) share.
+ * gateway_start() fills it in, and from then on only the atomic fields change.
  */
 
 #include "base/system/listener.h"
@@ -32,8 +32,8 @@ struct gateway {
     char url[LISTENER_URL_BYTES];
     int listener;
     struct loop *loops[HTTP_THREADS]; /* gateway/http/loop.h */
-    atomic_bool is_draining;          /* every answer ends its connection */
-    _Atomic uint64_t drained_ms;      /* since then */
+    atomic_bool is_draining;          /* we are about to exit: each answer ends its connection */
+    _Atomic uint64_t drained_ms;      /* when the draining began */
     atomic_bool is_stopping;          /* no other gateway follows */
     atomic_size_t accepting;          /* loops that still use the listener */
     size_t connections_max;

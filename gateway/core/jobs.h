@@ -2,7 +2,8 @@
 #define GATEWAY_CORE_JOBS_H
 
 /*
- * jobs - runs functions that may block, in a pool of threads.
+ * jobs - runs functions that may block, in a pool of threads, so that the gateway's HTTP threads
+ * never have to wait.
  *
  * If no thread is idle, a new job starts a thread, up to the limit.  Further jobs wait in order.
  */
@@ -22,8 +23,9 @@ struct job { /* part of a user's struct; may be added again as soon as `run` has
 struct jobs *jobs_new(size_t threads_max);
 void jobs_add(struct jobs *, struct job *);
 /*
- * Add a job.  The owners of the waiting jobs take turns.  False: `waiting_max` jobs of the owner
- * wait already.  A pool gets all its jobs in the same way.
+ * Add a job for an owner, such as a client's address. The owners of the waiting jobs take turns.
+ * False: `waiting_max` jobs of this owner wait already. Do not mix this with jobs_add() in one
+ * pool.
  */
 bool jobs_add_fairly(struct jobs *, struct job *, uint64_t owner, size_t waiting_max);
 

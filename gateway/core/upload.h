@@ -2,14 +2,15 @@
 #define GATEWAY_CORE_UPLOAD_H
 
 /*
- * upload - the body of a request: in memory up to 1 MiB, else in a file without a name.
+ * upload - holds the body of an HTTP request until its handler runs: in memory up to 1 MiB, and
+ * beyond that in a file without a name.
  *
  *     client ──▶ buffer of 1 MiB ──full: by a job──▶ {workspace}/.knarr/gateway/
  *
  * The content of a PUT usually needs no such file: see gateway/server/relay.h.
  *
- * A file without a name disappears with the process, even after a crash.  But its blocks stay on the
- * disk.  So with encryption, each file has a random key, which exists only in memory.
+ * A file without a name disappears with the process, even after a crash.  But its blocks stay on
+ * the disk.  So with encryption, each file has a random key, which exists only in memory.
  */
 
 #include "base/bytes.h"

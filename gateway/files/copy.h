@@ -2,7 +2,8 @@
 #define GATEWAY_FILES_COPY_H
 
 /*
- * copy - copies a file, or a directory with its content, to another name.
+ * copy - copies a file, or a directory with its content, to another name on the server.
+ * OpenViking's API and WebDAV use it.
  *
  * The server shows a file only when the file is complete.  The copy of a directory grows beside the
  * target and gets the target's name at the end (gateway/files/staging.h).  So no failure leaves a
@@ -13,11 +14,10 @@
 
 struct copy {
     const char *from, *to;
-    bool replaces;   /* an existing target; otherwise a target is an error */
-    bool is_shallow; /* a directory without its content */
-    struct knarr_write_options
-        *options;   /* for the last change, which makes the copy visible; or NULL */
-    uint64_t files; /* number of copied files */
+    bool replaces;                       /* an existing target; otherwise a target is an error */
+    bool is_shallow;                     /* a directory without its content */
+    struct knarr_write_options *options; /* for the change that shows the copy; or NULL */
+    uint64_t files;                      /* a result: the number of copied files */
 };
 
 enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_result *);

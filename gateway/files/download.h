@@ -2,7 +2,9 @@
 #define GATEWAY_FILES_DOWNLOAD_H
 
 /*
- * download - answers with the content of a file, from the primary's disk or from the server.
+ * download - answers a request with the content of a file, for OpenViking's API, WebDAV and S3. The
+ * bytes come straight from the primary's disk if possible (gateway/server/direct.h), or else from
+ * the server.
  */
 
 #include "gateway/request/answer.h"
@@ -17,7 +19,8 @@ void answer_file(struct request *, const char *uri, const char *type);
 
 /*
  * Answer with the bytes that `reader` names: from `take_fd` of direct_open(), or from the server if
- * that is -1.  Without a session, there may be no answer, and a job must try again.
+ * that is -1.  In an HTTP thread, which has no connection to the server, this may give no answer. A
+ * job must then try again.
  */
 void answer_content(struct request *, int status, const char *type, int take_fd,
     const struct reader *);

@@ -2,7 +2,8 @@
 #define GATEWAY_FILES_STAGING_H
 
 /*
- * staging - replaces a directory completely, or not at all.
+ * staging - replaces a directory on the server completely, or not at all. The server cannot rename
+ * onto an existing directory, so a copy, a move or an import over one takes these steps:
  *
  *     staging_begin    /in/.partial-4f1c  grows: a copy, an import
  *     staging_commit   /in/proj           ──▶ /in/.replaced-4f1c, if the target exists

@@ -2,7 +2,8 @@
 #define GATEWAY_HTTP_ADMISSION_H
 
 /*
- * admission - the connections of a loop, and their budget before authentication.
+ * admission - tracks the connections of one HTTP thread (loop.h), and keeps clients that have not
+ * authenticated from using them up. "The library" is libmicrohttpd.
  *
  *     accept ──▶ unauthenticated ──admit──▶ admitted ──answered──▶ idle
  *                 ▲ │  ▲                                            │
@@ -21,9 +22,10 @@
  * therefore keep the socket, and discard what arrives, even TLS records, until the client closes.
  * Such a client is unauthenticated, and yields its place to a new connection.
  *
- * While the gateway drains, each answer ends its connection.  An idle connection lingers, because its
- * next request may be on its way, and some clients repeat nothing.  HTTP has no other way to warn
- * them, so a request can still cross our close, but only after a pause as long as the linger.
+ * While the gateway drains before it exits, each answer ends its connection.  An idle connection
+ * lingers, because its next request may be on its way, and some clients repeat nothing.  HTTP has
+ * no other way to warn them, so a request can still cross our close, but only after a pause as long
+ * as the linger.
  *
  * Only the thread of the loop may call these functions.
  */
@@ -77,7 +79,10 @@ bool admission_init(struct admission *, struct gateway *); /* false: see errno *
 /* Add or remove a client.  The callback for MHD_OPTION_NOTIFY_CONNECTION. */
 void admission_on_connection(void *admission, struct MHD_Connection *, void **client,
     enum MHD_ConnectionNotificationCode);
-/* End connections over their budget.  Return the time until the next call; -1: no limit. */
+/*
+ * End the connections whose time is up, and make room for new ones. Return the milliseconds until
+ * the next call; -1: no limit.
+ */
 int admission_sweep(struct admission *);
 /* Discard a piece of some refused bodies, without blocking. */
 void admission_discard(struct admission *);
@@ -85,8 +90,9 @@ void admission_discard(struct admission *);
 struct http_client *http_client_of(struct MHD_Connection *);
 void http_client_begin_request(struct http_client *); /* a request line has arrived */
 /*
- * Count the connection in the budget, and lift the login timeout.  For a guest, the timeout returns
- * after the answer.  False: the budget has no connection left, so answer and close this one.
+ * Count the connection in the budget (gateway/core/budget.h), and lift the login timeout. For a
+ * guest, who has no key, the timeout returns after the answer.  False: the budget has no connection
+ * left, so answer and close this one.
  */
 bool http_client_admit(struct http_client *, struct budget *);
 void http_client_end_request(struct http_client *);

@@ -2,8 +2,9 @@
 #define GATEWAY_HTTP_LOOP_H
 
 /*
- * loop - an HTTP thread.  The thread waits for its clients, and for the server's answers to its
- * quick writes (gateway/http/quick.h).  All loops accept connections from the same socket.
+ * loop - one of the gateway's HTTP threads, each of which runs libmicrohttpd and never blocks on a
+ * request. The thread waits for its clients, and for the server's answers to its quick writes
+ * (gateway/http/quick.h).  All loops accept connections from the same socket.
  */
 
 struct MHD_Connection;

@@ -2,7 +2,8 @@
 #define GATEWAY_HTTP_QUICK_H
 
 /*
- * quick - a small write without a job, for the handler of a QUICK route in the HTTP thread.
+ * quick - lets an HTTP thread write a small file itself, instead of passing the request to a job
+ * thread. The handlers of routes with the flag QUICK (gateway/request/route.h) use it.
  *
  * The HTTP thread sends the request, serves other connections, and receives the server's answer.
  * This saves the wake-ups of a job thread.  After a long silence, a job takes over the wait.

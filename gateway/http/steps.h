@@ -2,7 +2,9 @@
 #define GATEWAY_HTTP_STEPS_H
 
 /*
- * steps - takes an exchange through libmicrohttpd, and decides which thread does each step.
+ * steps - takes an exchange, which is a request with its answer (gateway/request/exchange.h),
+ * through the callbacks of libmicrohttpd. It decides which steps the HTTP thread does, and which
+ * ones go to a job thread because they may block.
  *
  *     target ─▶ headers ─▶ body ─▶ handler ─▶ answer ─▶ end
  *       │          │         └─ full buffers go to the server or into a file, by a job
@@ -28,13 +30,14 @@ void exchange_add_job(const struct exchange *, struct job *); /* after authentic
 /* Send the answer after a quick write.  Without an answer, let a job call the handler. */
 void exchange_resume(struct exchange *);
 /*
- * Call `act` with a session in request->knarr, if the route needs a session.  False: no session is
- * available, and the error is answered.
+ * Call `act` with a connection to the server in request->knarr, if the route needs one. False: none
+ * is available, and the error is answered.
  */
 bool exchange_with_session(struct exchange *, void (*act)(void *context), void *context);
 
 /* ---- audit.c ------------------------------------------------------------------------------ */
 
-void audit_request(const struct exchange *); /* at the end of the request */
+/* At the end of a request, log it if it was denied, or if the access log is on. */
+void audit_request(const struct exchange *);
 
 #endif

@@ -2,7 +2,8 @@
 #define GATEWAY_HTTP_STREAM_H
 
 /*
- * stream - an answer whose content is created piece by piece, as fast as the client reads.
+ * stream - lets a handler give an answer that is too large for memory. The content is created piece
+ * by piece, as fast as the client reads.
  */
 
 #include "gateway/request/answer.h"

@@ -2,7 +2,7 @@
 #define GATEWAY_METRICS_EXPOSITION_H
 
 /*
- * exposition - the text format of Prometheus, version 0.0.4.
+ * exposition - writes metrics in the text format of Prometheus, version 0.0.4, for /metrics.
  *
  *     exposition_metric(out, "knarr_backup_lag_seconds", "gauge", "Age of ...");
  *     exposition_sample(out, "knarr_backup_lag_seconds", 1.5, "backup", "b1", NULL);

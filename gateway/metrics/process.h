@@ -3,7 +3,9 @@
 
 #include "base/bytes.h"
 
-/* Print the usual metrics of a process, for the gateway. */
+/* process - the usual metrics of a process, such as its memory, for the gateway itself. */
+
+/* Append them in the text format of Prometheus. */
 void process_print(struct bytes *);
 
 #endif

@@ -2,7 +2,7 @@
 #define GATEWAY_METRICS_TRAFFIC_H
 
 /*
- * traffic - counts the HTTP requests of every route, by status and duration.
+ * traffic - counts the HTTP requests of every route, by status and duration, for /metrics.
  *
  * Any thread may count.  Requests without a route count, too, and so do requests of clients that
  * left before the answer.

@@ -2,7 +2,8 @@
 #define GATEWAY_MONITOR_MONITOR_H
 
 /*
- * monitor - the state of the backups, now and during the last hour.
+ * monitor - polls the server for the state of the backups, and remembers the last hour. The
+ * handlers that report that state read it from here.
  *
  *     knarrd ◀──STATUS── monitor ──▶ /metrics, /ready, /api/v1/observer and the page
  *
@@ -36,7 +37,7 @@ struct counters {
 struct monitor_view {
     bool is_up;             /* the server has answered the last request */
     const char *server;     /* the server's program and version, or "" */
-    struct health health;   /* the verdict, also if the server is not up */
+    struct health health;   /* the problems and notes, also if the server is not up */
     struct health redacted; /* the same, without the names of files */
     struct knarr_primary_status primary_status;
     struct counters counters;      /* empty if the server has sent none */
@@ -53,8 +54,8 @@ struct monitor *monitor_start(const struct conf *, const struct knarr_identity *
 void monitor_wake(struct monitor *);
 
 /*
- * Call before a request reads the answer.  After a rest, wait for the next answer.  False: that wait
- * is necessary, but not allowed.
+ * Call before a request reads the answer.  After a rest, wait for the next answer.  False: that
+ * wait is necessary, but not allowed.
  */
 bool monitor_await(struct monitor *, bool may_wait);
 
@@ -62,7 +63,7 @@ bool monitor_await(struct monitor *, bool may_wait);
 const struct monitor_view *monitor_lock(struct monitor *);
 void monitor_unlock(struct monitor *);
 
-/* Return the verdict for a user.  Only the operator sees the names of all accounts. */
+/* Return the problems and notes for a user.  Only the operator sees the names of all accounts. */
 const struct health *monitor_health(const struct monitor_view *, bool is_operator);
 
 /*
@@ -70,7 +71,7 @@ const struct health *monitor_health(const struct monitor_view *, bool is_operato
  * May wait like monitor_await().
  */
 bool monitor_is_late(struct monitor *, char reason[REPORT_TEXT_BYTES]);
-/* The same for the problem `api_down`. */
+/* The same if the server reports the problem `api_down` (docs/reference/problems.md). */
 bool monitor_has_dead_api(struct monitor *, char reason[REPORT_TEXT_BYTES]);
 
 #endif

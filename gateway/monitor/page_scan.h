@@ -2,9 +2,10 @@
 #define GATEWAY_MONITOR_PAGE_SCAN_H
 
 /*
- * page_scan - POST /api/v1/system/backend/scan: `knarr verify` for the page.
+ * page_scan - runs `knarr verify` for the web page, which asks for it with POST
+ * /api/v1/system/backend/scan.
  *
- * The server ends a scan whose client stops asking.  So the monitor's thread asks, and the scan
+ * The server ends a scan whose client stops asking.  So the thread of monitor.h asks, and the scan
  * goes on when the page is closed.
  */
 
@@ -12,10 +13,10 @@
 
 #include <jansson.h>
 
-/* Begin a scan.  Then wake the monitor. */
+/* Begin a scan. Call monitor_wake() afterwards. */
 void page_scan_begin(struct knarr *, bool reads_content, struct knarr_result *);
 
-/* Return true while the scan runs. */
+/* Ask the server for the progress, which keeps the scan alive. Return true while it runs. */
 bool page_scan_poll(struct knarr *);
 
 /*

@@ -2,7 +2,8 @@
 #define GATEWAY_MONITOR_SAMPLES_H
 
 /*
- * samples - the last hour of one backup, and its speed.
+ * samples - how far one backup has lagged during the last hour, and how fast it catches up. The
+ * monitor (monitor.h) adds a sample every SAMPLE_MS, and the web page shows them.
  */
 
 #include <stddef.h>

@@ -2,7 +2,7 @@
 #define GATEWAY_MONITOR_SPACE_H
 
 /*
- * space - the free space of a local place.
+ * space - measures the free space of a local primary or backup, for the monitor (monitor.h).
  *
  * A job asks the file system, because a disk may hang.  Each place has at most one job at a time.
  */

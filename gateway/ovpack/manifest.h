@@ -2,7 +2,8 @@
 #define GATEWAY_OVPACK_MANIFEST_H
 
 /*
- * manifest - the list of the files in an OVPack package (version 3).
+ * manifest - parses the list of files in an OVPack package (version 3), the zip format in which
+ * OpenViking exports a tree. It has nothing to do with the manifest of a backup.
  *
  *     {"kind":"openviking.ovpack","format_version":3,
  *      "root":{"name":"proj","uri":"viking://resources/proj","scope":"resources"},
@@ -11,7 +12,8 @@
  *      "content_sha256":"...","index":{"records":{"path":"...","count":0,"sha256":"..."}}}
  *
  * content_sha256 is the SHA-256 of a list of all files, without blanks and sorted by the bytes of
- * the paths: [{"path":"a.md","sha256":"...","size":6}].  Source: OpenViking v0.4.16, behaviour.
+ * the paths: [{"path":"a.md","sha256":"...","size":6}].  Source: the behaviour of OpenViking
+ * v0.4.16.
  *
  * `index` may also name vectors, as "dense".  An import checks these files, and drops them.
  *

@@ -2,7 +2,8 @@
 #define GATEWAY_OVPACK_PACKAGE_H
 
 /*
- * package - an OVPack file from a client, checked completely before any use.
+ * package - opens an OVPack file, the zip format in which OpenViking exports a tree, for an import.
+ * It comes from a client, so we check it completely before any use.
  *
  *     proj/files/            a member for every directory, with a slash at its end
  *     proj/files/docs/a.md   the files

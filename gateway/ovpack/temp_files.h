@@ -2,7 +2,8 @@
 #define GATEWAY_OVPACK_TEMP_FILES_H
 
 /*
- * temp_files - uploaded files that a later request names.
+ * temp_files - keeps an uploaded package between two requests. OpenViking's clients first upload it
+ * and get an id, and then name that id in the import.
  *
  * The files have no names on the disk, so they disappear with the process.
  */

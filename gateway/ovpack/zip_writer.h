@@ -2,7 +2,8 @@
 #define GATEWAY_OVPACK_ZIP_WRITER_H
 
 /*
- * zip_writer - writes a ZIP archive of any size in one pass (ZIP64).
+ * zip_writer - writes a ZIP archive of any size in one pass (ZIP64), so that an export can be sent
+ * while it is made.
  *
  *     zip_add_directory    "a/"
  *     zip_begin_file       "a/b"
@@ -11,7 +12,8 @@
  *     zip_finish           until false
  *
  * The sizes and the checksum of a file follow after its bytes.  The directory of the archive is in
- * a spool, so memory does not depend on the number of files.  Format: PKWARE's APPNOTE 6.3.
+ * a spool, a buffer that overflows into a file (gateway/core/upload.h), so memory does not depend
+ * on the number of files.  Format: PKWARE's APPNOTE 6.3.
  */
 
 #include "gateway/core/upload.h"

@@ -2,7 +2,8 @@
 #define GATEWAY_REQUEST_ANSWER_H
 
 /*
- * answer - the functions by which a handler gives its only answer.
+ * answer - the functions by which a handler (request.h) answers its HTTP request. Nothing is sent
+ * before the handler returns.
  *
  * `take_...`: the answer owns the argument afterwards.  A second answer replaces the first, so a
  * late error needs no special care.  Large content has its own functions, in

@@ -2,8 +2,9 @@
 #define GATEWAY_REQUEST_CONDITIONS_H
 
 /*
- * conditions - the conditional headers of HTTP (RFC 9110, section 13), and WebDAV's header If (RFC
- * 4918, section 10.4).  `tag` is the ETag of the request's file, or NULL if there is no file.
+ * conditions - evaluates the conditional headers of HTTP (RFC 9110, section 13), and WebDAV's
+ * header If (RFC 4918, section 10.4).  `tag` is the ETag of the request's file, or NULL if there is
+ * no file.
  */
 
 #include "gateway/request/request.h"

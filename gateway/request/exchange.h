@@ -3,8 +3,9 @@
 
 /*
  * exchange - a request and its answer, with all that the gateway knows about them.  Handlers use
- * only request.h and answer.h.  This header is for the protocols, and for the parts below the
- * handlers.  gateway/http/steps.h has the life of an exchange.
+ * only request.h and answer.h.  This header is for the protocols (protocol.h), and for the code
+ * that carries a request to its handler and the answer back.  gateway/http/steps.h has the life of
+ * an exchange.
  */
 
 #include "gateway/core/context.h"
@@ -38,7 +39,7 @@ struct exchange {
     uid_t local_user; /* at the other end, without keys: gateway/users/peer.h */
     const struct protocol *protocol;
     struct target target;
-    char *rest;
+    char *rest; /* owns request.rest */
     const struct route *route;
     struct job job;
     void (*run)(struct job *); /* the job before authentication, if its turn comes in time */
@@ -57,7 +58,7 @@ struct exchange {
     bool is_answered;     /* by the handler */
     int status;           /* the sent status, or 0 */
     uint64_t began_ns;
-    atomic_uint users;
+    atomic_uint users; /* a reference count; see exchange_drop() */
 
     /* For the log. */
     char method[16];        /* a copy: after an error, the library reuses its buffer */
@@ -74,7 +75,7 @@ void answer_fini(struct answer *);
 
 /* ---- hold.c -------------------------------------------------------------------------------- */
 
-/* Return the budget that pays for the request's jobs and its answer, or NULL. */
+/* Return the budget (gateway/core/budget.h) that pays for the jobs and the answer, or NULL. */
 struct budget *exchange_budget(const struct exchange *);
 /* The same for its connection and its waits.  Here a guest counts even if it uploads. */
 struct budget *exchange_share(const struct exchange *);

@@ -2,12 +2,14 @@
 #define GATEWAY_REQUEST_PROTOCOL_H
 
 /*
- * protocol - the steps of an exchange that differ between OpenViking's API and S3.
+ * protocol - the steps of a request that differ between OpenViking's API and S3. Each of the two
+ * fills in this table, and gateway/http/steps.c calls it:
  *
  *     parse ─▶ admit ─▶ take* ─▶ the route's handler ─▶ finish ─▶ end
  *               ▲ └─ lookup
  *
- * A gateway process speaks one protocol.  Only `lookup`, `take` and the handler run in jobs.
+ * A gateway process speaks one protocol.  `lookup`, `take` and the handler run in job threads, and
+ * may block. The other steps must not.
  */
 
 #include "gateway/request/request.h"
@@ -21,8 +23,8 @@ struct protocol {
      */
     bool (*admit)(struct request *);
     /*
-     * Do the blocking part of `admit`.  With has_key_in_body, `lookup` also gets the start of the
-     * body, before any byte is stored.
+     * Do the blocking part of `admit`.  If `admit` has set the exchange's `has_key_in_body`,
+     * `lookup` also gets the start of the body, before any byte is stored.
      */
     void (*lookup)(struct request *);
     /* Take a full buffer of the body, or answer.  The remaining bytes go to the file. */

@@ -15,6 +15,9 @@
  * the server, and gives exactly one answer (answer.h).  It never waits for the client: the body
  * arrives before the handler begins, and the answer leaves after the handler returns.
  *
+ * "The error is answered" means, here and in the gateway's other headers, that a function has
+ * already set the error as the answer. Its caller only has to clean up and return.
+ *
  * Texts stay valid until the end of the request, after the last byte of the answer.
  */
 
@@ -53,11 +56,10 @@ struct request {
     const char *text;   /* the text in the route's row, or NULL */
     struct identity identity;
     struct credential credential;
-    struct knarr *knarr;  /* a session of the identity; NULL in INLINE routes */
+    struct knarr *knarr;  /* connected to the server as `identity`; NULL in INLINE routes */
     json_t *json;         /* the body, for JSON_BODY: always an object */
     struct upload upload; /* the body, for FILE_BODY */
-    struct relay
-        *relay; /* not NULL: `upload` has only the end of the body; gateway/server/relay.h */
+    struct relay *relay;  /* if set, `upload` has only the body's end: gateway/server/relay.h */
 
     struct direct_file {
         struct sums sums;
@@ -102,8 +104,9 @@ bool request_has_only(struct request *, const char *names);
 bool request_has_no_acl(struct request *, const json_t *object);
 
 /*
- * Announce that the answer needs so many more bytes, in memory or in a spool.  A handler for readers
- * must do so if its answer can be large (gateway/core/budget.h).  False: the error is answered.
+ * Announce that the answer needs so many more bytes, in memory or in a temporary file. A handler
+ * that read-only keys may use must do so if its answer can be large (gateway/core/budget.h).
+ * False: the error is answered.
  */
 bool request_hold(struct request *, size_t bytes);
 
@@ -131,8 +134,8 @@ enum outcome request_may_create(const struct request *, const char *uri, enum ur
     struct report *);
 
 /*
- * Return true if the result misses a directory that OpenViking creates by itself.  That counts as
- * empty.
+ * Return true if the result says "not found" about a directory that OpenViking creates by itself.
+ * The handler should then treat the directory as empty.
  */
 bool request_is_preset(const struct request *, const char *uri, const struct knarr_result *);
 

@@ -6,6 +6,9 @@
  *
  * The protocol chooses the route.  Those of OpenViking's API are the rows of
  * gateway/routes/routes.def; S3 has a few of its own.
+ *
+ * A handler normally runs in a job thread, with a *session*: a connection to the server. The flags
+ * change that.
  */
 
 #include "gateway/request/request.h"
@@ -22,7 +25,10 @@ enum {              /* flags of a route */
      */
     QUICK = 16,
     BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */
-    /* The handler reads the monitor.  Like INLINE, but after a rest of the monitor like NO_SESSION. */
+    /*
+     * The handler reads gateway/monitor/monitor.h. Like INLINE, but like NO_SESSION if it must wait
+     * for a fresh status.
+     */
     MONITORED = 64,
     HEAVY = 128, /* keeps one of the server's threads busy for long: see gateway/core/budget.h */
 };

@@ -2,7 +2,8 @@
 #define GATEWAY_ROUTES_ROUTES_H
 
 /*
- * routes - finds the handler of a request in gateway/routes/routes.def.
+ * routes - finds the handler for the method and the path of a request, in the table
+ * gateway/routes/routes.def.
  */
 
 #include "gateway/request/protocol.h"

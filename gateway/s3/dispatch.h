@@ -2,7 +2,8 @@
 #define GATEWAY_S3_DISPATCH_H
 
 /*
- * dispatch - finds the row of operations.def for a request, and refuses unknown operations.
+ * dispatch - finds the S3 operation that a request asks for in operations/operations.def, and
+ * refuses unknown operations.
  *
  * S3 gains operations, and often only a parameter or a header tells a new operation from PutObject
  * or DeleteObject. So a change may have only known parameters and known x-amz- headers. A read

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_PUBLIC_H
 
 /*
- * public - admits clients without a key, if the policy or the ACL of a bucket allows them to read.
+ * public - admits S3 clients without an access key, if the policy or the ACL of a bucket allows
+ * them to read.
  */
 
 #include "gateway/s3/call/call.h"

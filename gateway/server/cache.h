@@ -2,7 +2,8 @@
 #define GATEWAY_SERVER_CACHE_H
 
 /*
- * cache - small files that an HTTP thread has read and checked, with their attributes.
+ * cache - keeps small files that an HTTP thread has read from the primary (direct.h) in memory,
+ * with their attributes, so that a repeated download is cheap.
  *
  * Every hit looks at the primary's file, so the cache is never stale: any change gives the name
  * another inode, or gives the inode another ctime.  A hit takes one system call instead of
@@ -19,7 +20,7 @@ struct opened_file {
     const char *attributes, *content; /* from the cache, valid until the next call; or NULL */
 };
 
-/* Like direct_open(). Only a GET without a session uses the cache. False: ask the server. */
+/* Like direct_open(). Only a GET in an HTTP thread uses the cache. False: ask the server. */
 bool cache_open(struct request *, const char *uri, struct opened_file *);
 
 #endif

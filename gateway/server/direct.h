@@ -2,12 +2,16 @@
 #define GATEWAY_SERVER_DIRECT_H
 
 /*
- * direct - reads files of the primary without the server.
+ * direct - lets the gateway read files straight from the primary's disk, which is faster than
+ * asking the server.
  *
  * The primary has every change before the client gets the answer.  So a file of a local primary is
  * equal to the server's answer, unless the file is encrypted, redirected or damaged. In a cluster,
  * only the server knows whether this node still leads. If backups serve reads, the server chooses
  * the source.
+ *
+ * A request "without a session" has no connection to the server, because it runs in an HTTP thread,
+ * which must not block. "Cached" means in the kernel's cache.
  */
 
 #include "conf/conf.h"
@@ -21,7 +25,7 @@ int direct_root(const struct conf *);
 
 /*
  * Open a regular file. -1: ask the server, which also knows the reason.  Without a session in the
- * request, the function never blocks and finds only cached files.  Fill request->plain.  A file
+ * request, the function never blocks and finds only cached files.  Fill request->direct.  A file
  * that has lost its end gets the size that was written.
  */
 int direct_open(struct request *, const char *uri, struct stat *);

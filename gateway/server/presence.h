@@ -2,7 +2,7 @@
 #define GATEWAY_SERVER_PRESENCE_H
 
 /*
- * presence - looks for a file or a directory at a URI.
+ * presence - asks the server whether a URI names a file, a directory, or nothing.
  */
 
 #include "client/knarr.h"

@@ -2,7 +2,7 @@
 #define GATEWAY_SERVER_READER_H
 
 /*
- * reader - reads a file of the server, piece by piece.
+ * reader - reads a file from the server piece by piece, for downloads and copies.
  *
  * All pieces belong to one version of the file.  If the file is replaced in the meantime, the next
  * piece fails.

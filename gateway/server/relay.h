@@ -6,9 +6,9 @@
  *
  *     first full buffer ──▶ choose the file, open a write ──▶ further buffers ──▶ relay_finish
  *
- * The server commits only after relay_finish(), when every sum is checked.  A relay holds a session,
- * but no thread.  If too many relays are open, a body goes into a temporary file instead
- * (gateway/core/upload.h).
+ * The server commits only after relay_finish(), when every sum is checked.  A relay holds a
+ * connection to the server, but no thread.  If too many relays are open, a body goes into a
+ * temporary file instead (gateway/core/upload.h).
  */
 
 #include "gateway/request/request.h"

@@ -2,10 +2,11 @@
 #define GATEWAY_SERVER_SESSIONS_H
 
 /*
- * sessions - connections to the server, kept for the next request of the same account and user.
+ * sessions - the gateway's pool of connections to the server. Each one, called a session, belongs
+ * to one account and user, and is kept for that user's next request.
  *
- * Only one request at a time uses a session.  So requests do not share the limits of a session, and a
- * slow request delays no other request.
+ * Only one request at a time uses a session.  So requests do not share the limits of a session, and
+ * a slow request delays no other request.
  */
 
 #include "client/knarr.h"

@@ -2,7 +2,8 @@
 #define GATEWAY_SERVER_WAIT_H
 
 /*
- * wait - requests that wait: until the backups have a change, or until there is a change.
+ * wait - for the handlers that wait, either until the backups have a change or until a file
+ * changes. It limits how many of them wait at once, and notices a client that has left.
  *
  * If the client hangs up, the wait ends within a second.  The change itself stays.
  */

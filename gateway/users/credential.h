@@ -2,7 +2,9 @@
 #define GATEWAY_USERS_CREDENTIAL_H
 
 /*
- * credential - the entry in the list of keys (conf/gateway/key_list.h) on which a request depends.
+ * credential - makes sure that a request ends when its key is revoked. A credential is the entry in
+ * the list of keys (conf/gateway/key_list.h) on which a request depends. The gateway has a copy of
+ * that list, which it trusts for a short *lease*, KEY_LIST_LEASE_MS.
  *
  * A request takes its credential from the gateway's copy of the list, however old.  Every later
  * step checks the credential against a copy within its lease: a piece of the body, the handler, a

@@ -10,16 +10,19 @@
  *     Origin: https://elsewhere.example     the page comes from another server
  *     Host: elsewhere.example:1933          the page's name leads to this machine (DNS rebinding)
  *
- * A proxy or a tunnel on this machine connects as a local user, often as root, on behalf of anybody. So
- * we refuse what it has marked as forwarded, unless auth_mode is `trusted`. We cannot see a proxy that
- * marks nothing and sends our own address as the Host.
+ * A proxy or a tunnel on this machine connects as a local user, often as root, on behalf of
+ * anybody. So we refuse what it has marked as forwarded, unless auth_mode is `trusted`. We cannot
+ * see a proxy that marks nothing and sends our own address as the Host.
  *
  * A server with keys needs no such checks, because a stranger has no key.
  */
 
 #include "gateway/request/request.h"
 
-/* Check the marks of a proxy, Host and Origin.  False: the request is refused, and the error is answered. */
+/*
+ * Check the marks of a proxy, Host and Origin.  False: the request is refused, and the error is
+ * answered.
+ */
 bool origin_is_allowed(struct request *);
 
 /* Return the name of a header by which a proxy or a tunnel has marked the request, or NULL. */

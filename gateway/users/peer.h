@@ -2,7 +2,8 @@
 #define GATEWAY_USERS_PEER_H
 
 /*
- * peer - finds the local user at the other end of a connection.
+ * peer - finds out which local user has opened an HTTP connection, and whether that user may use a
+ * server that has no API keys.
  *
  * Without keys, only users of the server's own socket may use HTTP from this machine: the socket's
  * owner, root, and the group if the socket is open to the group.  A TCP endpoint is open to all

@@ -2,7 +2,7 @@
 #define GATEWAY_USERS_USER_KEY_H
 
 /*
- * user_key - the key of a user, in the format of OpenViking's clients.
+ * user_key - parses the API key of a user, which has the format that OpenViking's clients expect:
  *
  *     base64url(account) . base64url(user) . base64url(secret)
  *

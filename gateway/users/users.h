@@ -2,13 +2,13 @@
 #define GATEWAY_USERS_USERS_H
 
 /*
- * users - the users that OpenViking has registered, with their keys.
+ * users - checks an API key against the users that OpenViking has registered, for identity.h.
  *
  *     {primary}/ACCOUNT/_system/users.json    {"users":{"ann":{"role":"admin","key":"..."}}}
  *
- * Every call asks the server for the file, so a change counts as soon as the server knows it.  A key
- * is in plain text, or hashed with Argon2.  After the first right key for a hash, no key needs that
- * hash again.
+ * Every call asks the server for the file, so a change counts as soon as the server knows it.  A
+ * key is in plain text, or hashed with Argon2.  After the first right key for a hash, no key needs
+ * that hash again.
  */
 
 #include "gateway/core/context.h"

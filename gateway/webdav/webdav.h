@@ -2,12 +2,13 @@
 #define GATEWAY_WEBDAV_H
 
 /*
- * webdav - files for file managers, rclone, cadaver and davfs2 (RFC 4918, class 1 and 2).
+ * webdav - serves the files over WebDAV, to file managers, rclone, cadaver and davfs2 (RFC 4918,
+ * class 1 and 2).
  *
  *     /webdav/resources/a%20b.pdf  ◀──▶  viking://resources/a b.pdf
  *
- * A proxy may serve us below a prefix such as /knarr, which it removes from the request's path.  The
- * addresses in an answer then need the prefix, and those in Destination and If may have it.
+ * A proxy may serve us below a prefix such as /knarr, which it removes from the request's path.
+ * The addresses in an answer then need the prefix, and those in Destination and If may have it.
  *
  * Every request for a lock succeeds, because some clients write only with a lock.  A lock does not
  * stop other clients.
@@ -52,7 +53,8 @@ bool webdav_has_parent(struct request *, const char *uri);
 void webdav_not_allowed(struct request *, const char *reason); /* answers 405 */
 void webdav_refuse_condition(struct request *);                /* answers 412 */
 /*
- * Return the URI of the request; free() the URI.  NULL: the root or a scope, and 405 is the answer.
+ * Return the URI of the request; free() the URI.  NULL: it names the root or a top directory such
+ * as /resources, which cannot be changed, and 405 is the answer.
  */
 char *webdav_changeable(struct request *);
 /* Return true if the call has succeeded; otherwise answer with the error.  Clear the result. */
@@ -72,7 +74,9 @@ bool webdav_permits(struct request *, const char *uri, enum presence, struct kna
  */
 uint64_t webdav_time(long long seconds);
 
-/* `take` and `end` of gateway/request/protocol.h.  request->state is the checksum of a PUT so far. */
+/*
+ * `take` and `end` of gateway/request/protocol.h.  request->state is the checksum of a PUT so far.
+ */
 void webdav_put_take(struct request *);
 void webdav_put_end(struct request *);
 
@@ -102,7 +106,7 @@ void webdav_body_fini(struct webdav_body *);
 const char *webdav_body_parse(struct webdav_body *, struct view document);
 
 void xml_add_text(struct bytes *, const char *text); /* escaped; any bytes */
-void xml_add_element(struct bytes *,
-    const char *name); /* an empty element, for a name in webdav_body */
+/* Add an empty element, for one of the `names` of a struct webdav_body. */
+void xml_add_element(struct bytes *, const char *name);
 
 #endif

@@ -2,7 +2,9 @@
 #define GATEWAY_WIRE_FRAMING_H
 
 /*
- * framing - finds the end of a request, and detects requests whose end is ambiguous.
+ * framing - finds out where the body of an HTTP request ends. If that is ambiguous, a proxy and we
+ * could disagree on where the next request begins (request smuggling), so the HTTP threads refuse
+ * such a request. "The library" is libmicrohttpd, in whose buffer we look at the raw bytes.
  */
 
 #include <microhttpd.h>

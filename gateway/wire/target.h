@@ -2,7 +2,7 @@
 #define GATEWAY_WIRE_TARGET_H
 
 /*
- * target - the target of a request, split into path and parameters.
+ * target - splits the target in an HTTP request line into a decoded path and its parameters.
  *
  *     /webdav/a%20b?uri=viking%3A%2F%2Fresources&limit=5&tag=x+y
  *      path: "/webdav/a b"     parameters: uri, limit, tag ("x y")

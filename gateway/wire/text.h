@@ -2,7 +2,8 @@
 #define GATEWAY_WIRE_TEXT_H
 
 /*
- * text - how the answers write names, times and versions of files; and lists of words.
+ * text - small helpers for handlers. They write file names, dates and ETags for an answer, and
+ * check names against a list of allowed words.
  */
 
 #include "base/view.h"

@@ -4,8 +4,10 @@
 /*
  * call - one S3 request, as an operation sees it.
  *
- * An operation reads the call, uses the session `knarr`, and writes its reply or its refusal into
- * the call.  The operation never touches the connection, so it may go on after the client has left.
+ * An operation, such as PutObject, reads the call, uses the connection `knarr` to the server, and
+ * writes its reply or its refusal into the call. A refusal is an S3 error
+ * (gateway/s3/wire/document.h), and the functions that can fail set one and return false.  The
+ * operation never touches the client's connection, so it may go on after the client has left.
  */
 
 #include "gateway/core/upload.h"
@@ -24,8 +26,8 @@ enum {               /* flags of an operation */
     HAS_CONTENT = 2, /* the body is an object or a part, of any size */
     COPIES = 4,      /* fits only with the header x-amz-copy-source */
     JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
-    TAKES_LONG = 16, /* the client gets blanks until the document is ready */
-    IS_QUICK = 32    /* the HTTP thread tries first, without a session */
+    TAKES_LONG = 16, /* the client gets blanks until the XML is ready, against timeouts */
+    IS_QUICK = 32    /* the HTTP thread tries first, without asking the server */
 };
 
 /* For a change that the client has not asked for. */
@@ -45,7 +47,7 @@ struct reply {
     char *uri;            /* not NULL: the content is in this file, not in `body` */
     int fd;               /* the open file, or -1 */
     struct reader part;   /* the bytes of the file */
-    /* The receipt of the change that the fewest backups have. */
+    /* The receipt: the seq of the change that the fewest backups have, and its state on each. */
     uint64_t seq, acked;
     struct bytes copies;
 };

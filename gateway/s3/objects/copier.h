@@ -2,11 +2,12 @@
 #define GATEWAY_S3_OBJECTS_COPIER_H
 
 /*
- * copier - a range of an object as the content of a new file, with a new ETag and a new checksum.
+ * copier - supplies a range of an existing object as the content of a new file, for CopyObject and
+ * UploadPartCopy. It computes the new ETag and checksum on the way.
  *
  * The bytes come straight from a local primary (gateway/server/direct.h).  Otherwise a second
- * session reads while the session of the call writes.  If the new file has the sums of the object,
- * the server makes the copy by itself.
+ * connection to the server reads while that of the call writes. If the object's ETag and checksum
+ * also fit the new file, the server makes the copy by itself.
  */
 
 #include "gateway/request/request.h"

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_OBJECTS_LISTING_H
 
 /*
- * listing - one page of keys, with S3's rules for prefix, delimiter, marker and limit.
+ * listing - builds one page of a listing of objects or uploads, with S3's rules for prefix,
+ * delimiter, marker and limit.
  *
  * The caller offers keys in ascending order.  A page begins after a key, so the gateway keeps no
  * state between pages.

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_OBJECTS_METADATA_H
 
 /*
- * metadata - the headers of an object as the attributes of its file (base/attributes.h).
+ * metadata - stores the headers of an S3 object as the attributes of its file (base/attributes.h),
+ * and turns them back into headers. The attributes are:
  *
  *     content-type, cache-control, ..., x-amz-meta-*     the client's headers
  *     s3-tags, s3-acl                                    count as headers; see tags.h

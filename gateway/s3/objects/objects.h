@@ -2,15 +2,17 @@
 #define GATEWAY_S3_OBJECTS_OBJECTS_H
 
 /*
- * objects - finds, stores and removes the file of a key.
+ * objects - finds, stores and removes the file that holds an S3 object, for the operations.
  *
- * base/names/object.h has the names.  The objects "a" and "a/b" can both exist, but a file and a
- * directory cannot share a name.  So the file moves to its shadowed name "%=a", which a lookup
- * tries second.
+ * base/names/object.h says how a key becomes a path.  The objects "a" and "a/b" can both exist, but
+ * a file and a directory cannot share a name.  So the file moves to its shadowed name "%=a", which
+ * a lookup tries second.
  *
- * In a bucket that stands for a directory of OpenViking, a key is a path, and "dir/" is a directory.
+ * In a *mapped* bucket, which stands for a directory of OpenViking, a key is a path, and "dir/" is
+ * a directory.
  *
- * The functions return false after a refusal.
+ * A function that returns false has put an S3 error, a refusal, into the call
+ * (gateway/s3/call/call.h).
  */
 
 #include "gateway/s3/call/call.h"

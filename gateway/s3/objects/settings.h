@@ -2,16 +2,18 @@
 #define GATEWAY_S3_OBJECTS_SETTINGS_H
 
 /*
- * settings - the ACL, the policy and the CORS rules of a bucket.
+ * settings - loads and stores the ACL, the policy and the CORS rules of an S3 bucket.
  *
- * They are the file s3://settings/BUCKET of the gateways' account:
+ * They are the file s3://settings/BUCKET in the gateways' own account, which they do not serve:
  *
- *     { "owner": "default", "uri": "s3://photos", "acl": "public-read", "policy": TEXT, "cors": XML }
+ *     { "owner": "default", "uri": "s3://photos", "acl": "public-read",
+ *       "policy": TEXT, "cors": XML }
  *
- * So backups, a recovery and a cluster have the settings, and no gateway keeps an old copy.  A request
- * without a key names no account.  So the first account with a setting owns the name of the bucket.
+ * So backups, a recovery and a cluster have the settings, and no gateway keeps an old copy.  A
+ * request without a key names no account.  So the first account with a setting owns the name of the
+ * bucket.
  *
- * The functions return false after a refusal.
+ * A function that returns false has put an S3 error into the call, unless it says otherwise.
  */
 
 #include "gateway/s3/call/call.h"

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_OBJECTS_TAGS_H
 
 /*
- * tags - reads the tags of an object from a request.
+ * tags - reads the tags of an S3 object from a request, in the form in which we store them
+ * (metadata.h).
  *
  * One attribute has all tags, as a JSON object with sorted names.  The functions return its value
  * on the heap: "" without tags, or NULL if the tags are refused.

@@ -2,7 +2,9 @@
 #define GATEWAY_S3_OPERATIONS_OPERATIONS_H
 
 /*
- * operations - one function for each row of operations.def.
+ * operations - declares a function for each S3 operation in operations.def. It gets a checked
+ * request (gateway/s3/call/call.h), and either fills in the reply or returns false with an S3
+ * error.
  */
 
 #include "gateway/s3/call/call.h"

@@ -2,7 +2,8 @@
 #define GATEWAY_S3_OPERATIONS_UPLOADS_H
 
 /*
- * uploads - uploads in parts.
+ * uploads - what the operations of S3's multipart upload share. An unfinished upload is a
+ * directory:
  *
  *     s3://.uploads/BUCKET_ID/upload    content: the key; attributes: the object's headers
  *     s3://.uploads/BUCKET_ID/00001     a part; attributes: etag, checksum, began
@@ -35,8 +36,8 @@ void multipart_remove(struct knarr *, const char *uri, struct knarr_result *);
 
 bool part_number(struct call *, uint64_t *number);                 /* the parameter partNumber */
 void part_note_start(const struct call *, struct object_source *); /* adds the attribute `began` */
-bool part_destination(struct call *,
-    struct destination *); /* UploadPart's checks before the body */
+/* Run the checks of UploadPart that need no body. */
+bool part_destination(struct call *, struct destination *);
 bool part_store(struct call *, const struct multipart *, struct object_source *);
 
 /*

@@ -2,7 +2,7 @@
 #define GATEWAY_S3_WIRE_CHECKSUM_H
 
 /*
- * checksum - the sums that S3 clients send with content.
+ * checksum - computes and parses the checksums that S3 clients send with content, such as CRC32.
  *
  * A value is big-endian, and travels in base64.  Source: "Checking object integrity", Amazon S3
  * User Guide.

@@ -32,6 +32,7 @@ enum s3_error {
 #include "gateway/s3/wire/errors.def"
 };
 
+/* An S3 error that a request will be answered with. */
 struct refusal {
     enum s3_error error;
     char message[2 * REPORT_TEXT_BYTES];

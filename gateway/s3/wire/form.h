@@ -2,12 +2,13 @@
 #define GATEWAY_S3_WIRE_FORM_H
 
 /*
- * form - an upload from an HTML form: fields with a signed policy, and then the field "file".
+ * form - parses S3's PostObject, an upload from an HTML form: fields with a signed policy, and then
+ * the field "file".
  *
  *     form_read ──▶ the caller verifies the signature ──▶ form_obeys ──▶ form_take* ──▶ form_end
  *
  * The fields replace the headers of the request, which have no signature.  From then on, the upload
- * is a PutObject.  The functions return false with a refusal.
+ * is a PutObject.  The functions return false with an S3 error in the refusal.
  * Source: "Browser-based uploads using POST", Amazon S3 API Reference.
  */
 
@@ -17,8 +18,8 @@
 
 #include <jansson.h>
 
-struct form { /* begins zeroed */
-    struct head replaced;
+struct form {             /* begins zeroed */
+    struct head replaced; /* the request's own headers */
     struct bytes key;
     json_t *policy;
     int64_t expires_s;

@@ -2,7 +2,7 @@
 #define GATEWAY_S3_WIRE_PAYLOAD_H
 
 /*
- * payload - checks the body of a request while the body arrives, and removes S3's own framing.
+ * payload - checks the body of an S3 request while it arrives, and removes S3's own framing.
  *
  *     x-amz-content-sha256                          body
  *     -------------------------------------------   ---------------------------------------

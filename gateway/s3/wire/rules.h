@@ -2,10 +2,10 @@
 #define GATEWAY_S3_WIRE_RULES_H
 
 /*
- * rules - the policy and the CORS rules of a bucket.
+ * rules - checks and applies the policy and the CORS rules of an S3 bucket.
  *
- * One function both checks and applies a document, so knarr accepts only the rules that it enforces.
- * Source: "Bucket policies" and "Elements of a CORS configuration", Amazon S3 User Guide.
+ * One function both checks and applies a document, so knarr accepts only the rules that it
+ * enforces. Source: "Bucket policies" and "Elements of a CORS configuration", Amazon S3 User Guide.
  */
 
 #include "gateway/s3/wire/document.h"
@@ -19,6 +19,7 @@ struct policy {
     int rights; /* the result: the rights of a client without a key; 0 after a refusal */
 };
 
+/* Check a policy's JSON, and set `rights` for the bucket and the key. False: see the refusal. */
 bool policy_read(struct policy *, const char *text, struct refusal *);
 
 /*
