@@ -126,7 +126,13 @@ def test_a_read_reports_unreadable_content_but_not_a_short_outage(site, failure)
     site.steer("one.control", "\n".join("read fail %s path=%s" % (failure, path) for path in (".knarr-kept", "a.zip")))
     site.refused("read", ROOT + "a.zip")
     remedy = expect(site, "files_unreadable", "one")
+    is_refused = failure.startswith("refused")  # the backup's own check of the file then fails, too
+    if is_refused:
+        retry = expect(site, "copies_failing", "one")
     site.steer("one.control", "")
+    if is_refused:
+        follow(site, retry, "knarr backup retry")
+        site.in_sync()
     follow(site, remedy, "knarr verify --content --on one")
     ends_ok(site)
 
