@@ -37,6 +37,12 @@ manifest_finds_after(const struct copy *copy, const struct message_item *row)
     return copy->stored.size > SMALL_BYTES || copy->mtime_ns == row->mtime_ns;
 }
 
+void
+manifest_review_priors(struct manifest *self, const struct message_item *old_row)
+{
+    catalog_priors_make_due(self->index, manifest_key(old_row->hash), old_row->chain);
+}
+
 /* Add the keys by which we find an item of the history. */
 static void
 describe_history(const struct item *item, struct catalog_item *entry)
@@ -170,7 +176,7 @@ index_replay(struct manifest *self, struct view items)
         /* A saved index may still say that the row needs content which it has just given up. */
         if (item_is_history(&old) && old.row.kind == PUT &&
             (item.row.kind == NO_ROW || !view_equal(item.row.hash, old.row.hash)))
-            catalog_priors_make_due(self->index, manifest_key(old.row.hash), old.row.chain);
+            manifest_review_priors(self, &old.row);
         self->had_plain |= item_has_plain_hash(&old) && !item_has_plain_hash(&merged);
         packed.length = 0;
         item_pack(&merged, &packed);

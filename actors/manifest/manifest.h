@@ -114,6 +114,8 @@ bool manifest_finds_after(const struct copy *, const struct message_item *row);
 /* True if an unfinished item at another path has a row that may have this hash. */
 bool manifest_wants(struct manifest *, struct view hash, const char *except);
 bool manifest_has_below(struct manifest *, enum item_query, const char *path);
+/* Call when an old row gives up its content. The expiry then looks at the priors that have it. */
+void manifest_review_priors(struct manifest *, const struct message_item *old_row);
 
 /*
  * The items below a directory, in path order. The index may change between the pages.

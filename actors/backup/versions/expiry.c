@@ -361,7 +361,7 @@ release_row(struct backup *self, const struct item *old, bool is_expired)
     if (is_expired)
         head->complete_ns = MAX(head->complete_ns, MIN(old->row.end_ns, head->clock_ns));
     expiry_note_removal(self, old);
-    catalog_priors_make_due(self->manifest.index, manifest_key(old->row.hash), old->row.chain);
+    manifest_review_priors(&self->manifest, &old->row);
 }
 
 /* Remove an old row. No present or future point may have that row. */

@@ -331,7 +331,7 @@ record_new_form(struct job *job)
 
     if (job->is_repair && history_row_before(&self->manifest, job->item.path, new->arrival, &old) &&
         is_earlier_form(job, &old.row)) {
-        catalog_priors_make_due(self->manifest.index, manifest_key(old.row.hash), old.row.chain);
+        manifest_review_priors(&self->manifest, &old.row);
         row_take_form(&old.row, new);
         if (job_of_path(self, job->item.path) != job) {
             manifest_put(&self->manifest, &old, 0);
