@@ -269,6 +269,7 @@ def test_a_new_leader_knows_of_the_unreplicated_files_of_a_former_primary(rig):
         old.start()
         old.write("last", "only here")
         assert old.stop() == 0
+    assert rig.await_complete() == "a"
     join(rig, invite(rig, "a"))
     shutil.copytree(old.path("data/viking"), rig.path("far"), dirs_exist_ok=True)
     start_worker(rig)
