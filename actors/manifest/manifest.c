@@ -1,8 +1,8 @@
 /*
  * A segment is written only once, so the format also suits a bucket. To get rid of old segments, we
- * *compaction*: each new segment repeats a few more items of the index, until the new ones have
- * them all. A compaction begins when the manifest has grown by a factor, so the cost of a write
- * does not depend on the number of files.
+ * *compact* the manifest: each new segment repeats a few more items of the index, until the new
+ * ones have them all. A compaction begins when the manifest has grown by a factor, so the cost of a
+ * write does not depend on the number of files.
  *
  * The index remembers its last segment, with the checksum. A start reads on from there, and need
  * not list a bucket. If the place has another segment of that number, we build the index again.
