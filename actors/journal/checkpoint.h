@@ -9,16 +9,18 @@
  *                          ▲          │      release the segments before
  *                          └─ maps ◀──┘
  *
- * The flush follows all earlier steps on the primary. So after the flush, all changes logged before
- * the flush are durable there. Only then is the content of OpenViking's redirect maps known
- * (redirect/maps.c). The maps are also made durable before the catalog commits. One transaction
- * saves the rows, the cursors and the checkpoint's seq. A crash before the commit leaves the old
- * checkpoint and all later records.
+ * We first begin a new segment of the log, and then flush the primary. That flush waits for the
+ * changes that are already on their way, so afterwards all that was logged before it is durable.
+ * Only then do we know what the .redirect.json files must say, the *maps* that list a directory's
+ * redirected files (redirect/maps.c). If we write any, we flush once more.
  *
- * A directory rename that waits for its own flush does not delay the checkpoint. With two renaming
- * clients, some rename always waits.
+ * One transaction then saves the catalog's rows, each backup's cursor and the checkpoint's seq. A
+ * crash before that commit leaves the old checkpoint and all later records.
  *
- * When the router ends, a last checkpoint follows the router's last change.
+ * The rename of a directory needs a flush of its own before it runs. We don't wait for such a
+ * rename, because with two renaming clients there would always be one.
+ *
+ * When the server stops, a last checkpoint follows the router's last change.
  */
 
 #include "actors/journal/core/context.h"

@@ -2,7 +2,8 @@
 #define ACTORS_READER_CONTENT_H
 
 /*
- * content - turn bytes read from a place into the body of a message.
+ * content - turns the bytes that were read from the primary or a backup into the body of a message,
+ * without copying large ones.
  */
 
 #include "backends/backend.h"
@@ -10,7 +11,11 @@
 
 enum { CHUNK_BYTES = 1 << 20 }; /* largest body frame of file content */
 
-/* Move the reading's buffer of CHUNK_BYTES into a body, or copy small content. */
+/*
+ * Make a body of the bytes that a read has got. Its `into` must be a heap buffer of CHUNK_BYTES.
+ * Small content is copied, so the caller can use the buffer again. Otherwise the body takes the
+ * buffer, and `into` becomes NULL.
+ */
 void content_body(struct reading *, struct body *);
 
 #endif

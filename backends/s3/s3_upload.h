@@ -7,6 +7,9 @@
  * the upload is for. So it can resume after a failure or a crash.
  *
  *     multipart_begin ──▶ multipart_send, in several jobs at once ──▶ multipart_complete
+ *
+ * A *job* sends one request at a time, and holds the report of a failure (s3_job.h). A *tag* is an
+ * ETag, and an `id` is the name that the service has given to an upload.
  */
 
 #include "backends/s3/s3_internal.h"
@@ -77,10 +80,10 @@ struct multipart {
     char id[UPLOAD_ID_BYTES]; /* "": none */
     char *record_key;
     struct parts parts;
-    unsigned part_count;     /* of multipart_add() */
-    uint64_t size;           /* of these parts */
-    unsigned verified_count; /* parts whose checksum the service has confirmed */
-    struct blocks *blocks;
+    unsigned part_count;          /* of multipart_add() */
+    uint64_t size;                /* of these parts */
+    unsigned verified_count;      /* parts whose checksum the service has confirmed */
+    struct blocks *blocks;        /* the hashes of the content's blocks */
     bool exists;                  /* the whole object exists: send no parts */
     bool may_be_complete;         /* a completion was sent */
     char tag[S3_TAG_BYTES];       /* of the object */
@@ -94,7 +97,7 @@ enum outcome multipart_send(struct job *, struct multipart *, unsigned number, s
 enum outcome multipart_complete(struct job *, struct multipart *);
 /* After the completion: does the object consist of verified parts? */
 bool multipart_is_verified(const struct multipart *);
-void multipart_abort(struct multipart *); /* in the background */
-void multipart_release(struct multipart *);
+void multipart_abort(struct multipart *);   /* in the background */
+void multipart_release(struct multipart *); /* frees only our memory */
 
 #endif
