@@ -2,8 +2,8 @@
 #define ACTORS_CATALOG_CATALOG_INTERNAL_H
 
 /*
- * catalog_internal - the SQL statements, each compiled once, and the conversion of
- * SQLite failures into reports.
+ * catalog_internal - what the files behind catalog.h share: the SQL statements, each compiled once,
+ * and the conversion of SQLite failures into reports.
  *
  * A path is bound as a BLOB, which SQLite orders like memcmp. Unsigned 64-bit numbers are stored as
  * signed integers and come back unchanged.

@@ -1,7 +1,8 @@
 #ifndef ACTORS_CLUSTER_ETCD_H
 #define ACTORS_CLUSTER_ETCD_H
 /*
- * etcd - blocking calls of etcd's JSON interface, version 3.4 and later.
+ * etcd - blocking calls of etcd's JSON interface, version 3.4 and later, for the election of a
+ * cluster's leader (cluster.h) and the commands of `knarr cluster`.
  *
  * In that interface, keys and values are base64, and numbers are decimal texts. Fields with zeros
  * are left out. Source: etcd's documentation of its gRPC gateway.

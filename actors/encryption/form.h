@@ -1,7 +1,9 @@
 #ifndef ACTORS_ENCRYPTION_FORM_H
 #define ACTORS_ENCRYPTION_FORM_H
 /*
- * form - hashes, attributes and small content as one place stores them: plain or encrypted.
+ * form - converts hashes, attributes and small content to and from the *form* in which a place
+ * stores them: plain, or encrypted with a certain key and layout. stream.h does the same for
+ * content of any size.
  *
  * A backup has no key, and a plain hash would confirm a guess of the content. So an encrypted
  * backup knows a version only by a keyed hash (docs/reference/manifest.md). That hash also covers

@@ -9,7 +9,7 @@
  * neither read nor change the settings. docs/reference/manifest.md has the format.
  *
  * The root key is the one thing that the operator must keep elsewhere. The workspace remembers the
- * key whose copy a drill has tested.
+ * key whose copy `knarr drill --key` has tested.
  */
 #include "backends/backend.h"
 #include "base/content_hash.h"

@@ -2,7 +2,8 @@
 #define ACTORS_READER_ENTRY_H
 
 /*
- * entry - a file or directory as clients see it.
+ * entry - describes a file or a directory in the message ENTRY, which clients get for a lookup or
+ * in a listing.
  */
 
 #include "backends/backend.h"

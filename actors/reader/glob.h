@@ -2,7 +2,8 @@
 #define ACTORS_READER_GLOB_H
 
 /*
- * glob - patterns over relative paths, such as "docs/chapter-?/{text,notes}.*".
+ * glob - matches relative paths against a pattern such as "docs/chapter-?/{text,notes}.*", for a
+ * client's search (search.h).
  *
  *     *        zero or more bytes within a name
  *     ?        one character within a name

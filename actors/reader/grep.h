@@ -2,7 +2,8 @@
 #define ACTORS_READER_GREP_H
 
 /*
- * grep - find the lines of a byte stream that match a regular expression.
+ * grep - finds the lines of a byte stream that match a regular expression, for a client's search
+ * (search.h).
  *
  *     grep_init ──▶ grep_next ──GREP_NEEDS_INPUT──▶ grep_buffer, grep_feed ─┐
  *                       ▲ └────▶ GREP_OVER                                  │

@@ -2,7 +2,8 @@
 #define ACTORS_READER_INSPECTION_H
 
 /*
- * inspection - describes and hashes files of the primary, for rows that lack these facts.
+ * inspection - describes and hashes files of the primary, when the journal asks the reader with
+ * INSPECT because their rows lack these facts.
  *
  * A plain local file also gets its block checksums (base/sums/sums.h), if it has none.
  */

@@ -2,7 +2,7 @@
 #define ACTORS_READER_SEARCH_H
 
 /*
- * search - produces one page of a long answer about a tree of the catalog.
+ * search - lets the reader list or search a tree of the catalog for a client, one page at a time.
  *
  *     LIST   ENTRYs of a directory or its tree
  *     GLOB   ENTRYs whose path below the start matches a pattern

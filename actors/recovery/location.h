@@ -4,6 +4,7 @@
 /*
  * location - how a new machine finds a backup from nothing but the command line of `recover`. A
  * drill uses the same code, so it cannot pass thanks to a setting that the new machine would lack.
+ * The *draft* holds the first settings for the new ov.conf (conf/draft.h). A location is one of:
  *
  *     DIRECTORY
  *     s3://BUCKET/PREFIX            with the draft's endpoint, which may be BUCKET.HOST

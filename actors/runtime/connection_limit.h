@@ -2,8 +2,8 @@
 #define ACTORS_RUNTIME_CONNECTION_LIMIT_H
 
 /*
- * connection_limit - limit the number of connections to a socket, and the time until a peer is
- * accepted.
+ * connection_limit - limits the number of connections to the socket for clients or for workers, and
+ * how long a peer may stay before the socket's owner accepts, or *welcomes*, it.
  *
  * libzmq does not count connections and keeps a silent connection forever. On an ipc endpoint,
  * libzmq aborts the program when accept(2) finds no free descriptor. So a separate thread reads the

@@ -2,7 +2,8 @@
 #define ACTORS_RUNTIME_CURVE_H
 
 /*
- * curve - encrypted connections (ZeroMQ's CURVE) for peers with known keys.
+ * curve - encrypts the server's connections to clients, workers and other nodes (ZeroMQ's CURVE),
+ * and admits only peers with known keys.
  *
  * A directory holds certificates in the format of `knarr access keygen` and czmq:
  *

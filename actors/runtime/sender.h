@@ -2,11 +2,12 @@
 #define ACTORS_RUNTIME_SENDER_H
 
 /*
- * sender - tells an operator's command from a program that the server has started.
+ * sender - tells whether a message comes from an operator's command, or from a program that the
+ * server has started. The router and the hub ask before they obey a dangerous request.
  *
- * An attacker may control a gateway.  So a gateway must not destroy the data that can undo an
- * attack. The CURVE key identifies a peer, or the process id from the kernel. Plain TCP has
- * neither.
+ * An attacker may control a gateway, the process that serves HTTP or S3. So a gateway must not
+ * destroy the data that can undo an attack. We know a peer by its CURVE key, or by the process id
+ * that the kernel reports. Plain TCP has neither.
  */
 
 #include "transport/message.h"

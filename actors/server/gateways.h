@@ -2,7 +2,9 @@
 #define ACTORS_SERVER_GATEWAYS_H
 
 /*
- * gateways - starts, watches and stops a gateway: for OpenViking's API, or for S3.
+ * gateways - starts, watches and stops a *gateway*, the child process that serves OpenViking's API
+ * or S3. The server opens its listening socket, the *listener*, which therefore outlives the
+ * process.
  *
  *     listener ──inherited──▶ knarr-gateway ──ends──▶ the next gateway, within a second
  *

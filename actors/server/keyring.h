@@ -2,8 +2,9 @@
 #define ACTORS_SERVER_KEYRING_H
 
 /*
- * keyring - the configured root key.  A missing key is created at the first need, but never if
- * files are already encrypted.
+ * keyring - fetches, creates and rotates the root key, for the server's start and for commands such
+ * as `knarr key init`. A missing key is created at the first need, but never if files are already
+ * encrypted.
  */
 
 #include "conf/conf.h"

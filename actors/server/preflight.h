@@ -2,7 +2,8 @@
 #define ACTORS_SERVER_PREFLIGHT_H
 
 /*
- * preflight - the verdict about a server that does not serve yet, for a start and for doctor.
+ * preflight - checks a server that does not serve yet: would it start, and what would its health
+ * report (base/health/health.h) say? `knarr doctor` asks both, and a start asks for the report.
  */
 
 #include "base/health/health.h"

@@ -4,7 +4,8 @@
 /*
  * serve - runs the server, from the configuration to the end.
  *
- *     lock ─▶ places ─▶ reader ─▶ backups ─▶ journal ─SERVING─▶ encryption ─▶ policy ─▶ router
+ *     lock ─▶ places ─▶ reader ─▶ verifier ─▶ backups ─▶ journal
+ *          ─SERVING─▶ encryption ─▶ policy ─▶ router
  *
  * Actors start in this order and stop in reverse order, so a receiver always outlives its senders.
  */

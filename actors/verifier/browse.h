@@ -2,7 +2,8 @@
 #define ACTORS_VERIFIER_BROWSE_H
 
 /*
- * browse - list one page of a backup's directory.
+ * browse - lists one page of a backup's directory, for a client that wants to see that backup's own
+ * files. The router passes the request to the verifier as BROWSE.
  *
  *     list the names ──▶ look up the details that the listing omits ──▶ PAGE_RESPONSE
  *

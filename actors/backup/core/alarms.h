@@ -13,8 +13,8 @@
  *     2. The user prunes the versions to make room.
  *     3. Those were the last good copies, so the undo fails.
  *
- * The journal raises the alarms, and sends them to each backup in the body of a TUNE. The backup
- * refuses, so the rule depends on no client and no advice.
+ * The journal sends the alarms to each backup in the body of a TUNE. The backup itself refuses such
+ * a prune, so the rule depends on no client and no advice.
  *
  * `alarms` is always a sequence of packed FOLDER_ALARMs.
  *

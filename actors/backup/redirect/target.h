@@ -1,15 +1,18 @@
 #ifndef ACTORS_BACKUP_REDIRECT_TARGET_H
 #define ACTORS_BACKUP_REDIRECT_TARGET_H
 /*
- * target - a backup's side of redirected files. The place may have the only copy.
+ * target - stores the content of redirected files on a backup that a redirect names, its *target*.
+ * Once the primary has released its own copy, this may be the only one.
+ * actors/journal/redirect/redirect.h explains the server's side.
  *
  *     store.c    applies a row that names this backup
  *     files.c    finds and records the content files
  *
  * versions/retire.c gives up the content that no present row needs.
  *
- * The content lies once in /.knarr-kept/ID-SUFFIX, and has an item of its own. A disk with hard
- * links also shows the file at its path (apply.c). Five invariants keep the content safe:
+ * The content lies once in /.knarr-kept/ID-SUFFIX, where ID is the *content id* in the file's row,
+ * and has its own item in the manifest. A disk with hard links also shows the file at its path
+ * (apply/apply.c). Five invariants keep the content safe:
  *
  *     1. A rename keeps the id, and so touches no content.
  *     2. A content file never changes, and its name is never used again.

@@ -45,8 +45,8 @@
  *
  * Every row reaches step 2 through apply/moved.c, which first asks whether a renamed file needs the
  * copy. A removal joins steps 2 and 3 in one rename. A small change may use a write-ahead log
- * instead of the flushes (actors/manifest/intake.h), and prior.c tells what differs for an append and in a
- * bucket.
+ * instead of the flushes (actors/manifest/intake.h), and prior.c tells what differs for an append
+ * and in a bucket.
  *
  * If a crash comes between 3 and 4, and a client writes again, the file at the path is a version
  * that the manifest does not know. apply/inspect.c identifies it before it is replaced.

@@ -4,15 +4,17 @@
 /*
  * alarm - notices that a watched folder has lost many files, and knows the time before the loss.
  *
- * Once a day, we take a *snapshot* of the hashes in the folder's copy. One of its files is *lost* while
- * no present file of the folder has the same hash. So a move loses nothing, a busy file counts once,
- * files that came and went do not count, and a file that comes back is no longer lost. A file that
- * only grows takes its place in the snapshot along. Excluded files count neither way.
+ * Once a day, we take a *snapshot* of the hashes in the folder's copy on the primary. A file in the
+ * snapshot is *lost* while no present file of the folder has the same hash. So a move loses
+ * nothing, a busy file counts once, files that came and went do not count, and a file that comes
+ * back is no longer lost. A file that only grows takes its place in the snapshot along. Excluded
+ * files count neither way.
  *
- * A loss is *large* if it is a quarter of the files and at least 20, or all of at least five. It then
- * raises the alarm, which lasts until the files are back or an operator accepts the loss. Meanwhile we
- * keep the snapshot, no version expires, and no prune may take those that the undo needs
- * (actors/backup/core/alarms.h). The alarm and the snapshot survive a restart.
+ * A loss is *large* if it is a quarter of the files and at least 20, or all of at least five. It
+ * then raises the alarm, which lasts until the files are back or an operator accepts the loss.
+ * Meanwhile we keep the snapshot, no version expires, and no prune may take those that the undo
+ * needs (actors/backup/core/alarms.h). The *undo* is the restore that would bring the files back.
+ * The alarm and the snapshot survive a restart.
  *
  * Each file calls only those below it:
  *

@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_CHANGES_STAGE_COPIES_H
 
 /*
- * stage_copies - in a cluster, brings large content to the standbys before its change has a row.
+ * stage_copies - in a cluster, brings large content to the standbys before its change has a row. On
+ * the leader, that content waits in a *stage*, a temporary file on the primary (staging.c).
  *
  *     the leader's stage ──COPY_STAGE──▶ each standby pulls ──RESULT──▶ STAGED ──▶ COMMIT ──▶ OFFER
  *
@@ -10,7 +11,7 @@
  * sees the file, no other path waits, and a standby that reconnects is complete at once. The row
  * then travels like the row of a small file.
  *
- * No promise depends on the copy: a standby that lacks the content pulls the content with the row.
+ * No guarantee depends on the copy, because a standby that lacks the content pulls it with the row.
  * cluster/downloads.c is the standby's side.
  */
 

@@ -2,7 +2,7 @@
 #define ACTORS_JOURNAL_CORE_NUMBERS_H
 
 /*
- * numbers - named numbers in the catalog that several parts use.
+ * numbers - the names of those numbers in the catalog that several parts of the journal use.
  *
  * Through these numbers, a recovery or a stop leaves work for the next start. notes.h declares the
  * functions for other actors.

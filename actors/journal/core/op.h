@@ -2,7 +2,8 @@
 #define ACTORS_JOURNAL_CORE_OP_H
 
 /*
- * op - one change in memory, and its records in the log.
+ * op - one change, such as a write or a rename, while it passes through the journal, and its
+ * records in the write-ahead log:
  *
  *     PROMISE   the whole change; a start repeats the change
  *     ABORT     the primary has refused that change; a start skips the change

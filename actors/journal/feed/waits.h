@@ -3,7 +3,7 @@
 
 /*
  * waits - holds back the answer to a client until enough backups have its change, or all changes so
- * far.
+ * far. feed.h explains the cursor, and how rows go first.
  *
  * A backup has acknowledged in either of two cases:
  *

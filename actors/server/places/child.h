@@ -2,7 +2,7 @@
 #define ACTORS_SERVER_PLACES_CHILD_H
 
 /*
- * child - inspects a place in a process of its own.
+ * child - uses a child process for work that may hang, as when `knarr doctor` inspects a place.
  *
  *     parent ──child_start──▶ child: opens the place, prints lines
  *        ▲                      │
