@@ -11,8 +11,7 @@
  *     /backend_meta.json   the *guard*, as in OpenViking: a file without content that is stored
  *                          like all others, and so shows whether they are encrypted, and how
  *
- * The *shape* of a place says whether its files are plain, encrypted or mixed. Backend kinds that
- * lose their files at a restart have no marker.
+ * Backend kinds that lose their files at a restart have no marker.
  */
 
 #include "backends/place/marker.h"
