@@ -2,7 +2,8 @@
 #define CLI_LINE_PAST_H
 
 /*
- * past - the files of an earlier time, for every command with --at, and for versions.h.
+ * past - lists and reads the files of an earlier time, for every command with --at, and for
+ * `versions` and `ls --deleted`.
  *
  * The server merges the rows of all backups (client/backups/earlier.h). The answer is in doubt if
  * no backup's history reaches the time, or if a file may have had a version that no backup has

@@ -2,7 +2,8 @@
 #define CLI_OUTPUT_TEXT_H
 
 /*
- * text - makes foreign names and sentences safe to print.
+ * text - prints names and sentences from outside safely, and formats counts, durations and times
+ * for people.
  *
  * A name may contain any bytes.  On a terminal, a control character could move the cursor or do
  * worse, so it becomes \xHH.  A file or a pipe gets the unchanged name, for the next program.

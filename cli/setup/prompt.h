@@ -1,7 +1,10 @@
 #ifndef CLI_SETUP_PROMPT_H
 #define CLI_SETUP_PROMPT_H
 
-/* prompt - reads an answer from standard input. False: the input has ended. */
+/*
+ * prompt - lets a command such as `init` ask the user a question, and reads the answer from
+ * standard input. Both functions return false if the input has ended.
+ */
 
 #include <stdbool.h>
 

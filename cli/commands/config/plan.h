@@ -2,7 +2,7 @@
 #define CLI_COMMANDS_CONFIG_PLAN_H
 
 /*
- * plan_preview - `knarr config plan`: shows what a new configuration would do, and changes nothing.
+ * plan - `knarr config plan`: shows what a new configuration would do, and changes nothing.
  *
  * A plan lists the changed settings.  For every backup, it counts the files by the excludes and
  * redirects of both configurations: files that the backup gets in addition (copy), no longer gets

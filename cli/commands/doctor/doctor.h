@@ -12,7 +12,8 @@
  * check.  While a server runs, doctor asks the server about the backups, and does not touch the
  * journal, the catalog and left-over files.
  *
- * Every result is printed at once.  Every place is checked in a child process (child.h).
+ * Every result is printed at once. Every place is checked in a child process
+ * (actors/server/places/child.h).
  */
 
 #include <stdbool.h>
