@@ -2,8 +2,8 @@
 #define CLIENT_LIST_H
 
 /*
- * list - two additions to the listings of knarr.h, for the gateway and the command line. Not part
- * of the installed library.
+ * list - two additions to the listings of knarr.h, for the gateway and the command line: a listing
+ * of several levels, and the word for each kind of change. Not part of the installed library.
  */
 
 #include "client/knarr.h"

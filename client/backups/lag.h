@@ -3,7 +3,7 @@
 
 /*
  * lag - interprets two fields of what knarr_status() reports, so that the command line and the
- * gateway agree on them.
+ * gateway agree on them: whether a backup's disk is away, and what OpenViking calls an operation.
  */
 
 #include "client/knarr.h"
