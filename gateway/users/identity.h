@@ -6,11 +6,12 @@
  *
  *     server.auth_mode    account and user          role
  *     dev                 headers, or the defaults  root; for this machine only
- *     api_key             from the key              from the key; the root key has no single files
+ *     api_key             from the key              from the key
  *     trusted             headers, required         user; with trust_role_header, from a header
  *
  * A key comes as X-API-Key, as a bearer token, or as the password of basic authentication, for
- * WebDAV clients.
+ * WebDAV clients. In the mode api_key, server.root_api_key administers the server, but cannot read
+ * or write single files.
  */
 
 #include "gateway/request/request.h"

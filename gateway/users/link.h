@@ -5,10 +5,10 @@
  * link - makes and verifies share links. With such a link, GET /share?..., anybody can download one
  * file in the name of the user who has made it.
  *
- * The signature is an HMAC under the root key, of the other parameters and of the maker's entry in
- * the list of keys.  A request takes the maker's credential (credential.h). So a link ends with the
- * maker's key, also in the middle of a download, and a later key of the same name does not bring
- * the link back.
+ * The signature is an HMAC under server.root_api_key, of the other parameters and of the maker's
+ * entry in the list of keys. A request takes the maker's credential (credential.h). So a link ends
+ * with the maker's key, also in the middle of a download, and a later key of the same name does not
+ * bring the link back.
  */
 
 #include "gateway/request/request.h"

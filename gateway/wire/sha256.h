@@ -2,7 +2,8 @@
 #define GATEWAY_WIRE_SHA256_H
 
 /*
- * sha256 - a SHA-256 in hex, as in OVPack's manifest and in the conditions of a batch.
+ * sha256 - computes a SHA-256 in hex, as OpenViking's packages list it for each file, and as a
+ * client gives it in `expected_sha256` of a batch write.
  */
 
 #include <openssl/evp.h>
