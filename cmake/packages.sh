@@ -46,7 +46,7 @@ packages_release="git python3-pip python3-setuptools python3-wheel"
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
     python3 rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
-    nginx-light wrk $packages_ceph
+    nginx-light wrk restic time python3-fusepy iproute2 $packages_ceph
 "
 
 # docker/rig: an engine where there is none, and what its containers have inside.
