@@ -185,6 +185,7 @@ story(append server)
 story(copy stories)
 story(verify buckets)
 story(repair quick)
+story(renames quick)
 story(bad_sector server)
 story(special_files quick SLOW stories)
 story(findings quick SWEEP writing_clients)
@@ -325,7 +326,7 @@ program_test(arm64_release arm64_dist BUSY ${CMAKE_SOURCE_DIR}/cmake/build-root.
 
 # The stories about backups again, with every backup at a worker (tests/stories/support/site.py).
 foreach(name append catalog clock cursor damage disk encryption file_system idle limits config_apply
-             outage pause places policy read redirect redirect_map reload findings repair replica recover
+             outage pause places policy read redirect redirect_map reload findings renames repair replica recover
              recover_others explained snapshot times versions recovery_point neighbours failback unreplicated)
   story(at_workers/${name} workers FILE ${name} ENV KNARR_STORY_WORKERS=1 OPTIONS -k "not [bucket]")
 endforeach()

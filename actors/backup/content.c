@@ -5,6 +5,7 @@
  *     ------------------------    ---------------------------------------------------------
  *     the OFFER                   the row's hash at a worker; nothing inside the server
  *     a copy in this place        the manifest's hash of its stored bytes; in a bucket, its ETag
+ *     the copy of a renamed file  only its size, time and mode; see apply/moved.c
  *     the server                  see transfer/transfer.h; a tail together with the old copy
  *
  * A file gets its last bytes only after the check, so wrong bytes never replace a copy (rule 3).
@@ -668,23 +669,29 @@ link_file(struct job *job, const struct item *other, uint32_t mode, struct repor
 }
 
 /*
- * Make the row's file from another file on the disk, by a link if possible. Two names of one file
- * share their mode, time and attributes, so these must fit already. A copy with LABEL_UNKNOWN never
- * fits, and so is written again.
+ * Two names of one file share their mode, time and attributes. A copy with LABEL_UNKNOWN never fits,
+ * and so is written again.
  */
-static enum outcome
-copy_file(struct job *job, const struct item *other, struct report *report)
+bool
+content_can_link(const struct message_item *row, const struct item *other, const struct entry *file)
 {
-    const struct message_item *row = &job->item.row;
     const struct entry wanted = { .size = other->copy.stored.size,
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .mode = row_copy_mode(row) };
+
+    return !entry_difference(file, &wanted) && other->copy.label == row->label;
+}
+
+/* Make the row's file from another file on the disk, by a link if possible. */
+static enum outcome
+copy_file(struct job *job, const struct item *other, struct report *report)
+{
     struct lookup found = { .path = other->path };
     const enum outcome outcome = blocking_lookup(job_place(job), &found, report);
 
     if (outcome != DONE)
         return outcome;
-    if (!entry_difference(&found.entry, &wanted) && other->copy.label == row->label)
+    if (content_can_link(&job->item.row, other, &found.entry))
         return link_file(job, other, found.entry.mode, report);
     return content_rewrite(job, other->path, &other->copy, report);
 }
@@ -700,19 +707,6 @@ content_copy(struct job *job, const struct item *right, struct report *report)
                                             : copy_file(job, right, report);
     job_drop_source(job);
     return outcome;
-}
-
-/*
- * Return true if a running job may replace this file at any moment, so that it is too late for
- * job_hold_source().
- */
-static bool
-is_changing(const struct job *job, const char *path)
-{
-    for (const struct job *other = job->backup->jobs.running; other; other = other->next)
-        if (other->is_replacing && strcmp(other->item.path, path) == 0)
-            return true;
-    return false;
 }
 
 /* Return true if a foreign object may be at the path. Unlike a PUT, a COPY would not notice it. */
@@ -745,7 +739,7 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
             copy_has(&other.copy, job->item.row.hash) && !path_is_object_version(other.path);
 
         if (*outcome == DONE || !can_serve || path_overlaps(other.row.path, job->item.row.path) ||
-            is_changing(job, other.path))
+            job_may_replace(self, other.path))
             continue;
         if (!may_meet_foreign_object(job))
             *outcome = content_copy(job, &other, report);

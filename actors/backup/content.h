@@ -40,6 +40,9 @@ enum outcome content_rewrite_as_it_is(struct job *, struct report *);
 enum outcome content_write_inlined(struct job *, struct report *);
 enum outcome content_rewrite(struct job *, const char *path, const struct copy *, struct report *);
 enum outcome content_copy(struct job *, const struct item *right, struct report *);
+/* True if a hard link to the other copy, whose file has this entry, would fit the row. */
+bool content_can_link(const struct message_item *row, const struct item *other,
+    const struct entry *);
 /* Make the row's file from another copy in the place. False: none could serve. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
 bool content_can_extend(const struct backup *);

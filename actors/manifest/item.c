@@ -16,6 +16,12 @@ row_is_live(const struct message_item *row)
     return row->kind == PUT || row->kind == MKDIR;
 }
 
+bool
+row_is_deferred(const struct message_item *row)
+{
+    return row->state == ITEM_FAILED && view_is(row->cause, cause_name(CAUSE_NONE));
+}
+
 uint64_t
 row_since_ns(const struct message_item *row)
 {

@@ -88,6 +88,8 @@ void item_move(struct item *target, struct item *take_source);
 
 /* True for a file or a directory; false for a tombstone and for NO_ROW. */
 bool row_is_live(const struct message_item *);
+/* True for a row that has ended without a fault, because it must wait for another row. */
+bool row_is_deferred(const struct message_item *);
 /* The time from which a row counts. */
 uint64_t row_since_ns(const struct message_item *);
 

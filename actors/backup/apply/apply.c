@@ -365,7 +365,7 @@ bring_content(struct job *job, const struct inspection *here, struct report *rep
     if (may_extend && content_extend(job, &here->existing.entry, &outcome, report))
         return outcome;
     outcome = job->offer.appended ? prior_keep_version(job, report) : DONE;
-    if (outcome != DONE)
+    if (outcome != DONE || moved_link(job))
         return outcome;
     return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
 }

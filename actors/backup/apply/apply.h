@@ -50,5 +50,7 @@ bool job_may_have_directory(const struct job *); /* the index knows one, or cann
 enum outcome moved_unblock(struct job *, enum outcome, struct report *);
 /* Call before you destroy the old copy. Keeps it if a renamed file or the history needs it. */
 enum outcome moved_protect(struct job *, struct report *);
+/* Link the copy of a renamed file to the row's path, without reading it. False: it cannot serve. */
+bool moved_link(struct job *);
 
 #endif

@@ -22,20 +22,24 @@ job_has_items_below(const struct job *job, enum item_query query)
 }
 
 /*
- * Return true if the path may differ from its item: an unfinished attempt may have changed it, or a
- * client while the place was the primary. A tombstone that was only deferred has changed nothing.
+ * Return true if an unfinished attempt may have changed the path. A tombstone that was only deferred
+ * has inspected the file, and has changed nothing.
  */
 static bool
-may_be_changed(const struct job *job)
+was_interrupted(const struct job *job)
 {
     const struct message_item *old = &job->old.row;
-    const bool has_waited =
-        old->state == ITEM_FAILED && view_is(old->cause, cause_name(CAUSE_NONE));
     const bool is_same_removal =
         old->kind == REMOVE && job->item.row.kind == REMOVE && job->old.copy.exists;
 
-    return (old->state != ITEM_APPLIED && !(has_waited && is_same_removal)) ||
-        row_meets_former_primary(&job->facts);
+    return old->state != ITEM_APPLIED && !(row_is_deferred(old) && is_same_removal);
+}
+
+/* Return true if the path may differ from its item, also because the place was the primary. */
+static bool
+may_be_changed(const struct job *job)
+{
+    return was_interrupted(job) || row_meets_former_primary(&job->facts);
 }
 
 bool
@@ -327,7 +331,7 @@ may_have_new_key(const struct job *job)
 {
     const struct backup *self = job->backup;
 
-    return job->old.row.state != ITEM_APPLIED && job->old.copy.exists && !backup_is_bucket(self) &&
+    return was_interrupted(job) && job->old.copy.exists && !backup_is_bucket(self) &&
         is_encrypting(&self->args.backend.encrypted);
 }
 

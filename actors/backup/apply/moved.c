@@ -1,5 +1,5 @@
 /*
- * moved - keeps content for as long as a pending row needs it (rule 4).
+ * moved - keeps content for as long as a pending row needs it (rule 4), and links it to its new name.
  *
  * A rename is a new row and a tombstone. Usually the new row comes first, and takes its content
  * from the old name. But it may fail, or come late. If we simply applied the tombstone:
@@ -28,6 +28,7 @@
  */
 #include "actors/backup/apply/apply.h"
 
+#include "actors/backup/content.h"
 #include "actors/backup/progress/progress.h"
 #include "actors/backup/redirect/target.h"
 #include "actors/backup/versions/versions.h"
@@ -248,4 +249,72 @@ moved_unblock(struct job *job, enum outcome outcome, struct report *report)
         return outcome;
     *report = failure;
     return fetched;
+}
+
+/* ---- the new name -------------------------------------------------------------------------- */
+
+/*
+ * Return true if the item still describes the file at its path. After an unfinished write or a failed
+ * repair it may not, but a tombstone that only waits for the new name has changed nothing. No scan
+ * looks after the copy of an excluded file.
+ */
+static bool
+is_settled(const struct job *job, const struct item *item)
+{
+    const struct message_item *row = &item->row;
+    const bool is_applied = row->kind == PUT && row->state == ITEM_APPLIED;
+    const bool is_waiting = row->kind == REMOVE && row_is_deferred(row);
+
+    return (is_applied || is_waiting) && !row->excluded && !row->holds &&
+        row->series == job->backup->manifest.head.series;
+}
+
+/* Give the file a second name if it looks like its record. A disk without links makes no copy. */
+static bool
+link_unread(struct job *job, const struct item *former)
+{
+    const struct change link = { .kind = LINK,
+        .path = former->path,
+        .to = job->item.path,
+        .never_copies = true };
+    struct lookup found = { .path = former->path };
+    struct report ignored;
+
+    return content_await_prior(job, &ignored) == DONE &&
+        blocking_lookup(job_place(job), &found, &ignored) == DONE &&
+        content_can_link(&job->item.row, former, &found.entry) &&
+        job_change(job, link, &ignored) == DONE;
+}
+
+/*
+ * The file keeps its bytes and its recorded hash, so the place is as safe as before the rename, and a
+ * scan finds any rot under the new name. That holds only for the file's own copy. If we took any copy
+ * with the right hash:
+ *
+ *     1. /a and /b have the same content, and the copy of /a has rotted.
+ *     2. A client renames /b to /c. We link /c to /a, and remove /b.
+ *     3. The only good copy is gone.
+ *
+ * Test: a_rename_keeps_the_files_own_copy, in renames_story.py.
+ */
+bool
+moved_link(struct job *job)
+{
+    const struct message_item *row = &job->item.row;
+    const char *path = job->source.former_path;
+    struct item former = { .path = NULL };
+    bool is_linked = false;
+
+    if (!path || backup_is_bucket(job->backup) || row_is_comparison(&job->facts) ||
+        path_overlaps(view_of(path), row->path) || job_may_replace(job->backup, path))
+        return false;
+    job_hold_source(job, path);
+    if (manifest_get(&job->backup->manifest, path, &former) && is_settled(job, &former) &&
+        copy_has(&former.copy, row->hash))
+        is_linked = link_unread(job, &former);
+    job_drop_source(job);
+    if (is_linked)
+        content_record(job, former.copy.stored);
+    item_fini(&former);
+    return is_linked;
 }

@@ -141,6 +141,8 @@ enum outcome job_report_full_manifest(const struct job *, struct report *);
 void job_hold_source(struct job *, const char *path);
 void job_drop_source(struct job *);
 void job_await_source(struct job *, const char *path); /* until no job holds the path */
+/* True if a running job may replace the file at any moment, so that it is too late to hold it. */
+bool job_may_replace(const struct backup *, const char *path);
 
 /* waits.c */
 enum round_timing {

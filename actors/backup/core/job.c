@@ -78,3 +78,12 @@ job_await_source(struct job *job, const char *path)
     while (is_in_use(job, path) && job_await_news(job))
         ;
 }
+
+bool
+job_may_replace(const struct backup *self, const char *path)
+{
+    for (const struct job *job = self->jobs.running; job; job = job->next)
+        if (job->is_replacing && strcmp(job->item.path, path) == 0)
+            return true;
+    return false;
+}

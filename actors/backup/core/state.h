@@ -72,8 +72,9 @@ struct job {
     struct fiber *fiber;
     struct job *real; /* of a stand-in: the job that waits for it; else NULL */
     struct {
-        const char *path; /* we use this file, so no other job may change it; or NULL */
-        bool is_awaited;  /* another job waits to change it */
+        const char *path;  /* we use this file, so no other job may change it; or NULL */
+        bool is_awaited;   /* another job waits to change it */
+        char *former_path; /* the source that the offer of a renamed file names; or NULL */
     } source;
     bool is_replacing;    /* the old file at the path may go at any moment */
     bool is_verifying;    /* the verifier reads a file for this job */

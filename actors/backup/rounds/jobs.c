@@ -155,6 +155,7 @@ job_free(struct job *job)
     body_clear(&job->body);
     bytes_free(&job->prior);
     free(job->content_path);
+    free(job->source.former_path);
     free(job);
 }
 
@@ -215,6 +216,7 @@ on_offer(void *arg, struct envelope *envelope)
     if (!job)
         return;
     job->offer = *m;
+    job->source.former_path = path_flaw(m->former_path) ? NULL : view_dup(m->former_path);
     record_offer(job);
     job->reserved = memory_for(job);
 }

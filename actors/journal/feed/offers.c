@@ -29,7 +29,8 @@ enum {
     PAGE_ROWS = 256,    /* in one turn of the journal */
     IN_TURN_MAX = 2048, /* more rows only lengthen a flush */
     CHECKS_MAX = 256,
-    RESENT_MAX = 65536, /* only a hostile worker asks for so many rows */
+    MISSED_RENAMES_MAX = 8, /* of one file; after more, the backup finds the content by its hash */
+    RESENT_MAX = 65536,     /* only a hostile worker asks for so many rows */
 };
 
 /* ---- one row ------------------------------------------------------------------------------- */
@@ -174,6 +175,48 @@ pack_lacking(struct journal *self, const struct catalog_row *row, struct bytes *
 }
 
 /*
+ * Return true if the row's change is a rename, and find the path at which the backup should have
+ * the file. A backup that lags may have missed earlier renames, too.
+ *
+ * The backup links that copy without reading it, so we must not name one that is known to be wrong:
+ *
+ *     1. A scan finds the copy of /a damaged. A client renames /a to /b before the repair.
+ *     2. The backup links /b to that copy, and the tombstone of /a ends the finding.
+ *     3. The status is OK, although the backup has no good copy.
+ *
+ * Test: a_rename_repairs_a_copy_that_is_known_to_be_damaged, in renames_story.py.
+ */
+static bool
+find_renamed_copy(struct journal *self, unsigned b, const struct catalog_row *row,
+    char path[PATH_BYTES_MAX + 1])
+{
+    const uint64_t applied_seq = self->feeds->at[b].record.complete_seq;
+    char earlier[PATH_BYTES_MAX + 1];
+    uint64_t seq = row->seq + 1;
+
+    if (!row_is_file(row) || row->seq > catalog_renamed_seq(self->catalog) ||
+        !catalog_former_path(self->catalog, strcpy(path, row->path), &seq) || seq != row->seq)
+        return false;
+    strcpy(earlier, path);
+    for (unsigned renames = 1; renames < MISSED_RENAMES_MAX &&
+         catalog_former_path(self->catalog, earlier, &seq) && seq > applied_seq;
+         renames++)
+        strcpy(path, earlier);
+    return !finding_is_wrong_copy(catalog_finding_at(self->catalog, self->ids[b], path));
+}
+
+/* Return true if the offer should say where the file was before a rename. */
+static bool
+find_former_path(struct journal *self, unsigned b, const struct catalog_row *row, bool is_awaited,
+    char path[PATH_BYTES_MAX + 1])
+{
+    if (!self->conf->backups[b].is_standby)
+        return find_renamed_copy(self, b, row, path);
+    return !is_awaited && row->size > self->conf->settings.journal_body_bytes &&
+        catalog_former_path(self->catalog, strcpy(path, row->path), &(uint64_t){ row->seq + 1 });
+}
+
+/*
  * Send one row with its hints. A failed row may still wait for the content of any earlier rename.
  */
 static void
@@ -192,9 +235,7 @@ send_offer(struct journal *self, unsigned b, const struct catalog_row *row, stru
     m.session = feed->session.number;
     m.item = bytes_view(&item);
     m.previous_seq = row->previous_seq;
-    if (self->conf->backups[b].is_standby && !m.awaited &&
-        row->size > self->conf->settings.journal_body_bytes &&
-        catalog_former_path(self->catalog, strcpy(former, row->path), &(uint64_t){ row->seq + 1 }))
+    if (find_former_path(self, b, row, m.awaited, former))
         m.former_path = view_of(former);
     m.appended = row->is_append && row->kind != REMOVE && !feed_excludes(self, b, row);
     m.checks |= row->kind != REMOVE && !m.inlined &&

@@ -16,6 +16,15 @@ def peak_kb(process):
         return int(next(line.split()[1] for line in file if line.startswith("VmHWM")))
 
 
+def bytes_moved(site, direction):
+    """Return how many bytes the servers and the workers have "read" from files, or "written" to them, cached or not."""
+    total = 0
+    for process in [*site.servers, *site.workers.running.values()]:
+        with open("/proc/%d/io" % process.pid) as counters:
+            total += int(dict(line.split(":") for line in counters)[{"read": "rchar", "written": "wchar"}[direction]])
+    return total
+
+
 def children(pid):
     """Return the pids of the processes that the main thread has started, oldest first. A process that has ended has none."""
     try:
