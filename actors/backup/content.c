@@ -19,7 +19,8 @@
 #include <sys/param.h>
 
 enum { PIECE_BYTES = 1 << 20, CANDIDATES_MAX = 4 };
-enum { BASE_MIN_BYTES = 1 << 20 }; /* a smaller file is not worth a comparison of its blocks */
+enum { COPIED_MIN_BYTES = 8 << 10 }; /* a smaller upload costs less than a COPY's requests */
+enum { BASE_MIN_BYTES = 1 << 20 };   /* a smaller file is not worth a comparison of its blocks */
 
 static bool
 is_plain(const struct job *job)
@@ -735,15 +736,25 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
         &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
     *outcome = REFUSED;
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
-        const bool can_serve =
-            copy_has(&other.copy, job->item.row.hash) && !path_is_object_version(other.path);
-
-        if (*outcome == DONE || !can_serve || path_overlaps(other.row.path, job->item.row.path) ||
-            job_may_replace(self, other.path))
+        if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
+            path_overlaps(other.row.path, job->item.row.path) || job_may_replace(self, other.path))
             continue;
         if (!may_meet_foreign_object(job))
             *outcome = content_copy(job, &other, report);
     }
     bytes_free(&found);
     return *outcome == DONE;
+}
+
+/* A disk writes the offer's bytes faster than it could find and verify another copy. */
+enum outcome
+content_store_inlined(struct job *job, struct report *report)
+{
+    const bool prefers_copy =
+        backup_is_bucket(job->backup) && job->item.row.size >= COPIED_MIN_BYTES;
+    enum outcome outcome;
+
+    if (prefers_copy && content_reuse(job, &outcome, report))
+        return outcome;
+    return content_write_inlined(job, report);
 }

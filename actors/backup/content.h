@@ -45,6 +45,8 @@ bool content_can_link(const struct message_item *row, const struct item *other,
     const struct entry *);
 /* Make the row's file from another copy in the place. False: none could serve. */
 bool content_reuse(struct job *, enum outcome *, struct report *);
+/* As content_write_inlined(), but a bucket that has the content already copies it instead. */
+enum outcome content_store_inlined(struct job *, struct report *);
 bool content_can_extend(const struct backup *);
 /* True if some copy, under any name, may have the row's content. */
 bool content_may_be_here(const struct job *);

@@ -109,27 +109,34 @@ needs_own_labels(const struct task *task)
         (change->kind == LINK && (change->attributes.length > 0 || may_be_prior));
 }
 
-/* Copy the task's file. `source` is the file's HEAD response. */
+/* The object that a change copies. */
+struct source {
+    const char *key;
+    const char *version_id; /* NULL: the current version */
+    struct s3_request head; /* the response */
+};
+
 static enum outcome
-copy_file(struct task *task, const struct s3_request *source, const char *to)
+copy_file(struct task *task, const struct source *source, const char *to)
 {
     const struct change *change = task->change;
     const bool relabels = needs_own_labels(task);
-    char *tag = tag_copy(s3_response_etag(source));
+    char *tag = tag_copy(s3_response_etag(&source->head));
     struct entry entry;
     enum outcome outcome;
 
-    object_entry(source, &entry);
+    object_entry(&source->head, &entry);
     outcome = object_copy(&task->job,
-        &(struct copy){ .from = task->key,
+        &(struct copy){ .from = source->key,
             .to = to,
+            .version_id = source->version_id,
             .tag = tag,
             .size = entry.size,
             .change = relabels ? change : NULL,
-            .source = relabels ? source : NULL,
+            .source = relabels ? &source->head : NULL,
             .etag = task_reports_etag(task) ? change->etag : NULL });
     if (outcome == DONE && change->version_id)
-        *change->version_id = version_of_copy(&task->job, source, to);
+        *change->version_id = version_of_copy(&task->job, &source->head, to);
     free(tag);
     return outcome;
 }
@@ -241,13 +248,13 @@ chmod_directory(struct task *task)
 /* ---- RENAME, LINK --------------------------------------------------------------------------- */
 
 static enum outcome
-transfer_file(struct task *task, const struct s3_request *source)
+transfer_file(struct task *task, const struct source *source)
 {
     struct job *job = &task->job;
     enum outcome outcome;
 
     if (task->change->if_version &&
-        task->change->if_version != version_of(s3_response_etag(source)))
+        task->change->if_version != version_of(s3_response_etag(&source->head)))
         return refuse(task, CAUSE_CONFLICT, "it was replaced");
     if (strcmp(task->key, task->to) == 0)
         return DONE;
@@ -282,7 +289,7 @@ static enum outcome
 change_existing(struct task *task)
 {
     const bool is_chmod = task->change->kind == CHMOD;
-    struct s3_request source;
+    struct source source = { .key = task->key };
     bool is_file;
     enum outcome outcome = s3_send_find(&task->job, HTTP_HEAD, task->key, &is_file);
 
@@ -290,9 +297,33 @@ change_existing(struct task *task)
         return outcome;
     if (!is_file)
         return is_chmod ? chmod_directory(task) : transfer_directory(task);
-    source = s3_take_response(&task->job);
+    source.head = s3_take_response(&task->job);
     outcome = is_chmod ? copy_file(task, &source, task->key) : transfer_file(task, &source);
-    s3_request_fini(&source);
+    s3_request_fini(&source.head);
+    return outcome;
+}
+
+/* Apply a LINK whose source is an earlier version of an object (base/bucket/object_version.h). */
+static enum outcome
+link_version(struct task *task)
+{
+    struct job *job = &task->job;
+    struct version_id id;
+    const char *path = object_version_split(task->change->path, &id);
+    char *key = key_of(job->place, path, false, &job->report);
+    struct source source = { .key = key, .version_id = id.text };
+    enum outcome outcome;
+
+    if (!key)
+        return REFUSED;
+    key_decode(id.text);
+    outcome = s3_send_query(job, HTTP_HEAD, key, version_query(id.text));
+    if (outcome == DONE) {
+        source.head = s3_take_response(job);
+        outcome = transfer_file(task, &source);
+        s3_request_fini(&source.head);
+    }
+    free(key);
     return outcome;
 }
 
@@ -322,8 +353,10 @@ change_run(struct task *task)
     case REMOVE_TREE: return remove_tree(task);
     case MKDIR: return is_prepared ? mark_directory(task) : make_directory(task);
     case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;
-    case RENAME:
-    case LINK: return change_existing(task);
+    case RENAME: return change_existing(task);
+    case LINK:
+        return path_is_object_version(task->change->path) ? link_version(task)
+                                                          : change_existing(task);
     default: return refuse(task, CAUSE_UNSUPPORTED, "the change is unknown");
     }
 }

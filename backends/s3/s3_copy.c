@@ -91,6 +91,13 @@ matches_copy(const struct copying *self, const struct s3_request *head)
 
 /* ---- one request ---------------------------------------------------------------------------- */
 
+static enum outcome
+head_source(const struct copying *self)
+{
+    return s3_send_query(self->job, HTTP_HEAD, self->copy->from,
+        version_query(self->copy->version_id));
+}
+
 static void
 add_source(const struct copying *self, struct s3_request *request)
 {
@@ -100,6 +107,10 @@ add_source(const struct copying *self, struct s3_request *request)
     percent_encode(&source, view_of(request->place->bucket->name), "");
     bytes_add(&source, view_of("/"));
     percent_encode(&source, view_of(self->copy->from), "/");
+    if (self->copy->version_id) {
+        bytes_add(&source, view_of("?versionId="));
+        percent_encode(&source, view_of(self->copy->version_id), "");
+    }
     s3_request_header(request, "x-amz-copy-source", "%.*s", (int) source.length, source.at);
     if (version_of(self->copy->tag) && !self->is_tag_confirmed)
         s3_request_condition(request, IF_SAME_SOURCE, self->copy->tag);
@@ -109,7 +120,8 @@ add_source(const struct copying *self, struct s3_request *request)
 static void
 prepare_whole(const struct copying *self, struct s3_request *request)
 {
-    const bool is_in_place = strcmp(self->copy->from, self->copy->to) == 0;
+    const bool is_in_place =
+        !self->copy->version_id && strcmp(self->copy->from, self->copy->to) == 0;
 
     /* rclone reports no ETag if only the metadata changes. */
     request->success_element = is_in_place ? "CopyObjectResult" : COPY_TAG;
@@ -161,7 +173,7 @@ send_copy(struct copying *self, const char *id, unsigned number)
     if (outcome == DONE || job->request.http.status != 412 || !self->copy->tag ||
         self->is_tag_confirmed)
         return outcome;
-    outcome = s3_send_query(job, HTTP_HEAD, self->copy->from, NULL);
+    outcome = head_source(self);
     if (outcome != DONE)
         return outcome;
     if (version_of(s3_response_etag(&job->request)) != version_of(self->copy->tag))
@@ -260,8 +272,7 @@ static enum outcome
 copy_parts(struct copying *self)
 {
     struct job *job = self->job;
-    enum outcome outcome =
-        self->source ? DONE : s3_send_query(job, HTTP_HEAD, self->copy->from, NULL);
+    enum outcome outcome = self->source ? DONE : head_source(self);
     struct s3_request head = s3_take_response(job);
     struct copying labelled = *self;
     char id[UPLOAD_ID_BYTES];

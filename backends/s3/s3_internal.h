@@ -235,6 +235,7 @@ enum outcome sweep_clear(struct job *, const char *key); /* delete all objects b
 /* A server-side copy of one object of any size. */
 struct copy {
     const char *from, *to;
+    const char *version_id; /* of the source, not encoded; NULL: the current version */
     const char *tag; /* unquoted ETag of the source, to avoid copying a newer version; or NULL */
     uint64_t size;
     /*
@@ -313,6 +314,9 @@ void s3_drop(struct backend *, struct draft *);
 enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, struct report *);
 
 /* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */
+
+/* The query that asks for a version; NULL for NULL. The caller frees it. */
+char *version_query(const char *version_id);
 
 /* A lookup is a reading of length 0 that also accepts a directory. */
 enum outcome object_lookup(struct job *, struct reading *);

@@ -55,7 +55,7 @@ describe(const struct s3_request *response, struct reading *reading)
         reading->attributes->are_unsupported = true;
 }
 
-static char *
+char *
 version_query(const char *version_id)
 {
     return version_id ? query_of("versionId", version_id, (char *) NULL) : NULL;

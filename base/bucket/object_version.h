@@ -7,8 +7,9 @@
  *     /.knarr-prior/versions/3HL4kqtJlcpXroDTDmJ%2BrmSpXd3/default/resources/a.txt
  *                            └─ the id, percent-encoded ─┘└─ the object's path ──┘
  *
- * No object has such a key, and no listing shows such a path. A lookup or a read gets the version.
- * So a reader treats a version like any other file, and messages need no field for the id.
+ * No object has such a key, and no listing shows such a path. A lookup or a read gets the version,
+ * and a LINK copies it. So a reader treats a version like any other file, and messages need no field
+ * for the id.
  */
 
 #include "base/names/path.h"

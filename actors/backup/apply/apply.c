@@ -361,7 +361,7 @@ bring_content(struct job *job, const struct inspection *here, struct report *rep
 
     assert(job->is_replacing || here->existing.kind == A_DIRECTORY); /* rule 4 */
     if (job->offer.inlined)
-        return content_write_inlined(job, report);
+        return content_store_inlined(job, report);
     if (may_extend && content_extend(job, &here->existing.entry, &outcome, report))
         return outcome;
     outcome = job->offer.appended ? prior_keep_version(job, report) : DONE;
