@@ -22,6 +22,7 @@
 
 #include "base/disk.h"
 #include "base/health/remedy.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 
@@ -36,6 +37,8 @@ enum {
     RESERVE_BYTES = 8 << 20, /* in the write-ahead file, in addition to the size of the database */
     RESERVE_STEP_BYTES = 1 << 20,
     LOG_HEADER_BYTES = 32,
+    UNUSED_PARTS = 4,       /* we copy the database only to free one of so many parts */
+    SPARE_BYTES = 16 << 20, /* of the disk must remain for other writers meanwhile */
 };
 
 #define IN_MEMORY ":memory:"
@@ -344,6 +347,78 @@ empty_log(struct catalog *self)
             SQLITE_OK &&
         pages > 0 && moved == pages)
         log->pMethods->xWrite(log, zeros, sizeof zeros, 0);
+}
+
+/* The temporary copy may be too large for the memory, so it goes to a file without a name. */
+enum outcome
+catalog_vacuum(struct catalog *self, struct report *report)
+{
+    const int error = sqlite3_exec(self->db, "PRAGMA temp_store = FILE; VACUUM", NULL, NULL, NULL);
+    const enum outcome outcome = error == SQLITE_OK ? DONE : describe(self, error, report);
+
+    sqlite3_exec(self->db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+    return outcome;
+}
+
+/* Return the number that a PRAGMA tells, or 0. */
+static uint64_t
+ask_number(struct catalog *self, const char *pragma)
+{
+    sqlite3_stmt *statement = NULL;
+    uint64_t number = 0;
+
+    if (sqlite3_prepare_v2(self->db, pragma, -1, &statement, NULL) == SQLITE_OK &&
+        catalog_step(statement))
+        number = catalog_column_number(statement, 0);
+    sqlite3_finalize(statement);
+    return number;
+}
+
+/* Return the free space of the database's disk; 0 if it is unknown. */
+static uint64_t
+free_bytes(const struct catalog *self)
+{
+    char *directory = view_dup(path_parent(view_of(self->file)));
+    const int fd = disk->openat(AT_FDCWD, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct statvfs found;
+    const bool is_known = fd >= 0 && disk->space(fd, &found) == 0;
+
+    if (fd >= 0)
+        disk->close(fd);
+    free(directory);
+    return is_known ? (uint64_t) found.f_bavail * found.f_frsize : 0;
+}
+
+/*
+ * A VACUUM needs space for the used pages twice: in its temporary file, which may be on the same disk,
+ * and in the write-ahead file. Just trying it could fill the disk that the journal writes to.
+ */
+bool
+catalog_should_shrink(struct catalog *self)
+{
+    const uint64_t pages = ask_number(self, "PRAGMA page_count");
+    const uint64_t unused = ask_number(self, "PRAGMA freelist_count");
+    const uint64_t used_bytes = (pages - unused) * ask_number(self, "PRAGMA page_size");
+    const bool has_file = strchr(self->file, '/');
+
+    return has_file && unused > pages / UNUSED_PARTS &&
+        free_bytes(self) >= 2 * used_bytes + SPARE_BYTES;
+}
+
+/* The new database passes through the write-ahead file, which would keep that size. */
+void
+catalog_shrink(struct catalog *self)
+{
+    struct report report;
+
+    catalog_lock(self);
+    if (catalog_run_or_break(self, catalog_begin(self, COMMIT))) {
+        if (catalog_vacuum(self, &report) != DONE)
+            LOG(WARN, "index_not_shrunk", "reason=%s", log_quote(report.text));
+        sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+        catalog_run_or_break(self, catalog_begin(self, BEGIN));
+    }
+    catalog_unlock(self);
 }
 
 /* ---- opening -------------------------------------------------------------------- */

@@ -204,6 +204,10 @@ void catalog_backups(struct catalog *, void (*each)(void *context, const struct 
 enum outcome catalog_use_keys(struct catalog *, struct keys *, bool encrypts, struct report *);
 /* Commit, and erase what is left of replaced rows in the database and in its write-ahead file. */
 void catalog_erase_remnants(struct catalog *);
+/* True if enough pages are unused to be worth a copy of the database, and the disk has room for it. */
+bool catalog_should_shrink(struct catalog *);
+/* Commit, and give the unused pages back to the disk. A failure changes nothing. */
+void catalog_shrink(struct catalog *);
 /* Convert between the plain and the stored form. A secret that cannot be read becomes empty. */
 void catalog_encrypt(const struct catalog *, struct view plain, struct attributes *stored);
 void catalog_decrypt(const struct catalog *, struct view stored, struct attributes *plain);

@@ -321,6 +321,10 @@ void catalog_save_positions(struct catalog *);
 
 /* catalog_rows.c: run a BATCH statement on all rows below the path. */
 void catalog_run_batches(struct catalog *, enum statement, const struct catalog_tree *);
+
+/* catalog.c: write the database anew, between two transactions. A failure changes nothing. */
+enum outcome catalog_vacuum(struct catalog *, struct report *);
+
 /* catalog_secrets.c: the SQL function rekey(). Its user data is the catalog. */
 void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
 

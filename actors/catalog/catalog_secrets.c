@@ -86,16 +86,16 @@ catalog_rekey(sqlite3_context *context, int count, sqlite3_value **values)
  *     1. A page splits, and a row moves to another one. Its bytes stay in the old page's free space.
  *     2. We replace the row, and SQLite overwrites only the copy that it knows of.
  *
- * The temporary copy may be too large for the memory, so it goes to a file without a name. A failure
- * changes nothing, and must not keep a server with a full disk from starting.
+ * A failure must not keep a server with a full disk from starting.
  */
 static void
 vacuum(struct catalog *self)
 {
-    if (sqlite3_exec(self->db, "PRAGMA temp_store = FILE; VACUUM", NULL, NULL, NULL) != SQLITE_OK)
+    struct report report;
+
+    if (catalog_vacuum(self, &report) != DONE)
         LOG(WARN, "old_hashes_not_erased", "in=%s reason=%s", log_quote(self->file),
-            log_quote(sqlite3_errmsg(self->db)));
-    sqlite3_exec(self->db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
+            log_quote(report.text));
 }
 
 void

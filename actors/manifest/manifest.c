@@ -323,7 +323,8 @@ manifest_wants_save(const struct manifest *self)
         self->obsolete < self->head.first && self->oldest < self->head.first;
 
     return self->has_segments &&
-        (start_would_be_slow || frees_segments || is_compaction_complete(self));
+        (start_would_be_slow || frees_segments || is_compaction_complete(self) ||
+            self->wants_shrink);
 }
 
 enum outcome
@@ -342,6 +343,9 @@ manifest_save(struct manifest *self, struct report *report)
     self->obsolete = self->head.first;
     self->unsaved_bytes = 0;
     outcome = catalog_checkpoint(self->index, self->saved, report);
+    if (outcome == DONE && self->wants_shrink && catalog_should_shrink(self->index))
+        catalog_shrink(self->index);
+    self->wants_shrink = false;
     if (outcome != DONE || !self->is_erasing || !is_rewritten)
         return outcome;
     self->is_erasing = false;

@@ -54,6 +54,7 @@ struct manifest {
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
     bool will_have_secrets; /* set by the owner: so will items that are not written yet */
     bool may_be_replaced;   /* set by the owner: a late request may have replaced a segment */
+    bool wants_shrink;      /* set by the owner: save the index, and give its unused space back */
     bool omits_history;     /* set by a reader before the opening: see index_omits() */
     bool had_plain;         /* at the opening: old items may tell about former plain copies */
     struct report refusal;  /* the place has denied the last check; or an empty text */

@@ -228,8 +228,9 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
         log_quote(self->args.backend.name), prune->scope.before_ns, prune->bytes,
         is_complete && !fiber_is_cancelled(job->fiber) ? "yes" : "no");
     manifest_want_segment(&self->manifest);
+    self->manifest.wants_shrink = catalog_should_shrink(self->manifest.index);
     retries_note_solved(self, CAUSE_NO_SPACE);
-    if (job_await_manifest(job, report) != DONE)
+    if (job_await_manifest(job, report) != DONE || !job_await_index(job))
         return RETRY;
     if (!self->rounds.is_full)
         change_begun(job, REMOVE, &prune->scope);
