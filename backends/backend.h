@@ -45,6 +45,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #define BACKEND_TEMPORARY ".knarr~"     /* begins the backend's own names, which listings skip */
 #define STAGE_DIRECTORY "/.knarr-stage" /* see actors/journal/changes/staging.c */
@@ -345,6 +346,18 @@ static inline bool
 is_absent(enum outcome outcome, const struct report *report)
 {
     return outcome != DONE && cause_is_absent(report->cause);
+}
+
+/*
+ * A disk has no error of its own for a directory that has reached its limit of names. The cause is
+ * NO_SPACE then, and these words follow the directory's path in the report.
+ */
+#define TAKES_NO_NAMES " can take no more names"
+
+static inline bool
+is_full_directory(const struct report *report)
+{
+    return report->cause == CAUSE_NO_SPACE && strstr(report->text, TAKES_NO_NAMES);
 }
 
 /* Return true if a lookup has met a link or a special file, at the path or on the way to it. */

@@ -64,12 +64,16 @@ is_at_its_path(const struct backend *self)
 }
 
 enum outcome
-local_create_failed(struct backend *self, int error, const char *act, const char *path,
+local_create_failed(struct backend *self, int error, int dir, const char *act, const char *path,
     struct report *report)
 {
     const enum outcome outcome = local_explain(self, path, report);
 
-    return outcome != DONE ? outcome : local_failed(self, error, act, path, report);
+    if (outcome != DONE)
+        return outcome;
+    if (names_are_exhausted(self, error, dir, path_parent(view_of(path)), report))
+        return RETRY;
+    return local_failed(self, error, act, path, report);
 }
 
 enum outcome

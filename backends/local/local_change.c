@@ -65,7 +65,7 @@ make_at(struct backend *self, int dir, const struct change *change, struct repor
         if (disk->mkdirat(dir, name, change->mode & MODE_MASK) == 0)
             break;
         if (errno != EEXIST || tries == TRIES_MAX)
-            return local_create_failed(self, errno, "make", change->path, report);
+            return local_create_failed(self, errno, dir, "make", change->path, report);
         if (is_directory(dir, name))
             break;
         outcome = local_remove_at(self, dir, name, change->path, report);

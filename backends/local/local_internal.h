@@ -116,8 +116,14 @@ struct backend {
 /* Fail with a report that names the action, the path and the root. */
 enum outcome local_failed(struct backend *, int error, const char *act, const char *path,
     struct report *);
-/* Like local_failed, after a failure to create `path`. Also detects an impossible name. */
-enum outcome local_create_failed(struct backend *, int error, const char *act, const char *path,
+/*
+ * Like local_failed, after a failure to create `path` in its directory `dir`. Also detects an
+ * impossible name and a full directory.
+ */
+enum outcome local_create_failed(struct backend *, int error, int dir, const char *act,
+    const char *path, struct report *);
+/* True if a new name has failed because `dir`, at `path`, is full. Then report it, for a RETRY. */
+bool names_are_exhausted(const struct backend *, int error, int dir, struct view path,
     struct report *);
 
 /*

@@ -27,7 +27,7 @@ is_occupied(int error)
 }
 
 static enum outcome
-rename_failed(struct backend *self, const struct change *change, struct report *report)
+rename_failed(struct backend *self, int to_dir, const struct change *change, struct report *report)
 {
     const int error = errno;
     const enum outcome outcome = local_explain(self, change->to, report);
@@ -38,6 +38,8 @@ rename_failed(struct backend *self, const struct change *change, struct report *
         return report_set(report, RETRY, CAUSE_BUSY,
             "%s: cannot rename %s in %.150s: somebody else keeps changing it", self->name,
             path_excerpt(change->path).text, self->place);
+    if (names_are_exhausted(self, error, to_dir, path_parent(view_of(change->to)), report))
+        return RETRY;
     if (error != EXDEV && error != EBUSY)
         return local_failed(self, error, "rename", change->path, report);
     return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
@@ -67,7 +69,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
             continue;
         }
         if (!is_occupied(errno) || tries == TRIES_MAX)
-            outcome = rename_failed(self, change, report);
+            outcome = rename_failed(self, to_dir, change, report);
         else
             outcome = trash_move(self, &trash, to_dir, to, change->to, report);
     }
@@ -107,9 +109,9 @@ rename_to(struct backend *self, int from_dir, const struct stat *source,
         is_same(source, to->fd, name_of(change->to)))
         outcome = disk_unlink(from_dir, name_of(change->path)) == 0
             ? DONE
-            : rename_failed(self, change, report);
+            : rename_failed(self, to->fd, change, report);
     else if (S_ISREG(source->st_mode) && sync_if_replacing(self, from_dir, to->fd, change) != 0)
-        outcome = rename_failed(self, change, report);
+        outcome = rename_failed(self, to->fd, change, report);
     else
         outcome = rename_at(self, from_dir, to->fd, change, report);
     parent_release(&to);

@@ -9,6 +9,8 @@
  *
  * Listing a directory for each name would be slow. So the hashes of all listed names are cached for
  * KNOWN_MS. A removed or moved name leaves the cache at once.
+ *
+ * The end of the file explains why a file system has refused a name.
  */
 #include "backends/local/local_internal.h"
 
@@ -23,6 +25,7 @@
 #include <xxhash.h>
 
 enum { KNOWN_MAX = 1 << 16, KNOWN_MS = 1000 };
+enum { FULL_DIRECTORY_MIN_BYTES = 16 << 10, ROOM_MIN_BYTES = 1 << 20 };
 
 struct known_names {
     uint64_t since_ns;
@@ -215,4 +218,46 @@ names_are_possible(const struct backend *self, const char *path)
     }
     disk->close(probes);
     return are_possible;
+}
+
+/* Return true if the disk has space, and takes a new name in another directory. */
+static bool
+has_room_elsewhere(const struct backend *self)
+{
+    static const char name[] = PROBE_DIRECTORY "/room";
+    struct statvfs found;
+    int fd;
+
+    if (disk->space(self->root, &found) != 0 ||
+        (uint64_t) found.f_bavail * found.f_frsize < ROOM_MIN_BYTES)
+        return false;
+    fd = disk->openat(self->root, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return false;
+    disk->close(fd);
+    disk->unlinkat(self->root, name, 0);
+    return true;
+}
+
+/*
+ * FAT32 and ext4 limit the size of a directory, and report that limit as ENOSPC. Free blocks alone do
+ * not rule out a full disk, which may lack inodes, or on btrfs the space for metadata.
+ */
+bool
+names_are_exhausted(const struct backend *self, int error, int dir, struct view path,
+    struct report *report)
+{
+    struct stat found;
+    char *text;
+
+    if (error != ENOSPC || disk->stat(dir, &found) != 0 ||
+        found.st_size < FULL_DIRECTORY_MIN_BYTES || !has_room_elsewhere(self))
+        return false;
+    text = view_dup(path);
+    report_set(report, RETRY, CAUSE_NO_SPACE,
+        "%s: %.100s has space, but its directory %s" TAKES_NO_NAMES "%s", self->name, self->place,
+        path_excerpt(text).text,
+        path_is_internal(path) ? "" : ". Move some of its files to other directories");
+    free(text);
+    return true;
 }

@@ -155,9 +155,14 @@ step(struct backend *self, struct parent *above, const char *path, bool make, st
     memcpy(name, start, (size_t) (end - start));
     name[end - start] = '\0';
     fd = open_part(self, above, name, make);
-    if (fd < 0)
-        return local_failed(self, !make && errno == ENOTDIR ? ENOENT : errno,
-            "open the directory of", path, report);
+    if (fd < 0) {
+        const int error = !make && errno == ENOTDIR ? ENOENT : errno;
+
+        if (names_are_exhausted(self, error, above->fd, path_parent((struct view){ path, length }),
+                report))
+            return RETRY;
+        return local_failed(self, error, "open the directory of", path, report);
+    }
     if (disk->stat(fd, &found) != 0)
         outcome = local_failed(self, errno, "look at the directory of", path, report);
     else if (found.st_dev != self->device)

@@ -67,6 +67,9 @@ create(struct backend *self, struct temporary *temporary, const char *path, uint
             outcome = local_remove_at(self, temporary->parent->fd, temporary->name, path, report);
         else if (errno == ENOENT)
             parents_forget(self);
+        else if (errno == ENOSPC)
+            outcome =
+                local_create_failed(self, errno, temporary->parent->fd, "create", path, report);
         else
             outcome = local_failed(self, errno, "create", path, report);
         parent_release(&temporary->parent);
@@ -197,7 +200,7 @@ rename_over(struct backend *self, const struct temporary *temporary, const struc
             return DONE;
         }
         if (errno != EISDIR || tries == TRIES_MAX)
-            outcome = local_create_failed(self, errno, "finish writing", path, report);
+            outcome = local_create_failed(self, errno, target->fd, "finish writing", path, report);
         else
             outcome = trash_move(self, &trash, target->fd, name, path, report);
     }

@@ -66,9 +66,10 @@ void
 alarm_replace_advice(struct report *reason)
 {
     static const char *const beginnings[] = {
-        ". " ADVICE MAKE_ROOM, ". " ADVICE "To see how much its versions take", /* 1.1 */
-        ". To see how much its versions take",                                  /* 1.0 */
-        ". To free the oldest versions", /* both, for a bucket */
+        ". " ADVICE MAKE_ROOM, ". " ADVICE MOVE_BACKUP,
+        ". " ADVICE "To see how much its versions take", /* 1.1 */
+        ". To see how much its versions take",           /* 1.0 */
+        ". To free the oldest versions",                 /* both, for a bucket */
     };
     const struct report full = *reason;
 
@@ -76,8 +77,8 @@ alarm_replace_advice(struct report *reason)
         const char *advice = strstr(full.text, beginnings[i]);
 
         if (advice)
-            report_set(reason, RETRY, full.cause,
-                "%.*s. " MAKE_ROOM ", or first deal with the folder's alarm",
-                (int) (advice - full.text), full.text);
+            report_set(reason, RETRY, full.cause, "%.*s. %s, or first deal with the folder's alarm",
+                (int) (advice - full.text), full.text,
+                strstr(advice, MOVE_BACKUP) ? MOVE_BACKUP : MAKE_ROOM);
     }
 }

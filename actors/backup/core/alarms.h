@@ -35,8 +35,9 @@ bool alarms_need_row(struct view alarms, const struct message_item *old);
 /* Refuse a prune. With `has_time`, the prune takes a time, and we name the latest that is allowed. */
 enum outcome alarm_refuse(const struct message_alarm *, bool has_time, struct report *);
 
-/* The advice of a full backup begins with these words. */
+/* The advice of a full backup begins with these words; with the second, if it lacks only names. */
 #define MAKE_ROOM "Give the backup more space"
+#define MOVE_BACKUP "Move the backup to XFS or btrfs, which have no such limit"
 
 /* Replace the advice at the end of a full backup's reason by one that frees no versions. */
 void alarm_replace_advice(struct report *reason);

@@ -109,8 +109,10 @@ void backup_post(struct backup *, const char *to, struct message, struct body *t
 /* End the session soon, and try again later. */
 void backup_fail(struct backup *, const struct report *);
 uint64_t backup_backoff_ms(const struct backup *, uint64_t doublings, uint64_t most_ms);
-void backup_advise_prune(const struct backup *,
-    struct report *); /* adds the remedy for a full place */
+/* True if the failure is a full place, or a full directory of priors. Fewer versions would help. */
+bool versions_are_in_the_way(const struct report *);
+/* Add the remedy for such a failure. */
+void backup_advise_prune(const struct backup *, struct report *);
 
 /* clocks.c */
 uint64_t backup_next_arrival(struct backup *);

@@ -26,13 +26,21 @@ backup_backoff_ms(const struct backup *self, uint64_t doublings, uint64_t most_m
     return RETRY_MIN_MS + ms + clock_ns() / 1000 % (1 + ms / JITTER_PARTS);
 }
 
+bool
+versions_are_in_the_way(const struct report *report)
+{
+    if (is_full_directory(report))
+        return strstr(report->text, PRIOR_DIRECTORY TAKES_NO_NAMES);
+    return report->cause == CAUSE_NO_SPACE;
+}
+
 void
 backup_advise_prune(const struct backup *self, struct report *report)
 {
     const struct report full = *report;
     char *command;
 
-    if (full.cause != CAUSE_NO_SPACE || !backup_keeps_versions(self))
+    if (!versions_are_in_the_way(&full) || !backup_keeps_versions(self))
         return;
     /* The server cannot free the versions of such a bucket, and must not be able to. */
     if (!self->args.relay && self->claim->lifecycle.rules.versioning == VERSIONING_ON) {
@@ -47,10 +55,10 @@ backup_advise_prune(const struct backup *self, struct report *report)
               shell_word(self->args.config ? self->args.config : "FILE").text)
         : memory_print("knarr backup prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
-        "%.240s. " ADVICE MAKE_ROOM
-        ". Or give up old versions; to see what that would free, run%s: " CMD
+        "%.240s. " ADVICE "%s. Or give up old versions; to see what that would free, run%s: " CMD
         "%s --versions-before 0s" CMD_END,
-        full.text, self->args.relay ? " at the worker" : "", command);
+        full.text, is_full_directory(&full) ? MOVE_BACKUP : MAKE_ROOM,
+        self->args.relay ? " at the worker" : "", command);
     free(command);
 }
 

@@ -368,7 +368,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
         expiry_note_plain(self);
     if (item_is_lacking(&job->old))
         point_note_skipped(self, &job->old, item);
-    if (outcome != DONE && report->cause == CAUSE_NO_SPACE)
+    if (outcome != DONE && versions_are_in_the_way(report))
         point_note_full(self);
     if (outcome == DONE)
         record_new_form(job);

@@ -80,7 +80,7 @@ writable_add_facts(struct journal *self, struct health_facts *facts)
     const int *primary = self->primary_directory;
 
     facts->is_full = journal_has_less_space(self, RESERVED_BYTES) || is_log_full(self) ||
-        failure->cause == CAUSE_NO_SPACE;
+        (failure->cause == CAUSE_NO_SPACE && !is_full_directory(failure));
     if (self->is_broken)
         facts->write_error = "the journal cannot be written";
     else if (failure->text[0])

@@ -60,10 +60,22 @@ the_advice_of_every_release_is_replaced(void)
     }
 }
 
+static void
+a_full_directory_is_not_told_to_get_more_space(void)
+{
+    struct report reason = { CAUSE_NO_SPACE,
+        "full. " ADVICE MOVE_BACKUP ". Or give up old versions" };
+
+    alarm_replace_advice(&reason);
+    check(strcmp(reason.text, "full. " MOVE_BACKUP ", or first deal with the folder's alarm") == 0);
+}
+
 static const struct test tests[] = {
     { "a prune is refused by the earliest alarm that it touches",
         a_prune_is_refused_by_the_earliest_alarm_that_it_touches },
     { "the advice of every release is replaced", the_advice_of_every_release_is_replaced },
+    { "a full directory is not told to get more space",
+        a_full_directory_is_not_told_to_get_more_space },
 };
 
 TEST_MAIN(tests)
