@@ -1,102 +1,135 @@
 /*
- * batch - many small files with a single wait.
+ * batch - many requests with a single wait.
  *
- *     WRITE WRITE WRITE ...  ──▶
+ *     WRITE MAKE DELETE ...  ──▶
  *                            ◀── ANSWER ANSWER ANSWER ...   in any order
  *
- * The requests of a round have consecutive numbers, so the number of an answer leads to its file.
- * The server makes all writes that have arrived durable with a single sync. If the server restarts,
- * another round sends the files that it has not taken.
+ * The requests of a round have consecutive numbers, so the number of an answer leads to its request.
+ * The server makes all changes that have arrived durable with a single sync. If the server restarts,
+ * another round sends the requests that it has not taken.
  */
 
+#include "client/batch.h"
+
+#include "base/memory.h"
+#include "base/names/path.h"
 #include "client/change.h"
 #include "client/pages.h"
+#include "transport/handover.h"
+
+#include <assert.h>
+
+struct entry {
+    struct message request;
+    struct body body;
+    char *uri, *to; /* `to` is NULL except for a MOVE */
+    batch_ended *ended;
+    void *context;
+    struct knarr_result result;
+    struct envelope *content; /* the answer to a READ */
+    bool is_answered;
+};
 
 struct batch {
     struct knarr *session;
-    struct knarr_file *files;
-    size_t count;
-    struct message request;             /* of a read: the fields that are equal for all files */
-    struct knarr_write_options options; /* of a write */
-    struct span span;                   /* of this round */
-    size_t sent[KNARR_BATCH_FILES];     /* the index of the file for each request of this round */
+    bool waits;
+    struct entry *entries;
+    size_t count, capacity;
+    size_t bytes, handovers;
+    struct span span;            /* of this round */
+    size_t sent[BATCH_REQUESTS]; /* the index of the entry for each request of this round */
     size_t open_count, answered_count;
-    bool is_answered[KNARR_BATCH_FILES];
     struct report report;
 };
+
+struct batch *
+batch_new(struct knarr *session, bool waits)
+{
+    struct batch *self = memory_new(sizeof *self);
+
+    self->session = session;
+    self->waits = waits;
+    return self;
+}
+
+void
+batch_free(struct batch **batch)
+{
+    if (!*batch)
+        return;
+    assert((*batch)->count == 0);
+    free((*batch)->entries);
+    free(*batch);
+    *batch = NULL;
+}
+
+/* ---- a round --------------------------------------------------------------------------------- */
 
 static enum outcome
 send_request(struct batch *self, size_t i)
 {
-    const struct knarr_file *file = &self->files[i];
-    struct message message = self->request;
+    struct entry *entry = &self->entries[i];
     struct body body;
 
-    self->span.last = session_id(self->session);
+    entry->request.ping.id = self->span.last = session_id(self->session); /* the first field */
     if (self->open_count == 0)
         self->span.first = self->span.last;
     self->sent[self->open_count++] = i;
-    if (message.tag == READ) {
-        message.read.id = self->span.last;
-        message.read.uri = view_of(file->uri);
-        message.read.length = file->length;
-        return session_send_message(self->session, &message, NULL, &self->report);
-    }
-    self->options.mode = file->mode;
-    self->options.mtime_ns = file->mtime_ns;
-    self->options.attributes = NULL;
-    self->options.version = 0;
-    message = write_message(self->span.last, file->uri, file->length, &self->options);
-    body_copy(&body, (struct view){ file->bytes, file->length });
-    return session_send_message(self->session, &message, &body, &self->report);
+    if (entry->request.tag != WRITE)
+        return session_send_message(self->session, &entry->request, NULL, &self->report);
+    body_share(&body, &entry->body);
+    return session_send_message(self->session, &entry->request, &body, &self->report);
 }
 
 static enum outcome
-on_content(struct batch *self, struct knarr_file *file, struct envelope *envelope)
+on_content(struct batch *self, struct entry *entry, struct envelope **take_envelope)
 {
-    const struct message_content *content = &envelope_message(envelope)->content;
-    const struct view bytes = body_view(envelope_body(envelope));
+    const struct message_content *content = &envelope_message(*take_envelope)->content;
+    const size_t length = body_view(envelope_body(*take_envelope)).length;
+    const uint64_t asked = entry->request.read.length;
 
-    if (self->request.tag != READ || content->offset != 0 ||
-        bytes.length != (content->size < file->length ? content->size : file->length))
+    if (entry->request.tag != READ || content->offset != 0 ||
+        length != (content->size < asked ? content->size : asked))
         return session_protocol_error(self->session, "a read was answered with other bytes",
             &self->report);
-    if (bytes.length > 0)
-        memcpy(file->bytes, bytes.at, bytes.length);
-    result_report(&file->result, DONE, &self->report);
-    result_content(&file->result, content);
-    file->result.size = content->size;
+    result_report(&entry->result, DONE, &self->report);
+    result_content(&entry->result, content);
+    entry->result.size = content->size;
+    entry->content = *take_envelope;
+    *take_envelope = NULL;
     return DONE;
 }
 
 static enum outcome
-on_answer(struct batch *self, struct knarr_file *file, struct envelope *envelope)
+on_answer(struct batch *self, struct entry *entry, struct envelope *envelope)
 {
-    if (self->request.tag == READ && envelope_message(envelope)->answer.outcome == DONE)
+    if (entry->request.tag == READ && envelope_message(envelope)->answer.outcome == DONE)
         return session_protocol_error(self->session, "a read was answered without bytes",
             &self->report);
-    return result_answer(&file->result, self->session, envelope, &self->report);
+    return result_answer(&entry->result, self->session, envelope, &self->report);
 }
 
 static enum outcome
-on_message(struct batch *self, struct envelope *envelope)
+on_message(struct batch *self, struct envelope **envelope)
 {
-    const struct message *message = envelope_message(envelope);
+    const struct message *message = envelope_message(*envelope);
     const bool is_content = message->tag == CONTENT;
-    size_t i;
+    struct entry *entry;
     enum outcome outcome;
+    uint64_t id;
 
     if (message->tag == GO)
         return DONE; /* the files need no more credit */
     if (!is_content && message->tag != ANSWER)
         return session_protocol_error(self->session, "a request was not answered", &self->report);
-    i = self->sent[(is_content ? message->content.id : message->answer.id) - self->span.first];
-    if (self->is_answered[i])
+    id = is_content ? message->content.id : message->answer.id;
+    entry = &self->entries[self->sent[id - self->span.first]];
+    if (entry->is_answered)
         return session_protocol_error(self->session, "a request was answered twice", &self->report);
-    outcome = (is_content ? on_content : on_answer)(self, &self->files[i], envelope);
+    outcome = is_content ? on_content(self, entry, envelope) : on_answer(self, entry, *envelope);
     if (outcome != DONE)
         return outcome;
-    self->is_answered[i] = true;
+    entry->is_answered = true;
     self->answered_count++;
     self->open_count--;
     return DONE;
@@ -112,7 +145,7 @@ receive_answers(struct batch *self)
 
         outcome = session_receive_message(self->session, self->span, &envelope, &self->report);
         if (outcome == DONE)
-            outcome = on_message(self, envelope);
+            outcome = on_message(self, &envelope);
         envelope_close(&envelope);
     }
     return outcome;
@@ -124,12 +157,12 @@ may_repeat(const struct batch *self)
 {
     uint64_t id = self->span.first;
 
-    while (self->is_answered[self->sent[id - self->span.first]])
+    while (self->entries[self->sent[id - self->span.first]].is_answered)
         id++;
     return session_may_repeat(self->session, id);
 }
 
-/* DONE: another round may send the files that are still unanswered. */
+/* DONE: another round may send the requests that are still unanswered. */
 static enum outcome
 run_round(struct batch *self)
 {
@@ -137,7 +170,7 @@ run_round(struct batch *self)
 
     self->open_count = 0;
     for (size_t i = 0; i < self->count && outcome == DONE; i++)
-        if (!self->is_answered[i])
+        if (!self->entries[i].is_answered)
             outcome = send_request(self, i);
     if (outcome != DONE)
         return outcome;
@@ -145,71 +178,209 @@ run_round(struct batch *self)
     return outcome == RETRY && may_repeat(self) ? DONE : outcome;
 }
 
-static enum outcome
-check_limits(struct batch *self)
-{
-    bool fits = self->count <= KNARR_BATCH_FILES;
+/* ---- the batch ------------------------------------------------------------------------------- */
 
-    for (size_t i = 0; i < self->count; i++)
-        fits = fits && self->files[i].length <= KNARR_BATCH_FILE_BYTES;
-    return fits ? DONE
-                : report_set(&self->report, REFUSED, CAUSE_INVALID_ARGUMENT,
-                      "a batch has at most %d files of at most %d bytes", KNARR_BATCH_FILES,
-                      KNARR_BATCH_FILE_BYTES);
+/* Call the callbacks, and empty the batch. The unanswered requests get `outcome`, and the report. */
+static void
+end_entries(struct batch *self, enum outcome outcome)
+{
+    for (struct entry *entry = self->entries; entry < self->entries + self->count; entry++) {
+        struct batch_answer answer = { entry->uri, &entry->request, .result = entry->result };
+
+        if (!entry->is_answered)
+            result_report(&answer.result, outcome, &self->report);
+        if (entry->content)
+            answer.content = body_view(envelope_body(entry->content));
+        entry->ended(entry->context, &answer);
+        envelope_close(&entry->content);
+        body_clear(&entry->body);
+        free(entry->uri);
+        free(entry->to);
+    }
+    self->count = self->answered_count = self->bytes = self->handovers = 0;
 }
 
-static void
-run(struct batch *self)
+void
+batch_run(struct batch *self)
 {
-    enum outcome outcome = check_limits(self);
+    enum outcome outcome = DONE;
 
-    for (size_t i = 0; i < self->count; i++)
-        result_init(&self->files[i].result);
     while (outcome == DONE && self->answered_count < self->count)
         outcome = run_round(self);
-    for (size_t i = 0; i < self->count; i++)
-        if (i >= KNARR_BATCH_FILES || !self->is_answered[i])
-            result_report(&self->files[i].result, outcome, &self->report);
     /* After one wait has failed, each further one would only use up its timeout, too. */
     for (size_t i = 0; i < self->count && outcome == DONE; i++)
-        if (self->files[i].result.is_busy &&
-            pages_resume_wait(self->session, self->options.wait, &self->files[i].result) !=
-                KNARR_DONE)
+        if (self->entries[i].result.is_busy &&
+            pages_resume_wait(self->session, self->waits, &self->entries[i].result) != KNARR_DONE)
             break;
+    end_entries(self, outcome);
+}
+
+void
+batch_cancel(struct batch *self)
+{
+    end_entries(self, report_set(&self->report, RETRY, CAUSE_NETWORK, "the request was not sent"));
+}
+
+static struct view *
+uri_of(struct message *request)
+{
+    switch (request->tag) {
+    case READ: return &request->read.uri;
+    case WRITE: return &request->write.uri;
+    case MAKE: return &request->make.uri;
+    case DELETE: return &request->delete.uri;
+    case MOVE: return &request->move.uri;
+    default: assert(request->tag == MODE); return &request->mode.uri;
+    }
+}
+
+/* Let the view point to a copy of its text, and return the copy. */
+static char *
+keep(struct view *text)
+{
+    char *copy = view_dup(*text);
+
+    text->at = copy;
+    return copy;
+}
+
+void
+batch_add(struct batch *self, const struct message *request, struct body *take_body,
+    batch_ended *ended, void *context)
+{
+    const size_t bytes = request->tag == READ ? (size_t) request->read.length
+        : request->tag == WRITE               ? (size_t) request->write.size
+                                              : 0;
+    struct entry *entry;
+
+    assert(bytes <= BATCH_FILE_BYTES);
+    if (self->count == BATCH_REQUESTS || self->bytes + bytes > BATCH_BYTES)
+        batch_run(self);
+    if (self->count == self->capacity) {
+        self->capacity = self->capacity ? 2 * self->capacity : 4;
+        self->entries = memory_resize(self->entries, self->capacity * sizeof *self->entries);
+    }
+    entry = &self->entries[self->count++];
+    *entry = (struct entry){ *request, .ended = ended, .context = context };
+    result_init(&entry->result);
+    entry->uri = keep(uri_of(&entry->request));
+    entry->to = request->tag == MOVE ? keep(&entry->request.move.to) : NULL;
+    if (take_body)
+        body_move(&entry->body, take_body);
+    else
+        body_init(&entry->body);
+    self->bytes += bytes;
+    self->handovers += request->tag == WRITE && request->write.handover != 0;
+    if (self->handovers == HANDOVERS_AT_ONCE)
+        batch_run(self);
+}
+
+static struct view
+without_last_slash(struct view uri)
+{
+    uri.length -= uri.length > 0 && uri.at[uri.length - 1] == '/';
+    return uri;
+}
+
+void
+batch_settle(struct batch *self, const char *uri)
+{
+    const struct view asked = without_last_slash(view_of(uri));
+
+    for (size_t i = 0; i < self->count; i++) {
+        struct message *request = &self->entries[i].request;
+
+        if (path_overlaps(without_last_slash(*uri_of(request)), asked) ||
+            (request->tag == MOVE && path_overlaps(without_last_slash(request->move.to), asked)))
+            batch_run(self);
+    }
+}
+
+/* ---- arrays of files ------------------------------------------------------------------------- */
+
+static void
+end_file(void *context, struct batch_answer *answer)
+{
+    struct knarr_file *file = context;
+
+    if (answer->content.length > 0)
+        memcpy(file->bytes, answer->content.at, answer->content.length);
+    file->result = answer->result;
+}
+
+/* False: the limits of knarr.h are exceeded, and each file has that result. */
+static bool
+check_limits(struct knarr_file *files, size_t count)
+{
+    bool fits = count <= KNARR_BATCH_FILES;
+    struct report report;
+
+    for (size_t i = 0; i < count; i++)
+        fits = fits && files[i].length <= KNARR_BATCH_FILE_BYTES;
+    if (fits)
+        return true;
+    report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+        "a batch has at most %d files of at most %d bytes", KNARR_BATCH_FILES,
+        KNARR_BATCH_FILE_BYTES);
+    for (size_t i = 0; i < count; i++) {
+        result_init(&files[i].result);
+        result_report(&files[i].result, REFUSED, &report);
+    }
+    return false;
 }
 
 void
 knarr_write_batch(struct knarr *session, struct knarr_file *files, size_t count,
     const struct knarr_write_options *given)
 {
-    run(&(struct batch){
-        .session = session,
-        .files = files,
-        .count = count,
-        .request = { .tag = WRITE },
-        .options = write_options_of(given),
-    });
+    struct knarr_write_options options = write_options_of(given);
+    struct batch *batch;
+
+    if (!check_limits(files, count))
+        return;
+    batch = batch_new(session, options.wait);
+    options.attributes = NULL;
+    options.version = 0;
+    for (struct knarr_file *file = files; file < files + count; file++) {
+        struct message request;
+        struct body body;
+
+        options.mode = file->mode;
+        options.mtime_ns = file->mtime_ns;
+        request = write_message(0, file->uri, file->length, &options);
+        body_copy(&body, (struct view){ file->bytes, file->length });
+        batch_add(batch, &request, &body, end_file, file);
+    }
+    batch_run(batch);
+    batch_free(&batch);
+}
+
+void
+batch_read_files(struct knarr *session, struct knarr_file *files, size_t count,
+    const struct knarr_read_options *given)
+{
+    const struct knarr_read_options options =
+        given ? *given : (struct knarr_read_options){ .min_seq = 0 };
+    struct batch *batch = batch_new(session, false);
+
+    for (struct knarr_file *file = files; file < files + count; file++)
+        batch_add(batch,
+            &(struct message){ .tag = READ,
+                .read = { .uri = view_of(file->uri),
+                    .length = file->length,
+                    .consistency = options.consistency,
+                    .stale_ms = options.stale_ms,
+                    .min_seq = options.min_seq,
+                    .verifies = options.verifies } },
+            NULL, end_file, file);
+    batch_run(batch);
+    batch_free(&batch);
 }
 
 void
 knarr_read_batch(struct knarr *session, struct knarr_file *files, size_t count,
     const struct knarr_read_options *given)
 {
-    const struct knarr_read_options options =
-        given ? *given : (struct knarr_read_options){ .min_seq = 0 };
-
-    run(&(struct batch){
-        .session = session,
-        .files = files,
-        .count = count,
-        .request = {
-            .tag = READ,
-            .read = {
-                .consistency = options.consistency,
-                .stale_ms = options.stale_ms,
-                .min_seq = options.min_seq,
-                .verifies = options.verifies,
-            },
-        },
-    });
+    if (check_limits(files, count))
+        batch_read_files(session, files, count, given);
 }

@@ -33,6 +33,52 @@ write_message(uint64_t id, const char *uri, uint64_t size,
             options->version, attributes } };
 }
 
+struct message
+remove_message(const char *uri, bool recursive, const struct knarr_write_options *options)
+{
+    return (struct message){ .tag = DELETE,
+        .delete = { .uri = view_of(uri),
+            .recursive = recursive,
+            .version = options->version,
+            .acks = acks_in_message(options),
+            .wait = options->wait,
+            .timeout_ms = options->timeout_ms } };
+}
+
+struct message
+mkdir_message(const char *uri, const struct knarr_write_options *options)
+{
+    return (struct message){ .tag = MAKE,
+        .make = { .uri = view_of(uri),
+            .mode = options->mode,
+            .acks = acks_in_message(options),
+            .wait = options->wait,
+            .timeout_ms = options->timeout_ms } };
+}
+
+struct message
+move_message(const char *uri, const char *to, const struct knarr_write_options *options)
+{
+    return (struct message){ .tag = MOVE,
+        .move = { .uri = view_of(uri),
+            .to = view_of(to),
+            .acks = acks_in_message(options),
+            .wait = options->wait,
+            .timeout_ms = options->timeout_ms } };
+}
+
+struct message
+chmod_message(const char *uri, uint32_t mode, const struct knarr_write_options *options)
+{
+    return (struct message){ .tag = MODE,
+        .mode = { .uri = view_of(uri),
+            .mode = mode,
+            .acks = acks_in_message(options),
+            .wait = options->wait,
+            .timeout_ms = options->timeout_ms,
+            .mtime_ns = options->mtime_ns } };
+}
+
 enum outcome
 change_ended(struct knarr *self, struct envelope *envelope, struct ending *ending)
 {
@@ -73,18 +119,8 @@ enum knarr_outcome
 knarr_remove(struct knarr *self, const char *uri, bool recursive,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options options = write_options_of(given);
-    struct message message = {
-        .tag = DELETE,
-        .delete = {
-            .uri = view_of(uri),
-            .recursive = recursive,
-            .version = options.version,
-            .acks = acks_in_message(&options),
-            .wait = options.wait,
-            .timeout_ms = options.timeout_ms,
-        },
-    };
+    const struct knarr_write_options options = write_options_of(given);
+    const struct message message = remove_message(uri, recursive, &options);
 
     return pages_change(self, &message, options.wait, result);
 }
@@ -107,17 +143,8 @@ enum knarr_outcome
 knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_options *given,
     struct knarr_result *result)
 {
-    struct knarr_write_options options = write_options_of(given);
-    struct message message = {
-        .tag = MAKE,
-        .make = {
-            .uri = view_of(uri),
-            .mode = options.mode,
-            .acks = acks_in_message(&options),
-            .wait = options.wait,
-            .timeout_ms = options.timeout_ms,
-        },
-    };
+    const struct knarr_write_options options = write_options_of(given);
+    const struct message message = mkdir_message(uri, &options);
 
     return pages_change(self, &message, options.wait, result);
 }
@@ -126,17 +153,8 @@ enum knarr_outcome
 knarr_move(struct knarr *self, const char *uri, const char *to,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options options = write_options_of(given);
-    struct message message = {
-        .tag = MOVE,
-        .move = {
-            .uri = view_of(uri),
-            .to = view_of(to),
-            .acks = acks_in_message(&options),
-            .wait = options.wait,
-            .timeout_ms = options.timeout_ms,
-        },
-    };
+    const struct knarr_write_options options = write_options_of(given);
+    const struct message message = move_message(uri, to, &options);
 
     return pages_change(self, &message, options.wait, result);
 }
@@ -145,18 +163,8 @@ enum knarr_outcome
 knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    struct knarr_write_options options = write_options_of(given);
-    struct message message = {
-        .tag = MODE,
-        .mode = {
-            .uri = view_of(uri),
-            .mode = mode,
-            .acks = acks_in_message(&options),
-            .wait = options.wait,
-            .timeout_ms = options.timeout_ms,
-            .mtime_ns = options.mtime_ns,
-        },
-    };
+    const struct knarr_write_options options = write_options_of(given);
+    const struct message message = chmod_message(uri, mode, &options);
 
     return pages_change(self, &message, options.wait, result);
 }

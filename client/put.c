@@ -45,8 +45,8 @@ struct put {
     uint64_t id;
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
-    uint64_t credit;          /* bytes that may be sent now */
-    uint64_t handover, holes; /* as in WRITE */
+    uint64_t credit; /* bytes that may be sent now */
+    struct put_hints hints;
     bool has_begun, is_complete;
     int got; /* of put_poll: the results of message_receive */
     struct envelope *received;
@@ -106,8 +106,8 @@ first_message(const struct put *self)
 
     options.attributes = attributes_of(self);
     message = write_message(self->id, self->uri, self->size, &options);
-    message.write.handover = self->handover;
-    message.write.holes = self->holes;
+    message.write.handover = self->hints.handover;
+    message.write.holes = self->hints.holes;
     return message;
 }
 
@@ -264,6 +264,15 @@ put_may_start_again(const struct knarr *session, const struct knarr_result *resu
         session_may_repeat(session, session->last_id);
 }
 
+struct put_hints
+put_offer_file(const struct knarr *session, int fd, uint64_t size)
+{
+    if (size == KNARR_SIZE_UNKNOWN || size < SHARED_BYTES_MIN)
+        return (struct put_hints){ 0, 0 };
+    return (struct put_hints){ .holes = disk_count_holes(fd),
+        .handover = disk_may_clone(fd) ? handover_send(session->endpoint, fd) : 0 };
+}
+
 enum knarr_outcome
 put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
@@ -282,10 +291,8 @@ put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
 
     result_init(result);
     outcome = connect_put(&self);
-    if (outcome == DONE && fd >= 0 && size != KNARR_SIZE_UNKNOWN && size >= SHARED_BYTES_MIN) {
-        self.holes = disk_count_holes(fd);
-        self.handover = disk_may_clone(fd) ? handover_send(session->endpoint, fd) : 0;
-    }
+    if (outcome == DONE && fd >= 0)
+        self.hints = put_offer_file(session, fd, size);
     return run(&self, outcome);
 }
 

@@ -31,6 +31,14 @@ enum knarr_outcome put_file(struct knarr *, const char *uri, int fd, uint64_t si
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *, struct knarr_result *);
 
+/* The fields of a WRITE that let the primary save space. */
+struct put_hints {
+    uint64_t handover, holes;
+};
+
+/* Do what put_file() does with `fd`, for a caller that sends the WRITE itself. */
+struct put_hints put_offer_file(const struct knarr *, int fd, uint64_t size);
+
 /*
  * Call right after knarr_put or put_file. True: the server has stopped before the upload had any
  * effect. If you can read the source again, repeat the call, which then waits for the next server.

@@ -16,6 +16,9 @@
 
 #include <stdint.h>
 
+/* So many files may be on their way before their WRITEs. By default, the socket queues only ten. */
+enum { HANDOVERS_AT_ONCE = 8 };
+
 /*
  * Send the descriptor to the server at the endpoint. Never waits. Returns the token; 0: not sent.
  */
