@@ -223,22 +223,33 @@ disk_keeps_holes(int fd)
     return type != MSDOS_SUPER_MAGIC && type != exfat;
 }
 
+bool
+disk_links_slowly(int fd)
+{
+    return type_of(fd) == ZFS_MAGIC;
+}
+
+bool
+disk_is_native(int fd)
+{
+    static const uint32_t types[] = { EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
+        F2FS_SUPER_MAGIC, ZFS_MAGIC, OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC };
+    const unsigned long type = type_of(fd);
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if (type == types[i])
+            return true;
+    return false;
+}
+
 /* A new descriptor has the lowest free number, so the number shows how many are in use. */
 static bool
 real_may_hold(int fd)
 {
-    static const uint32_t types[] = { EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC,
-        F2FS_SUPER_MAGIC, ZFS_MAGIC, OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC };
     struct rlimit limit;
-    struct statfs found;
 
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || (rlim_t) fd >= limit.rlim_cur / HELD_SHARE ||
-        fstatfs(fd, &found) != 0)
-        return false;
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
-        if ((uint32_t) found.f_type == types[i])
-            return true;
-    return false;
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 && (rlim_t) fd < limit.rlim_cur / HELD_SHARE &&
+        disk_is_native(fd);
 }
 
 static int

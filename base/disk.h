@@ -87,6 +87,13 @@ bool disk_is_marked(int fd);
 bool disk_may_clone(int fd);
 /* Return true if it can compress them. */
 bool disk_may_compress(int fd);
+/* Return true if it waits for the disk to give an unnamed file (O_TMPFILE) its name. */
+bool disk_links_slowly(int fd);
+/*
+ * Return true for one of Linux's own local file systems. With FUSE, a share or FAT, an open file may
+ * not be removable, and syncfs() may end before the disk has the data.
+ */
+bool disk_is_native(int fd);
 /* Return false on FAT and exFAT, which write a hole as zeros. */
 bool disk_keeps_holes(int fd);
 

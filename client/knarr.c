@@ -18,17 +18,11 @@ copy_of(const char *text, const char *otherwise)
     return memory_copy(text, strlen(text));
 }
 
-struct knarr *
-knarr_open(const char *endpoint, const struct knarr_identity *identity, struct knarr_result *result)
+static struct knarr *
+session_new(const char *endpoint, const struct knarr_identity *identity)
 {
-    static const struct knarr_identity defaults = { .client = NULL };
     struct knarr *self = memory_new(sizeof *self);
-    struct report report;
-    enum outcome outcome;
 
-    result_init(result);
-    if (!identity)
-        identity = &defaults;
     self->endpoint = copy_of(endpoint, "");
     self->nodes = strchr(self->endpoint, ',') && strstr(strchr(self->endpoint, ','), "://")
         ? copy_of(endpoint, "")
@@ -42,6 +36,38 @@ knarr_open(const char *endpoint, const struct knarr_identity *identity, struct k
     self->timeout_ms = identity->timeout_ms ? identity->timeout_ms : TIMEOUT_MS;
     body_init(&self->last_body);
     self->context = context_take();
+    return self;
+}
+
+/* In a cluster, the new session asks the node first that the other one has found to lead. */
+struct knarr *
+session_duplicate(const struct knarr *other)
+{
+    char *endpoint = other->nodes ? memory_print("%s,%s", other->endpoint, other->nodes)
+                                  : copy_of(other->endpoint, "");
+    struct knarr *self = session_new(endpoint,
+        &(struct knarr_identity){ .account = other->account,
+            .user = other->user,
+            .client = other->client,
+            .server_key = other->server_key,
+            .public_key = other->public_key,
+            .secret_key = other->secret_key,
+            .timeout_ms = other->timeout_ms });
+
+    self->is_confined = other->is_confined;
+    free(endpoint);
+    return self;
+}
+
+struct knarr *
+knarr_open(const char *endpoint, const struct knarr_identity *identity, struct knarr_result *result)
+{
+    static const struct knarr_identity defaults = { .client = NULL };
+    struct knarr *self = session_new(endpoint, identity ? identity : &defaults);
+    struct report report;
+    enum outcome outcome;
+
+    result_init(result);
     outcome = self->context ? session_open(self, &report)
                             : report_errno(&report, errno, "no ZeroMQ context");
     if (result_report(result, outcome, &report) != KNARR_DONE)

@@ -123,6 +123,23 @@ session_read_events(struct knarr *self)
     }
 }
 
+/* Like zmq_poll(). A socket's descriptor signals only what is new since we have last asked libzmq. */
+static int
+poll_sockets(const struct knarr *self, zmq_pollitem_t items[SESSION_SOCKETS], uint64_t at_ms)
+{
+    const uint64_t now_ms = clock_ms();
+    const long timeout_ms = at_ms > now_ms ? (long) (at_ms - now_ms) : 0;
+    const int ready = zmq_poll(items, SESSION_SOCKETS, self->wait.call ? 0 : timeout_ms);
+    int sockets[SESSION_SOCKETS];
+
+    if (ready != 0 || !self->wait.call)
+        return ready;
+    for (size_t i = 0; i < SESSION_SOCKETS; i++)
+        zmq_getsockopt(items[i].socket, ZMQ_FD, &sockets[i], &(size_t){ sizeof(int) });
+    self->wait.call(self->wait.context, sockets, at_ms);
+    return 0;
+}
+
 /*
  * Poll the socket and its monitor. Messages from before the loss of the connection are still
  * readable, so test for the loss last.
@@ -134,9 +151,8 @@ session_sleep(struct knarr *self, short events, uint64_t at_ms, struct report *r
         { .socket = self->socket, .events = events },
         { .socket = self->monitor, .events = ZMQ_POLLIN },
     };
-    uint64_t now_ms = clock_ms();
 
-    if (zmq_poll(items, 2, at_ms > now_ms ? (long) (at_ms - now_ms) : 0) < 0 && errno != EINTR)
+    if (poll_sockets(self, items, at_ms) < 0 && errno != EINTR)
         return session_lost(self, "cannot be waited for", report);
     session_read_events(self);
     if (self->is_key_refused)
@@ -493,8 +509,12 @@ enum outcome
 session_receive_message(struct knarr *self, struct span span, struct envelope **envelope,
     struct report *report)
 {
-    return session_receive_after(self, span, message_await(self->socket, envelope), envelope,
-        report);
+    int got = 0;
+
+    *envelope = NULL;
+    if (!self->wait.call)
+        got = message_await(self->socket, envelope);
+    return session_receive_after(self, span, got, envelope, report);
 }
 
 enum outcome

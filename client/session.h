@@ -32,6 +32,15 @@ enum {
     COPIES_MAX = 64,           /* backups in an answer */
 };
 
+enum { SESSION_SOCKETS = 2 }; /* the connection and its monitor */
+
+/* A way to wait that lets the thread do other work meanwhile (client/mirror/tasks.h). */
+struct session_wait {
+    /* Returns when a descriptor is readable, or at that time of clock_ms(). NULL: just sleep. */
+    void (*call)(void *context, const int sockets[SESSION_SOCKETS], uint64_t until_ms);
+    void *context;
+};
+
 struct knarr {
     bool is_confined;          /* client/confine.h */
     bool is_watcher;           /* client/folder.h */
@@ -42,6 +51,7 @@ struct knarr {
     char *nodes; /* a cluster's endpoints, with commas; or NULL. `endpoint` is the last tried */
     char *server_key, *public_key, *secret_key; /* empty: no encryption */
     uint64_t timeout_ms;
+    struct session_wait wait;
     struct context *context;
     void *socket;  /* a DEALER, or NULL while closed */
     void *monitor; /* reports new and lost connections */
@@ -66,6 +76,8 @@ struct span {
     uint64_t first, last;
 };
 
+/* Return another session with the same server and identity, which is not open yet. */
+struct knarr *session_duplicate(const struct knarr *);
 /* Connect and greet, unless the session is open. */
 enum outcome session_open(struct knarr *, struct report *);
 void session_close(struct knarr *);

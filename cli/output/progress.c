@@ -59,7 +59,10 @@ draw_files(const struct progress *self, uint64_t spent_ms)
 
     fprintf(stderr, "\r%s", text_count(files, text));
     if (self->total_files == PROGRESS_UNKNOWN) {
-        fputs(" files\033[K", stderr);
+        fputs(" files", stderr);
+        if (self->done > 0)
+            fprintf(stderr, "  %s", size_text(self->done, text));
+        fputs("\033[K", stderr);
         return;
     }
     fprintf(stderr, " of %s files", text_count(self->total_files, text));
@@ -108,6 +111,22 @@ progress_begin_files(struct progress *self, uint64_t total_files, uint64_t total
 }
 
 void
+progress_expect_file(struct progress *self, uint64_t bytes)
+{
+    if (self->total_files == PROGRESS_UNKNOWN)
+        self->total_files = self->total = 0;
+    self->total_files++;
+    self->total += bytes;
+    progress_add(self, 0);
+}
+
+bool
+progress_is_visible(const struct progress *self)
+{
+    return self->label && text_is_terminal(stderr);
+}
+
+void
 progress_add_file(struct progress *self)
 {
     self->files++;
@@ -128,7 +147,7 @@ progress_add(struct progress *self, uint64_t bytes)
     uint64_t now_ms = clock_ms();
 
     self->done += bytes;
-    if (!self->label || !text_is_terminal(stderr) || !is_time_to_draw(self, now_ms))
+    if (!is_time_to_draw(self, now_ms) || !progress_is_visible(self))
         return;
     self->is_shown = true;
     self->shown_ms = now_ms;

@@ -8,7 +8,7 @@
  *
  *     12,304 of 20,000 files  41 of 79 MiB  210 files/s  0:37
  *
- *     12,304 files                        while the total is unknown
+ *     12,304 files  41.0 MiB              while the total is unknown
  *
  * The last field is the estimate of the remaining time.
  * The line appears only if stderr is a terminal and the transfer takes longer than half a second.
@@ -30,6 +30,8 @@ struct progress {
 
 void progress_begin(struct progress *, const char *label, uint64_t total);
 void progress_begin_files(struct progress *, uint64_t total_files, uint64_t total);
+void progress_expect_file(struct progress *, uint64_t bytes); /* adds to the totals */
+bool progress_is_visible(const struct progress *);
 void progress_add(struct progress *, uint64_t bytes);
 void progress_add_file(struct progress *); /* after the last bytes of a file, or instead of them */
 void progress_set(struct progress *, uint64_t files, uint64_t bytes);

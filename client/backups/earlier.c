@@ -1,5 +1,6 @@
 #include "client/backups/earlier.h"
 
+#include "base/memory.h"
 #include "base/names/uri.h"
 #include "client/pages.h"
 
@@ -11,6 +12,37 @@ struct progress {
     uint64_t page; /* the id of its request */
     bool is_covered;
 };
+
+/* Copy the bytes and a NUL to `*space`, and advance that. */
+static const char *
+place_text(char **space, struct view text)
+{
+    char *copy = *space;
+
+    if (text.length > 0)
+        memcpy(copy, text.at, text.length);
+    *space += text.length + 1;
+    return copy;
+}
+
+struct earlier_entry *
+earlier_copy(const struct earlier_entry *found)
+{
+    const struct view uri = view_of(found->entry.uri), path = view_of(found->path),
+                      attributes = view_of(found->entry.attributes),
+                      backups = view_of(found->backups);
+    struct earlier_entry *copy = memory_new(sizeof *copy + uri.length + path.length +
+        attributes.length + backups.length + found->row.length + 5);
+    char *space = (char *) (copy + 1);
+
+    *copy = *found;
+    copy->entry.uri = place_text(&space, uri);
+    copy->entry.attributes = place_text(&space, attributes);
+    copy->path = place_text(&space, path);
+    copy->backups = place_text(&space, backups);
+    copy->row.at = place_text(&space, found->row);
+    return copy;
+}
 
 static enum page_step
 on_entry(struct progress *self, const struct message_past_entry *m, struct texts *texts)

@@ -54,6 +54,9 @@ struct earlier_entry {
     bool is_unsure;
 };
 
+/* Copy an entry with its texts, into one block that the caller frees. */
+struct earlier_entry *earlier_copy(const struct earlier_entry *);
+
 /* A request for a listing. Fill in everything but `is_uncertain`. */
 struct earlier_listing {
     struct earlier_time time;

@@ -3,6 +3,8 @@
 #include "base/content_hash.h"
 #include "base/hex.h"
 #include "base/names/uri.h"
+#include "client/batch.h"
+#include "client/change.h"
 #include "client/pages.h"
 #include "client/put.h"
 
@@ -346,19 +348,43 @@ rollback_parents(struct rollback *self, const char *path)
     self->overwrites = overwrites;
 }
 
+void
+rollback_take_modes(struct rollback *self, struct rollback *other)
+{
+    if (other->modes.length > 0)
+        bytes_add(&self->modes, bytes_view(&other->modes));
+    bytes_free(&other->modes);
+}
+
+static void
+keep_first_failure(void *first, struct batch_answer *answer)
+{
+    struct knarr_result *result = first;
+
+    if (result->outcome == KNARR_DONE && answer->result.outcome != KNARR_DONE)
+        *result = answer->result;
+    else
+        knarr_result_clear(&answer->result);
+}
+
 enum knarr_outcome
 rollback_finish(struct rollback *self, struct knarr_result *result)
 {
+    const struct knarr_write_options options = { .how = KNARR_REPLACE };
     struct final_mode *modes = (void *) self->modes.at;
+    struct batch *batch = batch_new(self->writer, false);
 
     result_init(result);
     for (size_t i = self->modes.length / sizeof *modes; i-- > 0;) { /* children first */
-        if (result->outcome == KNARR_DONE) {
-            knarr_result_clear(result);
-            knarr_chmod(self->writer, modes[i].uri, modes[i].mode, NULL, result);
-        }
+        const struct message request = chmod_message(modes[i].uri, modes[i].mode, &options);
+
+        batch_settle(batch, modes[i].uri);
+        if (result->outcome == KNARR_DONE)
+            batch_add(batch, &request, NULL, keep_first_failure, result);
         free(modes[i].uri);
     }
+    batch_run(batch);
+    batch_free(&batch);
     bytes_free(&self->modes);
     return result->outcome;
 }

@@ -88,6 +88,8 @@ enum knarr_outcome rollback_directory(struct rollback *, const struct earlier_en
     struct knarr_result *);
 /* Create the missing parents of a path with their earlier modes, as far as possible. */
 void rollback_parents(struct rollback *, const char *path);
+/* Take over what another rollback, which had connections of its own, has left to finish. */
+void rollback_take_modes(struct rollback *, struct rollback *other);
 /* Give the directories their earlier modes, and free `modes`. */
 enum knarr_outcome rollback_finish(struct rollback *, struct knarr_result *);
 

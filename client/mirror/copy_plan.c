@@ -8,6 +8,7 @@
 #include "base/names/patterns.h"
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
+#include "client/batch.h"
 #include "client/mirror/local.h"
 #include "client/mirror/overwrite.h"
 #include "client/mirror/symlink.h"
@@ -182,7 +183,8 @@ item_of_local(const struct copy_plan *self, char *path, const struct stat *found
 static bool
 is_excluded(const struct copy_plan *self, const struct copy_item *item)
 {
-    return patterns_match(self->excludes, item->path, item->is_directory);
+    return patterns_match(self->excludes, item->path, item->is_directory) ||
+        local_is_temporary(local_name(item->path));
 }
 
 static bool
@@ -292,6 +294,8 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
     struct remote_list list = { self, directory, into };
     struct knarr_result result;
 
+    if (self->changes)
+        batch_settle(self->changes, uri);
     if (self->frontend->past)
         self->frontend->past->list(self->knarr, uri, 1, true, add_remote, &list, &result);
     else
@@ -653,6 +657,8 @@ copy_stat_remote(struct copy_plan *self, struct copy_item *item)
     char *uri = copy_uri(self, item);
     struct knarr_result result;
 
+    if (self->changes)
+        batch_settle(self->changes, uri);
     knarr_describe(self->knarr, uri, take_details, item, &result);
     if (result.outcome == KNARR_REFUSED) /* also an impossible name, which an upload reports */
         result.outcome = KNARR_DONE;
@@ -702,7 +708,7 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     struct copy_item there = { .path = item->path }, work;
 
     item->is_new = true;
-    compare(self, item, copy_stat_remote(self, &there) ? &there : NULL);
+    compare(self, item, !self->is_absent && copy_stat_remote(self, &there) ? &there : NULL);
     free(there.hash);
     item->needs_copy |= self->is_missing && !item->is_directory;
     item->has_grown &= !self->is_missing;

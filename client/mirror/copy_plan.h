@@ -76,10 +76,13 @@ struct copy_plan {
     bool reads_no_files;   /* a file that the cache lacks is not read, and counts as different */
     bool is_protected;     /* for a watcher: skip a copy that would destroy other content */
     bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
+    bool is_absent;        /* for a watcher: it knows that the server lacks the path */
     bool ignores_existing; /* a file is copied only if the target lacks its name */
     uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
     bool keeps_holes;      /* for a watcher: holes take no space on the primary */
     bool is_aborted;       /* the server is gone, or a top cannot be used */
+    /* A watcher's unsent removals and moves, which a question about their paths waits for; or NULL. */
+    struct batch *changes;
 };
 
 /* Compare the two trees, and fill `items`.  Report every problem, and set `has_failed`. */

@@ -3,6 +3,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/path.h"
 #include "base/outcome.h"
 #include "base/system/nofollow.h"
 #include "client/result.h"
@@ -21,6 +22,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 #include <xxhash.h>
+
+#define TEMPORARY_PREFIX INTERNAL_PREFIX "-tmp-"
 
 enum knarr_outcome
 local_refuse(struct knarr_result *result, const char *file, const char *act, int error)
@@ -102,15 +105,18 @@ local_open_parent(struct tree_file file)
 }
 
 char *
-local_temporary_name(const char *name)
+local_temporary_name(const char *suffix)
 {
-    size_t length = strnlen(name, 200);
-    uint32_t number = 0;
+    uint64_t number = 0;
 
-    while (length > 0 && (name[length] & 0xc0) == 0x80) /* exFAT refuses half a character */
-        length--;
     (void) !getrandom(&number, sizeof number, 0);
-    return memory_print(".%.*s.%08" PRIx32, (int) length, name, number);
+    return memory_print(TEMPORARY_PREFIX "%016" PRIx64 "%s", number, suffix);
+}
+
+bool
+local_is_temporary(const char *name)
+{
+    return view_begins(view_of(name), TEMPORARY_PREFIX);
 }
 
 bool
@@ -201,7 +207,7 @@ publish_link(int directory, const char *from, const char *to, uint64_t mtime_ns)
 int
 local_make_link(const char *target, struct tree_file link, uint64_t mtime_ns)
 {
-    char *temporary = local_temporary_name("link");
+    char *temporary = local_temporary_name("");
     const int directory = local_open_parent(link);
     int error = directory >= 0 && symlinkat(target, directory, temporary) == 0 ? 0 : errno;
 
@@ -210,7 +216,7 @@ local_make_link(const char *target, struct tree_file link, uint64_t mtime_ns)
         error = publish_link(directory, temporary, local_name(link.below), mtime_ns);
         if (error)
             unlinkat(directory, temporary, 0);
-        interrupt_remove(-1, NULL);
+        interrupt_keep(temporary);
     }
     if (directory >= 0)
         close(directory);
@@ -267,14 +273,21 @@ local_stamp(const struct stat *found)
 
 /* ---- interrupts ------------------------------------------------------------------------------ */
 
-static const char *volatile temporary, *volatile last_message;
-static volatile int temporary_directory;
+enum { TEMPORARIES_MAX = 512 };
+
+static const int interrupts[] = { SIGINT, SIGTERM, SIGHUP };
+static const char *volatile last_message;
+static volatile struct {
+    int directory;
+    const char *name; /* NULL: a free place */
+} temporaries[TEMPORARIES_MAX];
 
 static void
 on_interrupt(int number)
 {
-    if (temporary)
-        unlinkat(temporary_directory, temporary, 0);
+    for (size_t i = 0; i < TEMPORARIES_MAX; i++)
+        if (temporaries[i].name)
+            unlinkat(temporaries[i].directory, temporaries[i].name, 0);
     if (last_message && write(STDERR_FILENO, last_message, strlen(last_message)) < 0)
         last_message = NULL;
     signal(number, SIG_DFL);
@@ -284,22 +297,55 @@ on_interrupt(int number)
 static void
 catch_signals(void)
 {
-    static const int numbers[] = { SIGINT, SIGTERM, SIGHUP };
     static bool is_done;
     struct sigaction before;
 
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers && !is_done; i++)
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-            signal(numbers[i], on_interrupt);
+    for (size_t i = 0; i < sizeof interrupts / sizeof *interrupts && !is_done; i++)
+        if (sigaction(interrupts[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+            signal(interrupts[i], on_interrupt);
     is_done = true;
+}
+
+/* Put one name in the place of another. */
+static void
+replace_temporary(const char *old, int directory, const char *name)
+{
+    for (size_t i = 0; i < TEMPORARIES_MAX; i++)
+        if (temporaries[i].name == old) {
+            temporaries[i].name = NULL;
+            temporaries[i].directory = directory;
+            temporaries[i].name = name;
+            return;
+        }
 }
 
 void
 interrupt_remove(int directory, const char *name)
 {
-    temporary_directory = directory;
-    temporary = name;
+    replace_temporary(NULL, directory, name);
     catch_signals();
+}
+
+void
+interrupt_keep(const char *name)
+{
+    replace_temporary(name, -1, NULL);
+}
+
+void
+interrupt_defer(bool defers)
+{
+    static unsigned depth;
+    static sigset_t before;
+    sigset_t deferred;
+
+    sigemptyset(&deferred);
+    for (size_t i = 0; i < sizeof interrupts / sizeof *interrupts; i++)
+        sigaddset(&deferred, interrupts[i]);
+    if (defers && depth++ == 0)
+        sigprocmask(SIG_BLOCK, &deferred, &before);
+    else if (!defers && --depth == 0)
+        sigprocmask(SIG_SETMASK, &before, NULL);
 }
 
 void

@@ -45,8 +45,12 @@ const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 int local_open_top(const char *path);
 /* Open the directory of an entry with O_PATH, without following a link. -1: see errno. */
 int local_open_parent(struct tree_file);
-/* Return a hidden, random name that resembles `name`. The caller frees it. */
-char *local_temporary_name(const char *name);
+/*
+ * Return a hidden, random name with this end. The caller frees it. No upload takes such a file,
+ * and the server would refuse it.
+ */
+char *local_temporary_name(const char *suffix);
+bool local_is_temporary(const char *name);
 
 /*
  * Set the permission bits, and keep the other bits, such as set-group-id.  A link stays as it is.
@@ -81,11 +85,14 @@ uint64_t local_stamp(const struct stat *);
 /*
  * interrupt - the last actions before SIGINT, SIGTERM or SIGHUP end the program.
  *
- * A signal that the caller of the program ignores, as with nohup, stays ignored.  The name and the
- * text are not copied, and must stay valid until the next call.
+ * A signal that the caller of the program ignores, as with nohup, stays ignored.  Names and the text
+ * are not copied, and must stay valid as long as they apply.
  */
 
-void interrupt_remove(int directory, const char *name); /* a temporary file; NULL: no file */
+void interrupt_remove(int directory, const char *name); /* one of a few hundred temporary files */
+void interrupt_keep(const char *name);                  /* takes that back, by the same pointer */
 void interrupt_print(const char *text);                 /* on stderr */
+/* Let an interrupt wait until each call with true has had its call with false. */
+void interrupt_defer(bool);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/system/nofollow.h"
+#include "client/batch.h"
 #include "client/mirror/local.h"
 #include "client/put.h"
 #include "client/session.h"
@@ -84,7 +85,7 @@ source_init(struct local_source *self, const char *name, int take_fd)
         self->sum = sum_new();
     }
     if (!is_stdin && S_ISREG(about.st_mode)) {
-        if (about.st_size > KNARR_BATCH_FILE_BYTES)
+        if (about.st_size > BLOCK_BYTES)
             self->size = (uint64_t) about.st_size;
         self->mtime_ns = local_mtime_ns(&about);
         self->mode = about.st_mode & 0777;
@@ -202,15 +203,23 @@ read_more(void *context, void *into, size_t capacity)
 void *
 source_read_small(struct local_source *self, size_t *length)
 {
-    char bytes[KNARR_BATCH_FILE_BYTES + 1];
+    const bool has_size = self->size != KNARR_SIZE_UNKNOWN;
+    const uint64_t capacity = has_size ? self->size - (uint64_t) self->offset : BLOCK_BYTES + 1;
+    char *bytes;
     ssize_t got;
 
+    if (capacity > BATCH_FILE_BYTES)
+        return NULL;
+    bytes = memory_resize(NULL, (size_t) capacity);
     *length = 0;
     do {
-        got = read_checked(self, bytes + *length, sizeof bytes - *length);
+        got = read_checked(self, bytes + *length, (size_t) capacity - *length);
         *length += got > 0 ? (size_t) got : 0;
-    } while (got > 0 && *length < sizeof bytes);
-    return got == 0 ? memory_copy(bytes, *length) : NULL;
+    } while (got > 0 && *length < capacity);
+    if (got == 0 || (got > 0 && has_size))
+        return memory_resize(bytes, *length + 1);
+    free(bytes);
+    return NULL;
 }
 
 static void
@@ -218,6 +227,7 @@ start_again(struct local_source *self)
 {
     self->offset = lseek(self->fd, self->start, SEEK_SET);
     self->is_torn = false;
+    content_hash_free(&self->hash);
     XXH3_64bits_reset(self->sum);
 }
 
@@ -264,14 +274,21 @@ source_put(struct local_source *self, struct knarr *knarr, const char *uri,
     return result->outcome;
 }
 
-static bool
-has_hash(const struct local_source *self, const char *wanted)
+void
+source_print_hash(const struct local_source *self, char text[SOURCE_HASH_BYTES])
 {
     uint8_t hash[CONTENT_HASH_BYTES];
-    char text[2 * sizeof hash + 1];
 
     content_hash_result(self->hash, hash);
     hex_write(text, hash, sizeof hash);
+}
+
+static bool
+has_hash(const struct local_source *self, const char *wanted)
+{
+    char text[SOURCE_HASH_BYTES];
+
+    source_print_hash(self, text);
     return strcmp(text, wanted) == 0;
 }
 
@@ -285,25 +302,6 @@ source_starts_with(struct local_source *self, uint64_t size, const char *hash)
         if (!*hash || read_next(self, bytes, block_of(size - (uint64_t) self->offset)) <= 0)
             return false;
     return has_hash(self, hash);
-}
-
-/*
- * Append the rest of the file to `head`, and return true on success.  The server's file may differ
- * from its record, so the receipt must have our hash.
- */
-static bool
-put_tail(struct local_source *self, const struct knarr_entry *head, struct knarr *knarr,
-    const char *uri, const struct knarr_write_options *write_options, struct knarr_result *result)
-{
-    struct knarr_write_options append = *write_options;
-
-    append.how = KNARR_APPEND;
-    append.version = head->version;
-    source_put(self, knarr, uri, &append, result);
-    if (result->seq > 0 && has_hash(self, result->hash))
-        return true;
-    knarr_result_clear(result);
-    return false;
 }
 
 /* An append would fill such a hole with zeros, in every place. */
@@ -324,25 +322,44 @@ copy_entry(void *into, const struct knarr_entry *entry)
     return true;
 }
 
+bool
+source_skip_stored(struct local_source *self, struct knarr *knarr, const char *uri,
+    struct knarr_write_options *write_options)
+{
+    struct knarr_entry head = { .size = 0 };
+    struct knarr_result result;
+
+    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum)
+        return false;
+    knarr_describe(knarr, uri, copy_entry, &head, &result);
+    knarr_result_clear(&result);
+    if (head.size >= self->size || has_hole_after(self, head.size))
+        return false;
+    if (!source_starts_with(self, head.size, head.hash)) {
+        start_again(self);
+        return false;
+    }
+    write_options->how = KNARR_APPEND;
+    write_options->version = head.version;
+    return true;
+}
+
 enum knarr_outcome
 source_put_grown(struct local_source *self, struct knarr *knarr, const char *uri,
     const struct knarr_write_options *write_options, struct knarr_result *result)
 {
-    struct knarr_entry head = { .size = 0 };
-    bool is_sent;
+    struct knarr_write_options append = *write_options;
 
-    knarr_describe(knarr, uri, copy_entry, &head, result);
-    knarr_result_clear(result);
-    if (self->size == KNARR_SIZE_UNKNOWN || !self->sum || head.size >= self->size ||
-        has_hole_after(self, head.size))
-        return source_put(self, knarr, uri, write_options, result);
-    is_sent = source_starts_with(self, head.size, head.hash) &&
-        put_tail(self, &head, knarr, uri, write_options, result);
-    content_hash_free(&self->hash);
-    if (is_sent)
-        frontend_count(self->frontend, 0, head.size);
-    if (is_sent)
-        return result->outcome;
-    start_again(self);
+    if (source_skip_stored(self, knarr, uri, &append)) {
+        const uint64_t skipped = (uint64_t) self->offset;
+
+        source_put(self, knarr, uri, &append, result);
+        if (result->seq > 0 && has_hash(self, result->hash)) {
+            frontend_count(self->frontend, 0, skipped);
+            return result->outcome;
+        }
+        knarr_result_clear(result);
+        start_again(self);
+    }
     return source_put(self, knarr, uri, write_options, result);
 }

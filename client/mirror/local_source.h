@@ -45,13 +45,24 @@ bool source_open_in_tree(struct local_source *, struct tree_file);
 void source_close(struct local_source *);
 
 /*
- * Read the content to its end.  The caller frees the result.  NULL: an error, or more than
- * KNARR_BATCH_FILE_BYTES.
+ * Read the rest of the content.  The caller frees the result.  NULL: an error, or too much for a
+ * batch (client/batch.h).
  */
 void *source_read_small(struct local_source *, size_t *length);
 
 /* Read the first `size` bytes. True if these bytes have the hash, which is in hexadecimal. */
 bool source_starts_with(struct local_source *, uint64_t size, const char *hash);
+/* After that call, write the hash of all bytes that we have read so far. */
+enum { SOURCE_HASH_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
+void source_print_hash(const struct local_source *, char text[SOURCE_HASH_BYTES]);
+
+/*
+ * If the server's file is the start of this large one, read past that part, turn the options into
+ * an append, and return true.  We only know the file's record, from which its bytes may differ.  So
+ * the append counts only if its receipt has the hash of the whole local file.
+ */
+bool source_skip_stored(struct local_source *, struct knarr *, const char *uri,
+    struct knarr_write_options *);
 
 /* Send the whole content.  An error of the local file becomes the result's reason. */
 enum knarr_outcome source_put(struct local_source *, struct knarr *, const char *uri,

@@ -3,10 +3,10 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -115,22 +115,27 @@ fill(struct local_target *self, struct knarr *knarr, const char *uri,
 
 struct temporary {
     int directory; /* or -1 */
-    int fd;        /* -1: there is no temporary file; see errno */
-    char *name;
+    int fd;        /* or -1 */
+    char *name;    /* NULL: there is no temporary file */
     const char *final_name;
-    bool is_complete; /* all bytes are written */
-    dev_t device;
+    int error; /* errno of the first failure, or 0 */
 };
 
 static struct temporary
 temporary_open(struct tree_file target)
 {
-    struct temporary self = { .fd = -1, .final_name = local_name(target.below) };
+    struct temporary self = { local_open_parent(target), -1, local_temporary_name(""),
+        .final_name = local_name(target.below) };
 
-    self.name = local_temporary_name(self.final_name);
-    self.directory = local_open_parent(target);
     if (self.directory >= 0)
         self.fd = openat(self.directory, self.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (self.fd >= 0) {
+        interrupt_remove(self.directory, self.name);
+        return self;
+    }
+    self.error = errno;
+    free(self.name);
+    self.name = NULL;
     return self;
 }
 
@@ -151,25 +156,39 @@ temporary_set_attributes(const struct temporary *self, uint32_t mode, uint64_t m
     return fchmod(self->fd, mode & 0777) == 0;
 }
 
-/*
- * Rename a complete file to the target, or else remove it.  A network file system may report a failed
- * write only at close().  Return 0, or the errno of a failed attempt.
- */
-static int
+static void
+temporary_forget_name(struct temporary *self)
+{
+    interrupt_keep(self->name);
+    free(self->name);
+    self->name = NULL;
+}
+
+/* Rename a synced file to the target.  A network file system may report a failed write at close(). */
+static void
+temporary_publish(struct temporary *self)
+{
+    const int fd = self->fd;
+
+    self->fd = -1;
+    if (close(fd) == 0 &&
+        renameat(self->directory, self->name, self->directory, self->final_name) == 0)
+        temporary_forget_name(self);
+    else
+        self->error = errno;
+}
+
+static void
 temporary_close(struct temporary *self)
 {
-    const bool is_written = self->fd >= 0 && close(self->fd) == 0 && self->is_complete;
-    const bool is_published =
-        is_written && renameat(self->directory, self->name, self->directory, self->final_name) == 0;
-    const int error = self->is_complete && !is_published ? errno : 0;
-
-    if (self->fd >= 0 && !is_published)
+    if (self->fd >= 0)
+        close(self->fd);
+    if (self->name) {
         unlinkat(self->directory, self->name, 0);
-    interrupt_remove(-1, NULL);
+        temporary_forget_name(self);
+    }
     if (self->directory >= 0)
         close(self->directory);
-    free(self->name);
-    return error;
 }
 
 /* ---- single files ------------------------------------------------------------------------ */
@@ -180,20 +199,18 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_f
     struct knarr_result *result)
 {
     struct temporary temporary = temporary_open(target);
-    struct local_target self = { temporary.fd, temporary.fd < 0 ? errno : 0, .frontend = frontend };
-    int error;
+    struct local_target self = { temporary.fd, temporary.error, .frontend = frontend };
 
-    if (self.fd >= 0)
-        interrupt_remove(temporary.directory, temporary.name);
-    if (self.fd >= 0 && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
-        temporary.is_complete =
-            temporary_set_attributes(&temporary, entry->mode, entry->mtime_ns, result) &&
-            fsync(self.fd) == 0;
-        self.error = temporary.is_complete ? 0 : errno;
+    if (!self.error && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
+        if (temporary_set_attributes(&temporary, entry->mode, entry->mtime_ns, result) &&
+            fsync(self.fd) == 0)
+            temporary_publish(&temporary);
+        else
+            temporary.error = errno;
+        self.error = temporary.error ? temporary.error : shared_sync_one(temporary.directory);
     }
-    error = temporary_close(&temporary);
-    error = self.error ? self.error : error;
-    return error ? local_refuse(result, target.path, "written", error) : result->outcome;
+    temporary_close(&temporary);
+    return self.error ? local_refuse(result, target.path, "written", self.error) : result->outcome;
 }
 
 /* The reader of a stream already has the first bytes, so a second attempt is impossible. */
@@ -303,65 +320,76 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fil
 
 /* ---- batches ----------------------------------------------------------------------------- */
 
-static struct temporary
-temporary_write(const struct knarr_file *file, struct tree_file target)
+/* A link needs the newest content, because an older version may have been a file. */
+static bool
+is_usable(const struct target_file *file, const struct knarr_file *read)
 {
-    struct temporary self = { .directory = -1, .fd = -1 };
-    const size_t size = (size_t) file->result.size;
-    struct stat about;
+    const struct knarr_result *result = &read->result;
 
-    if (file->result.outcome == KNARR_DONE && file->result.size <= file->length &&
-        !is_special(target))
-        self = temporary_open(target);
-    self.is_complete = self.fd >= 0 && write(self.fd, file->bytes, size) == (ssize_t) size &&
-        temporary_set_attributes(&self, file->mode, file->mtime_ns, &file->result) &&
-        fstat(self.fd, &about) == 0;
-    self.device = self.is_complete ? about.st_dev : 0;
+    if (result->outcome != KNARR_DONE || result->size > read->length || is_special(file->target))
+        return false;
+    return !file->is_link ||
+        (result->stale_ms == 0 && strnlen(read->bytes, read->length) == result->size);
+}
+
+static struct temporary
+temporary_write(const struct target_file *file, const struct knarr_file *read)
+{
+    const size_t size = (size_t) read->result.size;
+    struct temporary self = { .directory = -1, .fd = -1 };
+
+    if (!is_usable(file, read)) {
+        self.error = EAGAIN;
+    } else if (file->is_link) {
+        self.directory = local_open_parent(file->target);
+        self.error = self.directory < 0 ? errno : 0;
+    } else {
+        self = temporary_open(file->target);
+    }
+    if (self.fd >= 0 &&
+        (disk_append_sparse(self.fd, read->bytes, size, 0) != 0 ||
+            !temporary_set_attributes(&self, read->mode, read->mtime_ns, &read->result)))
+        self.error = errno;
     return self;
 }
 
-/*
- * Sync the complete files.  Many files share a syncfs, which also writes the data of other programs.
- * Usually all files are on the same device.
- */
-static bool
-temporaries_sync(const struct temporary *temporaries, size_t count)
+static void
+publish(struct temporary *temporary, const struct target_file *file, const struct knarr_file *read)
 {
-    enum { SINGLY_MAX = 16 };
-    const bool is_few = count <= SINGLY_MAX;
-    const struct temporary *synced = NULL;
+    const struct tree_file target = file->target;
 
-    for (const struct temporary *temporary = temporaries; temporary < temporaries + count;
-         temporary++) {
-        if (!temporary->is_complete || (synced && synced->device == temporary->device))
-            continue;
-        if ((is_few ? fsync : syncfs)(temporary->fd) != 0)
-            return false;
-        synced = is_few ? NULL : temporary;
-    }
-    return true;
+    if (file->is_new && nofollow_stat(target.top_fd, target.below, &(struct stat){ 0 }))
+        temporary->error = EEXIST; /* see local_is_alias() */
+    else if (file->is_link)
+        temporary->error = local_make_link(read->bytes, target, read->mtime_ns);
+    else
+        temporary_publish(temporary);
 }
 
 void
-target_store_batch(const struct knarr_file *files, const struct tree_file targets[],
-    const bool is_new[], size_t count, bool is_stored[])
+target_store_batch(struct target_file files[], const struct knarr_file reads[], size_t count)
 {
-    struct temporary temporaries[KNARR_BATCH_FILES];
-    sigset_t all, before;
-    bool is_synced;
+    struct temporary *temporaries = memory_new(count * sizeof *temporaries);
+    struct shared_sync *sync = shared_sync_new();
 
-    sigfillset(&all);
-    sigprocmask(SIG_BLOCK, &all, &before); /* an interrupt would leave temporary files */
-    for (size_t i = 0; i < count; i++)
-        temporaries[i] = temporary_write(&files[i], targets[i]);
-    is_synced = temporaries_sync(temporaries, count);
     for (size_t i = 0; i < count; i++) {
-        struct temporary *temporary = &temporaries[i];
-        const bool is_alias = is_new[i] && /* see local_is_alias() */
-            nofollow_stat(targets[i].top_fd, targets[i].below, &(struct stat){ 0 });
-
-        temporary->is_complete &= is_synced && !is_alias;
-        is_stored[i] = temporary_close(temporary) == 0 && temporary->is_complete;
+        temporaries[i] = temporary_write(&files[i], &reads[i]);
+        if (!temporaries[i].error && !files[i].is_link)
+            shared_sync_add(sync, temporaries[i].fd, &temporaries[i].error);
     }
-    sigprocmask(SIG_SETMASK, &before, NULL);
+    shared_sync_run(sync);
+    for (size_t i = 0; i < count; i++) {
+        if (!temporaries[i].error)
+            publish(&temporaries[i], &files[i], &reads[i]);
+        files[i].is_new &= temporaries[i].error != 0; /* the name is ours now */
+        if (!temporaries[i].error)
+            shared_sync_add(sync, temporaries[i].directory, &temporaries[i].error);
+    }
+    shared_sync_run(sync);
+    for (size_t i = 0; i < count; i++) {
+        files[i].is_stored = !temporaries[i].error;
+        temporary_close(&temporaries[i]);
+    }
+    shared_sync_free(&sync);
+    free(temporaries);
 }

@@ -5,9 +5,9 @@
  * local_target - downloads a file from the server into a local file, the target. The commands and
  * the copy of a tree use it.
  *
- * The content goes to a temporary file beside the target.  The temporary file is synced and
- * renamed, so the target is always the complete old or the complete new file.  An interrupt removes
- * the temporary file.  No symbolic link on the way from the root of the local tree is followed
+ * The content goes to a temporary file beside the target.  That is synced and renamed, so the
+ * target is always the complete old or the complete new file, and then the directory is synced.  An
+ * interrupt removes the temporary file.  No symbolic link on the way from the root of the local tree is followed
  * (struct tree_file, in local.h).
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
@@ -29,13 +29,18 @@ enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct
 enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struct tree_file,
     const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
 
+struct target_file {
+    struct tree_file target;
+    bool is_link;   /* the content is the link's target, and has a NUL behind it */
+    bool is_new;    /* it may replace nothing */
+    bool is_stored; /* the result */
+};
+
 /*
- * Store the files of a batch that was read, with a single sync for all files.  Set is_stored[i] for
- * each new target.  After any problem, target_copy() can try the file again and name the reason.
- * With is_new[i], the file replaces nothing.
+ * Store the files and links that a batch has read.  They share one sync for their content, and one
+ * for their names.  After any problem, target_copy() can try a file again and name the reason.
  */
-void target_store_batch(const struct knarr_file *, const struct tree_file targets[],
-    const bool is_new[], size_t count, bool is_stored[]);
+void target_store_batch(struct target_file[], const struct knarr_file reads[], size_t count);
 
 /* A descriptor that takes the bytes [offset, offset + length) of a file as they arrive. */
 struct stream_target {

@@ -6,6 +6,7 @@
 #include "base/system/nofollow.h"
 #include "client/mirror/symlink.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,10 +18,11 @@
 #include <unistd.h>
 
 #define REPLACED INTERNAL_PREFIX "/replaced"
+#define PARTIAL_SUFFIX ".part" /* of a temporary name that never belongs to an old file */
 
 enum { READ_BYTES = 1 << 16 };
 
-/* ---- the old file ---------------------------------------------------------------------------- */
+/* ---- hashes ---------------------------------------------------------------------------------- */
 
 static bool
 hash_file(struct content_hash *sum, struct tree_file file, uint64_t size)
@@ -63,6 +65,17 @@ swap_hash(struct tree_file file, uint64_t size, uint8_t hash[CONTENT_HASH_BYTES]
     return content_hash_view(hash);
 }
 
+/* ---- the names of the new file --------------------------------------------------------------- */
+
+/* Keep the errno of a step that has failed. */
+static bool
+check(struct swap *self, bool is_done)
+{
+    if (!is_done && !self->error)
+        self->error = errno;
+    return is_done;
+}
+
 /* A file system without RENAME_NOREPLACE, such as NFS, leaves us a moment between look and rename. */
 static bool
 rename_to_free_name(int from, const char *old, int to, const char *new)
@@ -76,31 +89,176 @@ rename_to_free_name(int from, const char *old, int to, const char *new)
     return errno == ENOENT && renameat(from, old, to, new) == 0;
 }
 
-/* Sync a directory that is open with O_PATH. Some file systems have no such call. */
-static bool
-sync_directory(int directory)
+/* Note the temporary name, which an interrupt and swap_close() remove. It may be NULL. */
+static void
+set_name(struct swap *self, char *take_name)
 {
-    const int fd = openat(directory, ".", O_RDONLY | O_CLOEXEC);
-    const bool is_synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
-
-    if (fd >= 0)
-        close(fd);
-    return is_synced;
+    if (self->name)
+        interrupt_keep(self->name);
+    free(self->name);
+    self->name = take_name;
+    if (self->name)
+        interrupt_remove(self->directory, self->name);
 }
 
-/* Create the directories of a relative path durably, and open the last. Closes `directory`. */
+static void
+remove_name(struct swap *self)
+{
+    if (self->name)
+        unlinkat(self->directory, self->name, 0);
+    set_name(self, NULL);
+}
+
+/* Give the new file a name that is free, instead of its temporary one. False: see errno. */
+static bool
+give_name(struct swap *self, int directory, const char *name)
+{
+    if (!self->name)
+        return disk->linkat(self->fd, "", directory, name) == 0;
+    if (!rename_to_free_name(self->directory, self->name, directory, name))
+        return false;
+    set_name(self, NULL);
+    return true;
+}
+
+static bool
+give_temporary_name(struct swap *self)
+{
+    char *name = local_temporary_name("");
+    const bool has_name = check(self, give_name(self, self->directory, name));
+
+    if (has_name)
+        set_name(self, name);
+    else
+        free(name);
+    return has_name;
+}
+
+/* ---- the new file ---------------------------------------------------------------------------- */
+
+/*
+ * A file without a name leaves nothing behind after a kill. Where it needs one, our lock tells
+ * swap_remove_leftovers() that we are still at work.
+ */
+bool
+swap_open(struct swap *self, struct tree_file target, struct tasks *tasks)
+{
+    char *name;
+
+    *self = (struct swap){ target, tasks, local_open_parent(target), .fd = -1 };
+    if (!check(self, self->directory >= 0))
+        return false;
+    if (!disk_links_slowly(self->directory) && access("/proc/self/fd", X_OK) == 0)
+        self->fd = openat(self->directory, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    if (self->fd >= 0)
+        return true;
+    name = local_temporary_name(PARTIAL_SUFFIX);
+    self->fd = openat(self->directory, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (!check(self, self->fd >= 0)) {
+        free(name);
+        return false;
+    }
+    set_name(self, name);
+    flock(self->fd, LOCK_EX | LOCK_NB);
+    return true;
+}
+
+static void
+remove_if_left_over(int directory, const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+    const int fd = local_is_temporary(name) && strcmp(suffix, PARTIAL_SUFFIX) == 0
+        ? nofollow_open_file(directory, name)
+        : -1;
+
+    if (fd < 0)
+        return;
+    if (flock(fd, LOCK_SH | LOCK_NB) == 0)
+        unlinkat(directory, name, 0);
+    close(fd);
+}
+
+void
+swap_remove_leftovers(const struct swap *self)
+{
+    const int fd = nofollow_open(self->directory, "", O_RDONLY | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
+
+    for (const struct dirent *entry; stream && (entry = readdir(stream));)
+        remove_if_left_over(self->directory, entry->d_name);
+    if (stream)
+        closedir(stream);
+    else if (fd >= 0)
+        close(fd);
+}
+
+bool
+swap_take(void *swap, const void *bytes, size_t length, uint64_t size)
+{
+    struct swap *self = swap;
+    const off_t offset = self->written;
+
+    (void) size;
+    self->written += (off_t) length;
+    return check(self, disk_append_sparse(self->fd, bytes, length, offset) == 0);
+}
+
+/* Put a link in the place of the new file, which has its target. */
+static bool
+seal_link(struct swap *self, uint64_t mtime_ns)
+{
+    char target[PATH_MAX] = "";
+    const bool is_valid = pread(self->fd, target, sizeof target - 1, 0) == self->written &&
+        strlen(target) == (size_t) self->written;
+
+    remove_name(self);
+    set_name(self, local_temporary_name(""));
+    self->error = is_valid
+        ? local_make_link(target, (struct tree_file){ self->directory, self->name, "" }, mtime_ns)
+        : EINVAL;
+    return !self->error;
+}
+
+bool
+swap_seal(struct swap *self, const struct knarr_entry *entry)
+{
+    struct timespec times[2];
+
+    if (symlink_is_marked(entry))
+        return seal_link(self, entry->mtime_ns);
+    local_keep_owner(self->fd, self->directory, local_name(self->target.below));
+    futimens(self->fd, local_times(entry->mtime_ns, times));
+    /* A share with fixed modes may refuse any other, and the content matters more. */
+    if (check(self, fchmod(self->fd, entry->mode & 0777) == 0 || errno == EPERM))
+        self->error = tasks_sync(self->tasks, self->fd);
+    return !self->error;
+}
+
+void
+swap_close(struct swap *self)
+{
+    remove_name(self);
+    if (self->fd >= 0)
+        close(self->fd);
+    if (self->directory >= 0)
+        close(self->directory);
+    if (self->defers_interrupts)
+        interrupt_defer(false);
+}
+
+/* ---- an old file that must stay -------------------------------------------------------------- */
+
+/* Create the directories of a relative path, and open the last. Closes `directory`. */
 static int
-make_parents(int directory, const char *path)
+make_parents(struct tasks *tasks, int directory, const char *path)
 {
     for (const char *end; directory >= 0 && (end = strchr(path, '/')); path = end + 1) {
         char *name = memory_copy(path, (size_t) (end - path));
         const int parent = directory;
 
         directory = local_make_directory(parent, name, S_IRWXU);
-        if (directory >= 0 && !sync_directory(parent)) {
-            close(directory);
-            directory = -1;
-        }
+        if (directory >= 0)
+            tasks_sync_later(tasks, parent);
         close(parent);
         free(name);
     }
@@ -123,19 +281,56 @@ open_base(struct tree_file entry, const char *base, int parent)
     return -1;
 }
 
+/* Put the new file where the old one is to go, and exchange them. The name is then never missing. */
+static bool
+exchange_through(struct swap *self, int aside)
+{
+    const char *name = local_name(self->target.below);
+
+    if (self->fd < 0 || !give_name(self, aside, name))
+        return false;
+    self->is_published = renameat2(aside, name, self->directory, name, RENAME_EXCHANGE) == 0;
+    if (self->is_published) {
+        tasks_sync_later(self->tasks, aside);
+        return true;
+    }
+    set_name(self, local_temporary_name(PARTIAL_SUFFIX));
+    check(self, rename_to_free_name(aside, name, self->directory, self->name));
+    return false;
+}
+
+/* Move the old entry to a durable directory. Return 0 or an errno; it may have moved all the same. */
+static int
+move_to(struct swap *self, int aside, bool *has_moved)
+{
+    const char *name = local_name(self->target.below);
+    int error;
+
+    *has_moved = exchange_through(self, aside);
+    if (*has_moved || self->error)
+        return self->error;
+    if (!rename_to_free_name(self->directory, name, aside, name))
+        return errno;
+    error = tasks_sync(self->tasks, aside);
+    *has_moved = !error || !rename_to_free_name(aside, name, self->directory, name);
+    return error;
+}
+
 /* Move the entry into the .knarr of a directory above it. `rest` is its path from there. */
 static int
-move_below(struct tree_file entry, int parent, const char *rest, struct existing_entry *existing)
+move_below(struct swap *self, const char *rest, struct existing_entry *existing)
 {
-    const char *name = local_name(entry.below);
+    const struct tree_file entry = self->target;
     const size_t length = (size_t) (rest - entry.below); /* with the slash */
     char *base = memory_copy(entry.below, length > 0 ? length - 1 : 0);
     char *path = memory_print(REPLACED "/%s/%s", existing->time, rest);
-    const int aside = make_parents(open_base(entry, base, parent), path);
-    const bool has_moved = aside >= 0 && rename_to_free_name(parent, name, aside, name);
-    const int error = has_moved && sync_directory(aside) ? 0 : errno;
+    const int aside = make_parents(self->tasks, open_base(entry, base, self->directory), path);
+    int error = aside < 0 ? errno : tasks_sync(self->tasks, aside);
+    bool has_moved = false;
 
-    if (has_moved && (!error || !rename_to_free_name(aside, name, parent, name)))
+    if (!error)
+        error = move_to(self, aside, &has_moved);
+    if (has_moved)
         existing->moved_to = memory_print("%.*s%s", (int) length, entry.below, path);
     if (aside >= 0)
         close(aside);
@@ -145,118 +340,31 @@ move_below(struct tree_file entry, int parent, const char *rest, struct existing
 }
 
 /* Take the highest directory that works. That is the top, unless the folder has mounts or many owners. */
-int
-swap_move_aside(struct tree_file entry, struct existing_entry *existing)
+static bool
+move_aside(struct swap *self, struct existing_entry *existing)
 {
-    const int parent = local_open_parent(entry);
-    int error;
+    for (const char *rest = self->target.below;; rest = strchr(rest, '/') + 1) {
+        const int error = move_below(self, rest, existing);
 
-    if (parent < 0)
-        return errno;
-    for (const char *rest = entry.below;; rest = strchr(rest, '/') + 1) {
-        error = move_below(entry, parent, rest, existing);
-        if (!error || existing->moved_to || !strchr(rest, '/'))
-            break;
+        if (!error || self->error || existing->moved_to || !strchr(rest, '/')) {
+            self->error = error;
+            return !error;
+        }
     }
-    close(parent);
-    return error;
 }
 
-/* ---- the new file ---------------------------------------------------------------------------- */
-
-/* Keep the errno of a step that has failed. */
-static bool
-check(struct swap *self, bool is_done)
+int
+swap_move_aside(struct tree_file entry, struct existing_entry *existing, struct tasks *tasks)
 {
-    if (!is_done && !self->error)
-        self->error = errno;
-    return is_done;
-}
+    struct swap self = { entry, tasks, local_open_parent(entry), .fd = -1 };
 
-/* A file without a name leaves nothing behind after a kill, and the watcher never copies half of it. */
-bool
-swap_open(struct swap *self, struct tree_file target)
-{
-    *self = (struct swap){ target, local_open_parent(target), .fd = -1 };
-    if (!check(self, self->directory >= 0))
-        return false;
-    self->name = local_temporary_name(local_name(target.below));
-    if (access("/proc/self/fd", X_OK) == 0)
-        self->fd = openat(self->directory, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-    if (self->fd >= 0)
-        return true;
-    self->fd = openat(self->directory, self->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    self->has_name = check(self, self->fd >= 0);
-    if (self->has_name)
-        interrupt_remove(self->directory, self->name);
-    return self->has_name;
-}
-
-bool
-swap_take(void *swap, const void *bytes, size_t length, uint64_t size)
-{
-    struct swap *self = swap;
-    const off_t offset = self->written;
-
-    (void) size;
-    self->written += (off_t) length;
-    return check(self, disk_append_sparse(self->fd, bytes, length, offset) == 0);
-}
-
-static bool
-seal_link(struct swap *self, uint64_t mtime_ns)
-{
-    char target[PATH_MAX] = "";
-    const bool is_valid = pread(self->fd, target, sizeof target - 1, 0) == self->written &&
-        strlen(target) == (size_t) self->written;
-
-    self->error = is_valid
-        ? local_make_link(target, (struct tree_file){ self->directory, self->name, "" }, mtime_ns)
-        : EINVAL;
-    self->has_name |= !self->error;
-    return !self->error;
-}
-
-bool
-swap_seal(struct swap *self, const struct knarr_entry *entry)
-{
-    struct timespec times[2];
-
-    if (symlink_is_marked(entry))
-        return seal_link(self, entry->mtime_ns);
-    local_keep_owner(self->fd, self->directory, local_name(self->target.below));
-    futimens(self->fd, local_times(entry->mtime_ns, times));
-    /* A share with fixed modes may refuse any other, and the content matters more. */
-    return check(self,
-        (fchmod(self->fd, entry->mode & 0777) == 0 || errno == EPERM) && fsync(self->fd) == 0);
-}
-
-void
-swap_close(struct swap *self)
-{
-    if (self->has_name)
-        unlinkat(self->directory, self->name, 0);
-    interrupt_remove(-1, NULL);
-    if (self->fd >= 0)
-        close(self->fd);
-    if (self->directory >= 0)
-        close(self->directory);
-    free(self->name);
+    if (check(&self, self.directory >= 0))
+        move_aside(&self, existing);
+    swap_close(&self);
+    return self.error;
 }
 
 /* ---- the swap -------------------------------------------------------------------------------- */
-
-static bool
-give_temporary_name(struct swap *self)
-{
-    char path[sizeof "/proc/self/fd/2147483647"];
-
-    snprintf(path, sizeof path, "/proc/self/fd/%d", self->fd);
-    if (!self->has_name)
-        self->has_name =
-            linkat(AT_FDCWD, path, self->directory, self->name, AT_SYMLINK_FOLLOW) == 0;
-    return check(self, self->has_name);
-}
 
 /* The kernel grants no read lease while a program has the file open for writing. */
 static bool
@@ -288,8 +396,6 @@ exchange(const struct swap *self)
  *     1. We see that the file is unchanged.
  *     2. An editor renames its new text over the file.
  *     3. We exchange the files. Without a second look, we would now remove that text.
- *
- * Afterwards the temporary name belongs to the old file.
  */
 static bool
 replace_if_unchanged(struct swap *self, const struct stat *seen)
@@ -301,41 +407,44 @@ replace_if_unchanged(struct swap *self, const struct stat *seen)
         return false;
     if (nofollow_stat(self->directory, self->name, &found)) {
         found.st_ctim = seen->st_ctim;
-        if (local_stamp(&found) == local_stamp(seen) && !has_writer(self->directory, self->name))
+        if (local_stamp(&found) == local_stamp(seen) && !has_writer(self->directory, self->name)) {
+            remove_name(self);
             return true;
+        }
     }
-    self->has_name = check(self, exchange(self)); /* or else the old file keeps that name */
+    if (!check(self, exchange(self)))
+        set_name(self, NULL); /* the old file keeps that name */
     return false;
 }
 
 static bool
 publish(struct swap *self, struct existing_entry *existing)
 {
-    const char *name = local_name(self->target.below);
-
     if (existing && existing->is_safe && replace_if_unchanged(self, &existing->found))
         return true;
-    if (self->error || !give_temporary_name(self))
+    if (self->error || (existing && !move_aside(self, existing)))
         return false;
-    self->error = existing ? swap_move_aside(self->target, existing) : 0;
-    if (self->error ||
-        !check(self, rename_to_free_name(self->directory, self->name, self->directory, name)))
-        return false;
-    self->has_name = false;
-    return true;
+    return self->is_published ||
+        check(self, give_name(self, self->directory, local_name(self->target.below)));
 }
 
-/* An interrupt removes the temporary name, so it must wait while that may be the old file's. */
+/*
+ * An interrupt waits while we replace a file. It would remove the temporary name, which may be the
+ * old file's, and the caller must still say where that has gone.
+ */
 bool
 swap_publish(struct swap *self, struct existing_entry *existing)
 {
-    sigset_t all, before;
-    bool is_published;
+    const bool is_unnamed = !self->name;
 
-    sigfillset(&all);
-    sigprocmask(SIG_BLOCK, &all, &before);
-    is_published = publish(self, existing);
-    interrupt_remove(self->directory, self->has_name ? self->name : NULL);
-    sigprocmask(SIG_SETMASK, &before, NULL);
-    return is_published;
+    self->defers_interrupts = existing;
+    if (existing)
+        interrupt_defer(true);
+    self->is_published = publish(self, existing);
+    if (!self->is_published)
+        return false;
+    if (is_unnamed)
+        tasks_sync_later(self->tasks, self->fd); /* for its count of links */
+    self->error = tasks_sync(self->tasks, self->directory);
+    return !self->error;
 }

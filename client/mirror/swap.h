@@ -6,21 +6,25 @@
  * nothing. `knarr restore` calls swap_open(), swap_take(), swap_seal(), swap_publish() and
  * swap_close(), in this order.
  *
- * The new file is complete and synced before it gets a name, and a rename never replaces anything.
+ * The new file is complete and synced before it gets its name, and a rename never replaces anything.
  * What happens to an entry that has that name depends on whether its content is safe elsewhere:
  *
  *     safe      exchange both files in one step ──▶ is the old one as we saw it? ──yes──▶ remove it
  *                                                        │ no: exchange them again
  *     not safe  ─────────────────────────────────────────▼
- *               move the old one to .knarr/replaced/TIME/ ──▶ sync ──▶ give the new one its name
+ *               put the new one into .knarr/replaced/TIME/ ──▶ exchange both files in one step
  *
- * So after a kill or a power cut, each old file has a name, or is safe elsewhere. The watcher
- * leaves out every directory called .knarr. No symbolic link below the top of the folder is
- * followed.
+ * On a file system that cannot exchange files, we move the old one there, sync, and then give the
+ * new one its name. So after a kill or a power cut, each old file has a name, or is safe elsewhere.
+ * The watcher leaves out every directory called .knarr, and our temporary files. No symbolic link
+ * below the top of the folder is followed.
+ *
+ * All steps run in a task (tasks.h), so that many files share each of their syncs.
  */
 
 #include "base/content_hash.h"
 #include "client/mirror/local.h"
+#include "client/mirror/tasks.h"
 
 /* The entry that already has the target's name, as it was before we read it. */
 struct existing_entry {
@@ -32,9 +36,10 @@ struct existing_entry {
 
 struct swap {
     struct tree_file target;
+    struct tasks *tasks;
     int directory, fd; /* of the target, and of the new file */
-    char *name;        /* temporary */
-    bool has_name;     /* the temporary name exists in the directory */
+    char *name;        /* temporary, in that directory; or NULL */
+    bool is_published, defers_interrupts;
     off_t written;
     int error; /* errno of the first failure, or 0 */
 };
@@ -46,17 +51,22 @@ struct swap {
 struct view swap_hash(struct tree_file, uint64_t size, uint8_t hash[CONTENT_HASH_BYTES]);
 
 /* Each of these steps returns false after a failure; see `error`. Always end with swap_close(). */
-bool swap_open(struct swap *, struct tree_file target);
+bool swap_open(struct swap *, struct tree_file target, struct tasks *);
 bool swap_take(void *swap, const void *bytes, size_t length, uint64_t size); /* for knarr_get */
 /*
  * Give the new file the entry's mode and time, or turn it into the link that the entry stands for.
  */
 bool swap_seal(struct swap *, const struct knarr_entry *);
-/* Give the new file its name. Without an existing entry, the name must be free. */
+/* Give the new file its name, durably. Without an existing entry, the name must be free. */
 bool swap_publish(struct swap *, struct existing_entry *);
 void swap_close(struct swap *);
 
+/*
+ * Remove the unfinished files of a killed restore from the target's directory. There can be some
+ * only if swap_open() has needed a `name`.
+ */
+void swap_remove_leftovers(const struct swap *);
 /* Only move the existing entry out of the way. Return 0 or an errno. */
-int swap_move_aside(struct tree_file, struct existing_entry *);
+int swap_move_aside(struct tree_file, struct existing_entry *, struct tasks *);
 
 #endif

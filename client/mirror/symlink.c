@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "base/system/nofollow.h"
 #include "client/mirror/local.h"
+#include "client/mirror/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,22 +50,19 @@ symlink_has_hash(struct tree_file link, const char *hash)
     return strcmp(text, hash) == 0;
 }
 
-enum knarr_outcome
-symlink_put(struct knarr *knarr, struct tree_file link, const char *uri,
-    const struct knarr_write_options *given, struct knarr_result *result)
+ssize_t
+symlink_prepare_write(struct tree_file link, char target[PATH_MAX],
+    struct knarr_write_options *write_options)
 {
-    struct knarr_write_options write_options = *given;
-    char target[PATH_MAX];
     struct stat found;
     const ssize_t length = symlink_read(link, target, &found);
 
-    *result = (struct knarr_result){ .outcome = KNARR_DONE };
     if (length < 0)
-        return local_refuse(result, link.path, "read", errno);
-    write_options.mode = STORED_MODE;
-    write_options.mtime_ns = local_mtime_ns(&found);
-    write_options.attributes = SYMLINK_MARK ": true\n";
-    return knarr_write(knarr, uri, target, (size_t) length, &write_options, result);
+        return -1;
+    write_options->mode = STORED_MODE;
+    write_options->mtime_ns = local_mtime_ns(&found);
+    write_options->attributes = SYMLINK_MARK ": true\n";
+    return length;
 }
 
 /*
@@ -82,6 +80,20 @@ take_target(void *target, const void *bytes, size_t length, uint64_t size)
     else
         *(char *) target = '\0';
     return fits;
+}
+
+/* Return 0 or an errno. */
+static int
+make_durably(const char *target, struct tree_file link, uint64_t mtime_ns)
+{
+    const int directory = local_open_parent(link);
+    int error = directory < 0 ? errno : local_make_link(target, link, mtime_ns);
+
+    if (!error)
+        error = shared_sync_one(directory);
+    if (directory >= 0)
+        close(directory);
+    return error;
 }
 
 /*
@@ -103,7 +115,7 @@ symlink_get(struct knarr *knarr, const char *backup, const struct knarr_entry *e
     (frontend->past ? frontend->past->get : knarr_get)(knarr, entry->uri, 0, UINT64_MAX,
         take_target, target, &read_options, result);
     if (result->outcome == KNARR_DONE)
-        error = local_make_link(target, link, entry->mtime_ns);
+        error = make_durably(target, link, entry->mtime_ns);
     else if (*result->source && !*target)
         error = EINVAL;
     return error ? local_refuse(result, link.path, "made a symbolic link", error) : result->outcome;

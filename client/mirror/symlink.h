@@ -25,9 +25,13 @@ ssize_t symlink_read(struct tree_file, char target[PATH_MAX], struct stat *);
 /* Return true if the target of the local link has the hash, which is in hexadecimal. */
 bool symlink_has_hash(struct tree_file, const char *hash);
 
-/* Upload a local link.  An error of the local link becomes the result's reason. */
-enum knarr_outcome symlink_put(struct knarr *, struct tree_file, const char *uri,
-    const struct knarr_write_options *, struct knarr_result *);
+/*
+ * Read a local link, and set the options with which its target must be written. Returns the length
+ * of the target. -1: see errno.
+ */
+ssize_t symlink_prepare_write(struct tree_file, char target[PATH_MAX],
+    struct knarr_write_options *);
+
 /*
  * Download a link from the named backup, or with NULL like any other file. It replaces a file or a
  * link in one step, but never a directory.

@@ -4,11 +4,16 @@
 #include "base/memory.h"
 #include "base/outcome.h"
 #include "base/system/nofollow.h"
+#include "client/batch.h"
+#include "client/change.h"
 #include "client/mirror/local.h"
 #include "client/mirror/local_source.h"
 #include "client/mirror/local_target.h"
+#include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
+#include "client/mirror/tasks.h"
 #include "client/pages.h"
+#include "client/put.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,24 +25,26 @@
 
 enum { POLL_MS = 200 };
 
-struct batch {
-    struct knarr_file files[KNARR_BATCH_FILES];
-    char *uris[KNARR_BATCH_FILES], *paths[KNARR_BATCH_FILES];
-    uint64_t stamps[KNARR_BATCH_FILES]; /* of an upload */
-    bool is_new[KNARR_BATCH_FILES];     /* of a download */
-    size_t count;
+/* The small files that a download has collected. */
+struct downloads {
+    struct knarr_file reads[BATCH_REQUESTS];
+    struct target_file files[BATCH_REQUESTS];
+    size_t count, bytes;
+    struct tasks *tasks;      /* for the files of an earlier time; or NULL */
+    struct shared_sync *sync; /* of the directories and the modes */
+    int sync_error;
 };
 
 struct tree_copy;
 
 /* The steps that differ between upload and download. */
 struct direction {
-    /* Creates a missing directory, or prepares an existing directory.  False: a reported error. */
-    bool (*enter)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
+    /* Creates a missing directory, or prepares an existing one.  An error sets `is_failed`. */
+    void (*enter)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
     void (*copy)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
-    void (*copy_batch)(struct tree_copy *);
+    void (*run_batch)(struct tree_copy *);
     /* Sets the mode, and the time of a directory. */
-    void (*finish)(struct tree_copy *, const struct copy_item *, const char *path, const char *uri);
+    void (*finish)(struct tree_copy *, struct copy_item *, const char *path, const char *uri);
 };
 
 struct tree_copy {
@@ -45,7 +52,8 @@ struct tree_copy {
     const struct direction *direction;
     const struct knarr_write_options *write_options;
     const struct knarr_read_options *read_options;
-    struct batch *batch;
+    struct batch *batch;                                    /* of an upload */
+    struct downloads *downloads;                            /* of a download */
     enum { TIMES_UNKNOWN, TIMES_STORED, TIMES_LOST } times; /* of directories, on the server */
 };
 
@@ -56,41 +64,48 @@ count_file(struct tree_copy *self, bool is_copied)
     frontend_count(self->plan->frontend, 1, 0);
 }
 
-/* ---- batches ----------------------------------------------------------------------------- */
-
-static void
-batch_run(struct tree_copy *self)
-{
-    struct batch *batch = self->batch;
-
-    if (!self->plan->is_aborted)
-        self->direction->copy_batch(self);
-    for (size_t i = 0; i < batch->count; i++) {
-        knarr_result_clear(&batch->files[i].result);
-        free(batch->files[i].bytes);
-        free(batch->uris[i]);
-        free(batch->paths[i]);
-    }
-    batch->count = 0;
-}
-
-/* Add a file, and run the batch when full.  The batch takes `file.bytes`. */
-static void
-batch_add(struct tree_copy *self, const struct copy_item *item, const char *path,
-    struct knarr_file file)
-{
-    struct batch *batch = self->batch;
-
-    file.uri = batch->uris[batch->count] = memory_copy(file.uri, strlen(file.uri));
-    batch->paths[batch->count] = memory_copy(path, strlen(path));
-    batch->stamps[batch->count] = item->stamp;
-    batch->is_new[batch->count] = item->is_new;
-    batch->files[batch->count++] = file;
-    if (batch->count == KNARR_BATCH_FILES)
-        batch_run(self);
-}
-
 /* ---- to the server ----------------------------------------------------------------------- */
+
+/* A change in the batch. */
+struct upload {
+    struct tree_copy *copy;
+    struct copy_item *item;
+    char hash[SOURCE_HASH_BYTES]; /* that the receipt of an append must have; otherwise "" */
+};
+
+static void
+add_change(struct upload upload, const struct message *request, struct body *take_body,
+    batch_ended *ended)
+{
+    batch_add(upload.copy->batch, request, take_body, ended, memory_copy(&upload, sizeof upload));
+}
+
+static bool
+may_pass(const struct knarr_result *result)
+{
+    return result->outcome == KNARR_RETRY && result->seq == 0;
+}
+
+/*
+ * Take the context of an answer. If the change has failed for a reason that may pass, send it again
+ * alone, unless it has content. False: the server is gone, which has been reported.
+ */
+static bool
+take_upload(struct upload *upload, void *take_context, struct batch_answer *answer)
+{
+    *upload = *(struct upload *) take_context;
+    free(take_context);
+    if (upload->copy->plan->is_aborted) {
+        knarr_result_clear(&answer->result);
+        return false;
+    }
+    if (may_pass(&answer->result) && answer->request->tag != WRITE) {
+        knarr_result_clear(&answer->result);
+        pages_change(upload->copy->plan->knarr, answer->request, upload->copy->write_options->wait,
+            &answer->result);
+    }
+    return true;
+}
 
 static void
 end_put(struct tree_copy *self, const char *uri, uint64_t stamp, struct knarr_result *result)
@@ -101,12 +116,32 @@ end_put(struct tree_copy *self, const char *uri, uint64_t stamp, struct knarr_re
 }
 
 static void
-put_alone(struct tree_copy *self, const char *path, const char *uri, bool has_grown)
+put_link_alone(struct tree_copy *self, const char *path, const char *uri)
+{
+    struct knarr_write_options write_options = *self->write_options;
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    char target[PATH_MAX];
+    const ssize_t length =
+        symlink_prepare_write(copy_tree_file(self->plan, path), target, &write_options);
+
+    if (length < 0)
+        local_refuse(&result, path, "read", errno);
+    else
+        knarr_write(self->plan->knarr, uri, target, (size_t) length, &write_options, &result);
+    end_put(self, uri, 0, &result);
+}
+
+static void
+put_alone(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
     struct local_source source;
 
+    if (item->is_link) {
+        put_link_alone(self, path, uri);
+        return;
+    }
     if (!source_open_in_tree(&source, copy_tree_file(self->plan, path))) {
         copy_report_errno(self->plan, path, "read");
         count_file(self, false);
@@ -116,96 +151,141 @@ put_alone(struct tree_copy *self, const char *path, const char *uri, bool has_gr
     write_options.mtime_ns = source.mtime_ns;
     source.frontend = self->plan->frontend;
     source.is_cancelled = self->plan->is_cancelled;
-    (has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri, &write_options,
-        &result);
+    (item->has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri,
+        &write_options, &result);
     source_close(&source);
     end_put(self, uri, source.stamp, &result);
 }
 
 static void
-put_batch(struct tree_copy *self)
+on_written(void *context, struct batch_answer *answer)
 {
-    struct batch *batch = self->batch;
+    struct knarr_result *result = &answer->result;
+    struct upload upload;
+    char *path;
 
-    knarr_write_batch(self->plan->knarr, batch->files, batch->count, self->write_options);
-    for (size_t i = 0; i < batch->count && !self->plan->is_aborted; i++) {
-        struct knarr_file *file = &batch->files[i];
-
-        if (file->result.outcome == KNARR_RETRY && file->result.seq == 0) {
-            put_alone(self, batch->paths[i], file->uri, false);
-            continue;
-        }
-        frontend_count(self->plan->frontend, 0, file->length);
-        end_put(self, file->uri, batch->stamps[i], &file->result);
+    if (!take_upload(&upload, context, answer))
+        return;
+    if (*upload.hash ? result->seq > 0 && strcmp(result->hash, upload.hash) == 0
+                     : !may_pass(result)) {
+        frontend_count(upload.copy->plan->frontend, 0, upload.item->size);
+        end_put(upload.copy, answer->uri, upload.item->stamp, result);
+        return;
     }
+    knarr_result_clear(result);
+    upload.item->has_grown = false;
+    path = copy_path(upload.copy->plan, upload.item);
+    put_alone(upload.copy, upload.item, path, answer->uri);
+    free(path);
 }
 
-/* Read a whole file for a batch.  False: the file is too large for a batch, or cannot be read. */
+/* Add a file to the batch.  False: it is too large, or cannot be read. */
 static bool
-read_small(struct tree_copy *self, struct copy_item *item, const char *path,
-    struct knarr_file *file)
+add_file(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
+    struct knarr_write_options write_options = *self->write_options;
+    struct upload upload = { self, item, "" };
     struct local_source source;
+    struct put_hints hints = { 0, 0 };
+    struct message request;
+    struct body body;
+    bool appends;
+    size_t length;
+    void *bytes;
 
-    if (!source_open_in_tree(&source, copy_tree_file(self->plan, path)))
+    if (item->size > BATCH_FILE_BYTES ||
+        !source_open_in_tree(&source, copy_tree_file(self->plan, path)))
         return false;
     source.frontend = self->plan->frontend;
     item->stamp = source.stamp;
-    file->mode = source.mode;
-    file->mtime_ns = source.mtime_ns;
-    file->bytes = source_read_small(&source, &file->length);
+    write_options.mode = source.mode;
+    write_options.mtime_ns = source.mtime_ns;
+    appends =
+        item->has_grown && source_skip_stored(&source, self->plan->knarr, uri, &write_options);
+    bytes = source_read_small(&source, &length);
+    if (appends)
+        source_print_hash(&source, upload.hash);
+    else if (bytes)
+        hints = put_offer_file(self->plan->knarr, source.fd, length);
     source_close(&source);
-    return file->bytes;
+    if (!bytes)
+        return false;
+    request = write_message(0, uri, length, &write_options);
+    request.write.handover = hints.handover;
+    request.write.holes = hints.holes;
+    body_wrap(&body, bytes, length);
+    add_change(upload, &request, &body, on_written);
+    return true;
 }
 
-static void
-put_link(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
-{
-    struct knarr_result result;
-
-    symlink_put(self->plan->knarr, copy_tree_file(self->plan, path), uri, self->write_options,
-        &result);
-    frontend_count(self->plan->frontend, 0, item->size);
-    end_put(self, uri, 0, &result);
-}
-
-static void
-put_file(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
-{
-    struct knarr_file file = { .uri = uri };
-
-    if (item->is_link)
-        put_link(self, item, path, uri);
-    else if (item->size <= KNARR_BATCH_FILE_BYTES && read_small(self, item, path, &file))
-        batch_add(self, item, path, file);
-    else
-        put_alone(self, path, uri, item->has_grown);
-}
-
-/*
- * Create a missing directory on the server.  Return true if the directory exists then, also after a
- * missed quorum.
- */
+/* Add a link to the batch.  False: it cannot be read. */
 static bool
-put_directory(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+add_link(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
-    struct knarr_result result;
-    bool exists;
+    char target[PATH_MAX];
+    const ssize_t length =
+        symlink_prepare_write(copy_tree_file(self->plan, path), target, &write_options);
+    struct message request;
+    struct body body;
+
+    if (length < 0)
+        return false;
+    item->stamp = 0; /* the cache of hashes is for files */
+    request = write_message(0, uri, (uint64_t) length, &write_options);
+    body_copy(&body, (struct view){ target, (size_t) length });
+    add_change((struct upload){ self, item, "" }, &request, &body, on_written);
+    return true;
+}
+
+static void
+put_entry(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+{
+    if (!(item->is_link ? add_link : add_file)(self, item, path, uri))
+        put_alone(self, item, path, uri);
+}
+
+static void
+on_changed(void *context, struct batch_answer *answer)
+{
+    struct upload upload;
+
+    if (take_upload(&upload, context, answer))
+        copy_check_result(upload.copy->plan, &answer->result);
+}
+
+/* A directory exists also after a missed quorum. */
+static void
+on_made(void *context, struct batch_answer *answer)
+{
+    struct knarr_result *result = &answer->result;
+    struct upload upload;
+
+    if (!take_upload(&upload, context, answer))
+        return;
+    if (strcmp(result->cause, "already_exists") == 0 && !upload.item->is_blocked)
+        result->outcome = KNARR_DONE; /* another client was faster */
+    upload.item->is_failed = !copy_check_result(upload.copy->plan, result) && result->seq == 0;
+}
+
+static void
+put_directory(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+{
+    const struct upload upload = { self, item, "" };
+    struct knarr_write_options write_options = *self->write_options;
+    struct message request;
 
     (void) path;
     if (!item->needs_copy)
-        return true;
+        return;
     if (item->replaces_link) {
-        knarr_remove(self->plan->knarr, uri, false, &write_options, &result);
-        copy_check_result(self->plan, &result);
+        request = remove_message(uri, false, &write_options);
+        add_change(upload, &request, NULL, on_changed);
+        batch_run(self->batch);
     }
     write_options.mode = item->mode;
-    knarr_mkdir(self->plan->knarr, uri, &write_options, &result);
-    if (strcmp(result.cause, "already_exists") == 0 && !item->is_blocked)
-        result.outcome = KNARR_DONE; /* another client was faster */
-    exists = result.seq > 0;
-    return copy_check_result(self->plan, &result) || exists;
+    request = mkdir_message(uri, &write_options);
+    add_change(upload, &request, NULL, on_made);
 }
 
 /*
@@ -213,20 +293,32 @@ put_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
  * directories, which the first directory shows.
  */
 static void
-put_attributes(struct tree_copy *self, const struct copy_item *item, const char *path,
-    const char *uri)
+put_attributes(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
-    struct knarr_result result;
+    struct message request;
 
     (void) path;
     if (item->mode == 0 || (!item->has_other_mode && self->times == TIMES_LOST))
         return;
     write_options.mtime_ns = item->is_directory ? item->mtime_ns : 0;
-    knarr_chmod(self->plan->knarr, uri, item->mode, &write_options, &result);
-    if (copy_check_result(self->plan, &result) && item->is_directory &&
-        self->times == TIMES_UNKNOWN)
+    request = chmod_message(uri, item->mode, &write_options);
+    add_change((struct upload){ self, item, "" }, &request, NULL, on_changed);
+    if (item->has_other_mode || self->times != TIMES_UNKNOWN)
+        return;
+    batch_run(self->batch);
+    if (!self->plan->has_failed)
         self->times = copy_has_time(self->plan, item) ? TIMES_STORED : TIMES_LOST;
+    else
+        self->times = TIMES_STORED; /* this very change may have failed */
+}
+
+static void
+put_batch(struct tree_copy *self)
+{
+    if (self->plan->is_aborted)
+        batch_cancel(self->batch);
+    batch_run(self->batch);
 }
 
 static bool
@@ -296,7 +388,7 @@ tree_await_backups(struct copy_plan *plan, const struct knarr_write_options *giv
     copy_check_result(plan, &result);
 }
 
-static const struct direction upload = { put_directory, put_file, put_batch, put_attributes };
+static const struct direction to_server = { put_directory, put_entry, put_batch, put_attributes };
 
 /* ---- from the server --------------------------------------------------------------------- */
 
@@ -316,84 +408,147 @@ refuses_alias(struct tree_copy *self, bool is_new, const char *path, const char 
 }
 
 static void
-get_alone(struct tree_copy *self, const struct knarr_entry *entry, const char *path)
+get_alone(struct tree_copy *self, const struct target_file *file, const struct knarr_file *read)
 {
+    const struct knarr_entry entry = { .uri = read->uri,
+        .mode = read->mode,
+        .mtime_ns = read->mtime_ns };
+    struct copy_plan *plan = self->plan;
     struct knarr_result result;
 
-    target_copy(self->plan->knarr, entry, copy_tree_file(self->plan, path), self->read_options,
-        self->plan->frontend, &result);
-    count_file(self, copy_check_result(self->plan, &result));
+    if (refuses_alias(self, file->is_new, file->target.path, read->uri))
+        return;
+    if (file->is_link)
+        symlink_get(plan->knarr, NULL, &entry, file->target, plan->frontend, &result);
+    else
+        target_copy(plan->knarr, &entry, file->target, self->read_options, plan->frontend, &result);
+    count_file(self, copy_check_result(plan, &result));
+}
+
+/* The read of a file as it was at an earlier time. */
+struct past_read {
+    const struct tree_copy *copy;
+    struct tree_file target;
+    struct knarr_file *read;
+    size_t length; /* so far */
+};
+
+static bool
+take_past(void *context, const void *bytes, size_t length, uint64_t size)
+{
+    struct past_read *self = context;
+
+    if (size > self->read->length || length > self->read->length - self->length)
+        return false;
+    memcpy((char *) self->read->bytes + self->length, bytes, length);
+    self->length += length;
+    return true;
+}
+
+static void
+read_past(void *context, struct knarr *reader, struct knarr *writer)
+{
+    struct past_read *self = context;
+    const struct knarr_read_options options = target_verified_options(self->copy->read_options);
+    const struct frontend *frontend = self->copy->plan->frontend;
+    struct knarr_result *result = &self->read->result;
+
+    (void) writer;
+    if (frontend_allows(frontend, reader, self->read->uri, self->target, result))
+        frontend->past->get(reader, self->read->uri, 0, UINT64_MAX, take_past, self, &options,
+            result);
+}
+
+/* Each file of an earlier time takes several requests, which depend on each other. */
+static void
+read_batch(struct tree_copy *self)
+{
+    struct downloads *batch = self->downloads;
+    const struct knarr_read_options options = target_verified_options(self->read_options);
+    struct past_read reads[BATCH_REQUESTS];
+
+    if (!batch->tasks) {
+        batch_read_files(self->plan->knarr, batch->reads, batch->count, &options);
+        return;
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        reads[i] = (struct past_read){ self, batch->files[i].target, &batch->reads[i], 0 };
+        tasks_add(batch->tasks, batch->reads[i].uri, batch->reads[i].length, read_past, &reads[i]);
+    }
+    tasks_run(batch->tasks);
 }
 
 static void
 get_batch(struct tree_copy *self)
 {
-    struct batch *batch = self->batch;
-    const struct knarr_read_options read_options = target_verified_options(self->read_options);
-    struct tree_file targets[KNARR_BATCH_FILES];
-    bool is_stored[KNARR_BATCH_FILES];
+    struct downloads *batch = self->downloads;
 
-    for (size_t i = 0; i < batch->count; i++)
-        targets[i] = copy_tree_file(self->plan, batch->paths[i]);
-    knarr_read_batch(self->plan->knarr, batch->files, batch->count, &read_options);
-    target_store_batch(batch->files, targets, batch->is_new, batch->count, is_stored);
-    for (size_t i = 0; i < batch->count; i++) {
-        const struct knarr_file *file = &batch->files[i];
-        const struct knarr_entry entry = { .uri = file->uri,
-            .mode = file->mode,
-            .mtime_ns = file->mtime_ns };
-
-        if (is_stored[i]) {
-            frontend_count(self->plan->frontend, 0, file->length);
-            count_file(self, true);
-        } else if (!self->plan->is_aborted &&
-            !refuses_alias(self, batch->is_new[i], batch->paths[i], file->uri)) {
-            get_alone(self, &entry, batch->paths[i]);
-        }
+    if (!self->plan->is_aborted) {
+        read_batch(self);
+        shared_sync_run(batch->sync);
+        target_store_batch(batch->files, batch->reads, batch->count);
     }
+    for (size_t i = 0; i < batch->count; i++) {
+        struct knarr_file *read = &batch->reads[i];
+
+        if (batch->files[i].is_stored) {
+            frontend_count(self->plan->frontend, 0, read->length);
+            count_file(self, true);
+        } else if (!self->plan->is_aborted) {
+            get_alone(self, &batch->files[i], read);
+        }
+        knarr_result_clear(&read->result);
+        free(read->bytes);
+        free((char *) read->uri);
+        free((char *) batch->files[i].target.path);
+    }
+    batch->count = batch->bytes = 0;
 }
 
 static void
-get_link(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
+get_entry(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
-    const struct knarr_entry entry = { .uri = uri, .mtime_ns = item->mtime_ns };
-    struct knarr_result result;
+    struct downloads *batch = self->downloads;
+    struct target_file file = { copy_tree_file(self->plan, path), item->is_link,
+        .is_new = item->is_new };
+    struct knarr_file read = { uri, NULL, (size_t) item->size, item->mode,
+        .mtime_ns = item->mtime_ns };
 
-    if (refuses_alias(self, item->is_new, path, uri))
+    if (item->size > BATCH_FILE_BYTES) {
+        get_alone(self, &file, &read);
         return;
-    symlink_get(self->plan->knarr, NULL, &entry, copy_tree_file(self->plan, path),
-        self->plan->frontend, &result);
-    frontend_count(self->plan->frontend, 0, item->size);
-    count_file(self, copy_check_result(self->plan, &result));
+    }
+    if (batch->count == BATCH_REQUESTS || batch->bytes + read.length > BATCH_BYTES)
+        get_batch(self);
+    file.target = copy_tree_file(self->plan, view_dup(view_of(path)));
+    read.uri = view_dup(view_of(uri));
+    read.bytes = memory_new(read.length + 1);
+    batch->files[batch->count] = file;
+    batch->reads[batch->count++] = read;
+    batch->bytes += read.length;
 }
 
-static void
-get_file(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+/* Create a directory in this parent, and open it.  The next sync covers the new name. */
+static int
+make_in(struct downloads *batch, int parent, const char *name, mode_t mode)
 {
-    if (item->is_link)
-        get_link(self, item, path, uri);
-    else if (item->size <= KNARR_BATCH_FILE_BYTES && !self->plan->frontend->past)
-        batch_add(self, item, path,
-            (struct knarr_file){ .uri = uri,
-                .bytes = memory_new((size_t) item->size + 1),
-                .length = (size_t) item->size,
-                .mode = item->mode,
-                .mtime_ns = item->mtime_ns });
-    else if (!refuses_alias(self, item->is_new, path, uri))
-        get_alone(self,
-            &(struct knarr_entry){ .uri = uri, .mode = item->mode, .mtime_ns = item->mtime_ns },
-            path);
+    const int fd = local_make_directory(parent, name, mode);
+
+    if (fd >= 0)
+        shared_sync_add(batch->sync, parent, &batch->sync_error);
+    return fd;
 }
 
 /* Create the missing top, and open it for all that follows. */
 static bool
-make_top(struct copy_plan *plan, mode_t mode)
+make_top(struct tree_copy *self, mode_t mode)
 {
+    struct copy_plan *plan = self->plan;
     char *above = memory_print("%s", plan->directory), *name = memory_print("%s", plan->directory);
     const int parent = local_open_top(dirname(above));
 
     if (parent >= 0) {
-        plan->top_fd = local_make_directory(parent, basename(name), mode);
+        plan->top_fd = make_in(self->downloads, parent, basename(name), mode);
         close(parent);
     }
     free(above);
@@ -403,7 +558,8 @@ make_top(struct copy_plan *plan, mode_t mode)
 
 /* Make the entry a real directory.  No later rename can replace a directory with a link. */
 static bool
-make_directory(const struct copy_item *item, struct tree_file file, mode_t mode)
+make_directory(struct tree_copy *self, const struct copy_item *item, struct tree_file file,
+    mode_t mode)
 {
     const int parent = local_open_parent(file);
     const char *name = local_name(file.below);
@@ -413,7 +569,7 @@ make_directory(const struct copy_item *item, struct tree_file file, mode_t mode)
         return false;
     if (item->replaces_link && readlinkat(parent, name, &(char){ 0 }, 1) > 0)
         unlinkat(parent, name, 0);
-    fd = local_make_directory(parent, name, mode);
+    fd = make_in(self->downloads, parent, name, mode);
     close(parent);
     return fd >= 0 && close(fd) == 0;
 }
@@ -422,25 +578,26 @@ make_directory(const struct copy_item *item, struct tree_file file, mode_t mode)
  * Create or prepare a local directory.  Until the end, the owner may write.  Other users never get
  * more than the final mode allows.
  */
-static bool
+static void
 get_directory(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     const struct tree_file file = copy_tree_file(self->plan, path);
     const mode_t mode = item->mode | S_IRWXU;
 
-    if (refuses_alias(self, item->is_new, path, uri))
-        return false;
+    item->is_failed = refuses_alias(self, item->is_new, path, uri);
+    if (item->is_failed)
+        return;
     if (item->needs_copy &&
-        !(*item->path ? make_directory(item, file, mode) : make_top(self->plan, mode))) {
+        !(*item->path ? make_directory(self, item, file, mode) : make_top(self, mode))) {
         copy_report_errno(self->plan, path, "made");
-        return false;
+        item->is_failed = true;
+        return;
     }
     if (item->needs_copy)
         item->has_other_mode = true; /* because of the umask */
     else if (!item->keeps_attributes &&
         (item->has_other_mode || (item->has_other_time && mode != item->mode)))
         item->has_other_mode |= local_set_mode(file, mode);
-    return true;
 }
 
 /*
@@ -448,19 +605,19 @@ get_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
  * no error.
  */
 static void
-get_attributes(struct tree_copy *self, const struct copy_item *item, const char *path,
-    const char *uri)
+get_attributes(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     const struct tree_file file = copy_tree_file(self->plan, path);
 
     (void) uri;
+    shared_sync_add_path(self->downloads->sync, file, &self->downloads->sync_error);
     if (item->is_directory)
         local_set_mtime(file, item->mtime_ns);
     if (item->has_other_mode && !local_set_mode(file, item->mode))
         copy_report_errno(self->plan, path, "given its mode");
 }
 
-static const struct direction download = { get_directory, get_file, get_batch, get_attributes };
+static const struct direction from_server = { get_directory, get_entry, get_batch, get_attributes };
 
 /* ---- both directions --------------------------------------------------------------------- */
 
@@ -470,7 +627,7 @@ begin_item(struct tree_copy *self, struct copy_item *item, const char *path, con
     if (self->plan->items.at[item->parent].is_failed)
         item->is_failed = true; /* the directory's error is enough */
     else if (item->is_directory)
-        item->is_failed = !self->direction->enter(self, item, path, uri);
+        self->direction->enter(self, item, path, uri);
     else if (item->needs_copy)
         self->direction->copy(self, item, path, uri);
 }
@@ -495,6 +652,8 @@ visit(struct tree_copy *self, bool is_backward,
         struct copy_item *item = &items->at[is_backward ? items->count - 1 - i : i];
         char *path = copy_path(self->plan, item), *uri = copy_uri(self->plan, item);
 
+        if (self->batch) /* the changes of a directory and of its entries keep their order */
+            batch_settle(self->batch, uri);
         step(self, item, path, uri);
         free(path);
         free(uri);
@@ -508,21 +667,36 @@ visit(struct tree_copy *self, bool is_backward,
 static void
 copy_items(struct tree_copy *self)
 {
-    self->batch = memory_new(sizeof *self->batch);
     visit(self, false, begin_item);
-    batch_run(self);
+    self->direction->run_batch(self);
     visit(self, true, finish_item);
-    free(self->batch);
+    self->direction->run_batch(self);
 }
 
 void
 tree_send(struct copy_plan *plan, const struct knarr_write_options *write_options)
 {
-    copy_items(&(struct tree_copy){ plan, &upload, .write_options = write_options });
+    struct batch *batch = batch_new(plan->knarr, write_options->wait);
+
+    copy_items(
+        &(struct tree_copy){ plan, &to_server, .write_options = write_options, .batch = batch });
+    batch_free(&batch);
 }
 
 void
 tree_fetch(struct copy_plan *plan, const struct knarr_read_options *read_options)
 {
-    copy_items(&(struct tree_copy){ plan, &download, .read_options = read_options });
+    struct downloads *batch = memory_new(sizeof *batch);
+
+    batch->tasks = plan->frontend->past ? tasks_new(plan->knarr, NULL) : NULL;
+    batch->sync = shared_sync_new();
+    copy_items(&(
+        struct tree_copy){ plan, &from_server, .read_options = read_options, .downloads = batch });
+    shared_sync_run(batch->sync);
+    errno = batch->sync_error;
+    if (errno)
+        copy_report_errno(plan, plan->directory, "written");
+    shared_sync_free(&batch->sync);
+    tasks_free(&batch->tasks);
+    free(batch);
 }

@@ -7,8 +7,9 @@
  *
  *     plan (copy_plan.h) ──▶ directories and files ──▶ modes and times of directories
  *
- * Small files travel in batches, large files travel alone.  If a file fails in a batch for a reason
- * that may pass, such as a restart of the server, the file travels again, alone.
+ * Directories, links, modes and files of up to 1 MiB travel in batches (client/batch.h), so that they
+ * share their waits for a disk.  A larger file travels alone.  So does an entry that has failed in a
+ * batch for a reason that may pass, such as a restart of the server.
  *
  * Files that only the target has stay there.  After a failed file, the next file follows, unless
  * the server is gone.  The plan gets the errors and the number of copied files.

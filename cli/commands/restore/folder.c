@@ -23,6 +23,7 @@
 #include "base/system/nofollow.h"
 #include "cli/line/options.h"
 #include "cli/line/watched_path.h"
+#include "client/mirror/shared_sync.h"
 #include "client/mirror/swap.h"
 #include "client/mirror/symlink.h"
 #include "client/result.h"
@@ -39,6 +40,7 @@
 /* One path, with the version that it should get. */
 struct job {
     struct restore *restore;
+    struct restore_task *task;
     const char *path, *uri;
     struct tree_file local;
     const struct knarr_entry *wanted;
@@ -153,6 +155,15 @@ restore_folder_lacks(const struct restore *self, const char *path)
     return !look(&self->folder, path, &(struct stat){ 0 });
 }
 
+uint64_t
+restore_folder_size(const struct restore *self, const char *path)
+{
+    struct stat found;
+
+    return look(&self->folder, path, &found) && S_ISREG(found.st_mode) ? (uint64_t) found.st_size
+                                                                       : 0;
+}
+
 static void
 fail(struct job *self, const char *act, int error)
 {
@@ -207,12 +218,16 @@ restore_folder_finish(struct restore *self)
 {
     struct restore_folder *folder = &self->folder;
     struct final_directory *all = (void *) folder->directories.at;
+    struct shared_sync *sync = shared_sync_new();
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    int error = 0;
 
     for (size_t i = folder->directories.length / sizeof *all; i-- > 0;) { /* children first */
         char *name = restore_name(self, all[i].path);
         const struct tree_file local = { folder->top_fd, below_top(folder, all[i].path), name };
-        struct knarr_result result = { .outcome = KNARR_DONE };
 
+        result_init(&result);
+        shared_sync_add_path(sync, local, &error);
         local_set_mtime(local, all[i].mtime_ns);
         if (!local_set_mode(local, all[i].mode))
             local_refuse(&result, name, "given its mode", errno);
@@ -221,6 +236,12 @@ restore_folder_finish(struct restore *self)
         free(name);
     }
     bytes_free(&folder->directories);
+    shared_sync_run(sync);
+    shared_sync_free(&sync);
+    if (error) {
+        local_refuse(&result, folder->settings->directory, "written", error);
+        restore_check(self, &result);
+    }
 }
 
 /* Return 0 or an errno. */
@@ -239,6 +260,8 @@ make_directory(const struct job *self)
         self->restore->folder.top_fd = fd;
     else if (fd >= 0)
         close(fd);
+    if (!error)
+        tasks_sync_later(self->restore->tasks, parent);
     if (parent >= 0)
         close(parent);
     self->restore->is_aborted |= is_top && error;
@@ -264,8 +287,9 @@ restore_directory(struct job *self)
         report(self, ROLLBACK_KEEP_CHANGED);
         return;
     }
-    error =
-        self->is_occupied && !rollback->is_dry ? swap_move_aside(self->local, &self->existing) : 0;
+    error = self->is_occupied && !rollback->is_dry
+        ? swap_move_aside(self->local, &self->existing, self->restore->tasks)
+        : 0;
     if (!error && !rollback->is_dry)
         error = make_directory(self);
     if (error)
@@ -291,7 +315,7 @@ begins_with_wanted(const struct job *self)
         swap_hash(self->local, self->wanted->size, hash).length == 0)
         return false;
     if (self->earlier)
-        return rollback_had_content(&self->restore->rollback, self->path, content_hash_view(hash));
+        return rollback_had_content(&self->task->rollback, self->path, content_hash_view(hash));
     hex_write(text, hash, sizeof hash);
     return strcmp(text, self->wanted->hash) == 0;
 }
@@ -338,7 +362,7 @@ count_recent(void *context, const struct earlier_entry *found)
 static bool
 stays_as_version(const struct job *self, const uint8_t hash[CONTENT_HASH_BYTES])
 {
-    struct rollback *rollback = &self->restore->rollback;
+    struct rollback *rollback = &self->task->rollback;
     struct recent_versions recent = { .since_ns = rollback->began_ns - DAY_NS };
     struct earlier_listing listing = { { .at_ns = rollback->began_ns }, self->path, SCOPE_PATH,
         count_recent, .context = &recent, .rows = ROWS_ALL };
@@ -361,19 +385,36 @@ is_kept_by_backup(const struct job *self)
         stays_as_version(self, hash);
 }
 
+/* Return 0 or an errno. The new mode may forbid us to open the file. */
+static int
+set_mode_durably(const struct job *self, mode_t mode)
+{
+    const int fd = nofollow_open_file(self->local.top_fd, self->local.below);
+    const int error =
+        fd >= 0 && local_set_mode(self->local, mode) ? tasks_sync(self->restore->tasks, fd) : errno;
+
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
 /* The content is right, so only the mode may have to go back. */
 static void
 restore_mode(struct job *self)
 {
     const struct rollback *rollback = &self->restore->rollback;
     const mode_t found = self->existing.found.st_mode, wanted = self->wanted->mode & 0777;
+    int error;
 
-    if (!rollback->overwrites || S_ISLNK(found) || (found & 0777) == wanted)
+    if (!rollback->overwrites || S_ISLNK(found) || (found & 0777) == wanted) {
         report(self, ROLLBACK_UNCHANGED);
-    else if (rollback->is_dry || local_set_mode(self->local, wanted))
-        restore_report_mode(self->restore, self->path, found & 0777);
+        return;
+    }
+    error = rollback->is_dry ? 0 : set_mode_durably(self, wanted);
+    if (error)
+        fail(self, "given its mode", error);
     else
-        fail(self, "given its mode", errno);
+        restore_report_mode(self->restore, self->path, found & 0777);
 }
 
 /* Deal with a local entry that stays. False: we must replace it. */
@@ -404,7 +445,7 @@ take_bytes(void *job, const void *bytes, size_t length, uint64_t size)
 {
     struct job *self = job;
 
-    progress_add(&self->restore->progress, length);
+    restore_count_bytes(self->task, length);
     return swap_take(&self->swap, bytes, length, size);
 }
 
@@ -413,7 +454,7 @@ static void
 fetch_from_primary(struct job *self, struct knarr_result *result)
 {
     const struct knarr_read_options fresh = { KNARR_FRESH, .verifies = true };
-    struct knarr *knarr = self->restore->reader.knarr;
+    struct knarr *knarr = self->task->rollback.reader;
     struct knarr_entry after = { .since_ns = 0 };
 
     if (knarr_get(knarr, self->uri, 0, UINT64_MAX, take_bytes, self, &fresh, result) != KNARR_DONE)
@@ -428,13 +469,32 @@ fetch_from_primary(struct job *self, struct knarr_result *result)
     }
 }
 
-/* Write the wanted file. An error of the server stays in the result, and any other is reported. */
+static bool
+open_swap(struct job *self)
+{
+    const struct view parent = path_parent(view_of(self->path));
+    char *entries;
+
+    if (!swap_open(&self->swap, self->local, self->restore->tasks))
+        return false;
+    if (!self->swap.name)
+        return true;
+    entries = memory_print("%.*s/", VIEW(parent));
+    if (restore_is_first(self->restore, entries))
+        swap_remove_leftovers(&self->swap);
+    free(entries);
+    return true;
+}
+
+/* Write the wanted file. An error of the server is in the result, and a local one in `swap`. */
 static void
 write_wanted(struct job *self, struct knarr_result *result)
 {
-    const struct rollback *rollback = &self->restore->rollback;
+    const struct rollback *rollback = &self->task->rollback;
 
-    if (swap_open(&self->swap, self->local) && self->earlier)
+    knarr_result_clear(result);
+    result_init(result);
+    if (open_swap(self) && self->earlier)
         earlier_get(rollback->reader, self->earlier, rollback->time.backup, 0, UINT64_MAX,
             take_bytes, self, result);
     else if (!self->swap.error)
@@ -444,11 +504,16 @@ write_wanted(struct job *self, struct knarr_result *result)
         swap_publish(&self->swap, self->is_occupied ? &self->existing : NULL) && !self->is_silent)
         report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
     swap_close(&self->swap);
-    if (!self->swap.error)
-        return;
-    knarr_result_clear(result);
-    result_init(result);
-    fail(self, "written", self->swap.error);
+}
+
+/* Return true if the other files of the batch may have taken the room that this one needs. */
+static bool
+lacks_room(const struct job *self)
+{
+    const int error = self->swap.error;
+
+    return (error == ENOSPC || error == EDQUOT) && self->is_occupied && !self->swap.is_published &&
+        !self->existing.moved_to;
 }
 
 static void
@@ -462,11 +527,17 @@ restore_file(struct job *self, struct knarr_result *result)
     }
     self->existing.is_safe = self->is_occupied && is_kept_by_backup(self);
     write_wanted(self, result);
-    if (result->outcome != KNARR_RETRY || strcmp(result->cause, cause_name(CAUSE_DAMAGED)) != 0)
+    if (lacks_room(self)) {
+        tasks_await_turn(self->restore->tasks);
+        write_wanted(self, result);
+    }
+    if (result->outcome == KNARR_RETRY && strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0)
+        write_wanted(self, result); /* the server now looks for another copy */
+    if (!self->swap.error)
         return;
     knarr_result_clear(result);
     result_init(result);
-    write_wanted(self, result); /* the server now looks for another copy */
+    fail(self, "written", self->swap.error);
 }
 
 /* ---- one path -------------------------------------------------------------------------------- */
@@ -483,7 +554,7 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     if (job.is_occupied && !options.at)
         return;
     if (!job.is_occupied)
-        restore_parents(job.restore, job.path);
+        restore_parents(job.task, job.path);
     job.local.top_fd = job.restore->folder.top_fd;
     if (job.restore->is_aborted)
         return;
@@ -561,7 +632,7 @@ name_if_replaced_since(const struct job *self)
     if (!restore->rollback.overwrites || !restore->asks_backups ||
         restore_folder_lacks(restore, self->path))
         return;
-    earlier_list(restore->rollback.reader,
+    earlier_list(self->task->rollback.reader,
         &(struct earlier_listing){ { .at_ns = restore->rollback.began_ns }, self->path, SCOPE_PATH,
             note_version, .context = &versions, .rows = ROWS_ALL },
         &result);
@@ -572,23 +643,25 @@ name_if_replaced_since(const struct job *self)
 
 /* Return the job for a path. The caller frees `local.path`. */
 static struct job
-job_for(struct restore *restore, const char *path, char uri[URI_BYTES_MAX + 1])
+job_for(struct restore_task *task, const char *path, char uri[URI_BYTES_MAX + 1])
 {
+    struct restore *restore = task->restore;
     const struct restore_folder *folder = &restore->folder;
 
-    return (struct job){ restore, path, path_to_uri_or_path(path, uri),
+    return (struct job){ restore, task, path, path_to_uri_or_path(path, uri),
         { folder->top_fd, below_top(folder, path), restore_name(restore, path) },
         .existing.time = folder->time };
 }
 
 void
-restore_folder_make_parent(struct restore *self, const char *path)
+restore_folder_make_parent(struct restore_task *task, const char *path)
 {
+    const struct restore *self = task->restore;
     char uri[URI_BYTES_MAX + 1];
-    struct job job = job_for(self, path, uri);
+    struct job job = job_for(task, path, uri);
     int error;
 
-    restore_parents(self, path);
+    restore_parents(task, path);
     job.local.top_fd = self->folder.top_fd;
     job.wanted = &(struct knarr_entry){ .is_directory = true, .mode = S_IRWXU };
     error = self->is_aborted ? 0 : make_directory(&job);
@@ -598,15 +671,18 @@ restore_folder_make_parent(struct restore *self, const char *path)
 }
 
 void
-restore_into_folder(struct restore *self, const char *path, const struct earlier_entry *earlier)
+restore_into_folder(struct restore_task *task, const char *path,
+    const struct earlier_entry *earlier)
 {
+    struct restore *self = task->restore;
+    const struct rollback *rollback = &task->rollback;
     char uri[URI_BYTES_MAX + 1];
-    const struct job job = job_for(self, path, uri);
+    const struct job job = job_for(task, path, uri);
     struct described present = { .entry.uri = NULL };
     struct knarr_result result;
     const bool is_from_primary =
-        knarr_describe(self->writer->knarr, uri, described_take, &present, &result) == KNARR_DONE &&
-        (options.at ? rollback_is_answer(&self->rollback, &present.entry, earlier) : !options.from);
+        knarr_describe(rollback->reader, uri, described_take, &present, &result) == KNARR_DONE &&
+        (options.at ? rollback_is_answer(rollback, &present.entry, earlier) : !options.from);
     bool needs_earlier = earlier && earlier->exists;
 
     present.entry.attributes = present.attributes;
@@ -626,7 +702,7 @@ restore_into_folder(struct restore *self, const char *path, const struct earlier
         restore_report_doubt(self, earlier, false);
     else if (!earlier && !is_from_primary && present.entry.uri && !present.entry.is_directory)
         name_if_replaced_since(&job);
-    if (!(needs_earlier && restore_older_version(self, earlier, &result)) &&
+    if (!(needs_earlier && restore_older_version(task, earlier, &result)) &&
         !restore_check(self, &result))
         restore_report_failure(self, path);
     free((char *) job.local.path);

@@ -33,16 +33,30 @@ restore_begin_report(struct restore *self)
     }
 }
 
+static void
+begin_line(struct restore *self)
+{
+    tasks_await_turn(self->tasks);
+    progress_end(&self->progress);
+}
+
 bool
 restore_check(struct restore *self, struct knarr_result *result)
 {
-    if (result->outcome != KNARR_DONE) {
-        self->failed++;
-        self->is_aborted |=
-            strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
-        progress_end(&self->progress);
-    }
-    return call_end(result) == EXIT_DONE;
+    const bool aborts =
+        strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
+
+    if (result->outcome == KNARR_DONE)
+        return call_end(result) == EXIT_DONE;
+    self->failed++;
+    self->is_aborted |= aborts;
+    begin_line(self);
+    if (aborts && self->has_named_abort)
+        knarr_result_clear(result);
+    else
+        call_end(result);
+    self->has_named_abort |= aborts;
+    return false;
 }
 
 /* ---- one path -------------------------------------------------------------------------------- */
@@ -59,6 +73,8 @@ print_line(struct restore *self, const char *path, struct line line)
 {
     char *name = restore_name(self, path), uri[URI_BYTES_MAX + 1];
 
+    if (options.json || line.before)
+        begin_line(self);
     if (options.json) {
         json_open(&self->json, NULL, '{');
         json_text(&self->json, "uri", path_to_uri_or_path(path, uri));
@@ -69,7 +85,6 @@ print_line(struct restore *self, const char *path, struct line line)
             json_text(&self->json, "set_aside_as", line.aside);
         json_close(&self->json, '}');
     } else if (line.before) {
-        progress_end(&self->progress);
         text_line(stdout, "%s%s%s%s", line.before, name, line.after, line.aside ? line.aside : "");
         fflush(stdout); /* so that a log has the line after a kill */
     }
@@ -156,7 +171,7 @@ restore_report_doubt(struct restore *self, const struct earlier_entry *earlier, 
     if (!earlier->has_gap && !(earlier->is_unsure && is_used))
         return;
     name = restore_name(self, earlier->path);
-    progress_end(&self->progress);
+    begin_line(self);
     past_note_gap(name);
     free(name);
 }

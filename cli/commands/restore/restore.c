@@ -27,6 +27,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <uthash.h>
 
 bool
@@ -112,9 +113,10 @@ restore_arguments(const struct restore *self, const char *path, const char *time
 /* ---- the paths of the time ------------------------------------------------------------------- */
 
 static void
-restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
+restore_on_primary(struct restore_task *task, const struct earlier_entry *earlier)
 {
-    struct rollback *rollback = &self->rollback;
+    struct restore *self = task->restore;
+    struct rollback *rollback = &task->rollback;
     enum rollback_action action = ROLLBACK_UNCHANGED;
     struct knarr_result result = { .outcome = KNARR_DONE };
     const bool is_needless =
@@ -128,7 +130,7 @@ restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
         else
             action = rollback_file(rollback, earlier, &result);
     }
-    if (restore_older_version(self, earlier, &result))
+    if (restore_older_version(task, earlier, &result))
         return;
     if (!restore_check(self, &result))
         restore_report_failure(self, earlier->path);
@@ -141,8 +143,17 @@ restore_on_primary(struct restore *self, const struct earlier_entry *earlier)
         restore_report_doubt(self, earlier, action >= ROLLBACK_CREATE);
 }
 
+static void
+restore_path(struct restore_task *task, const char *path, const struct earlier_entry *earlier)
+{
+    if (task->restore->folder.settings)
+        restore_into_folder(task, path, earlier);
+    else
+        restore_on_primary(task, earlier);
+}
+
 struct fallback {
-    struct restore *restore;
+    struct restore_task *task;
     uint64_t since_ns; /* of the version that we could not read */
     bool is_contentless, has_restored;
 };
@@ -152,8 +163,8 @@ static bool
 try_version(void *context, const struct earlier_entry *found)
 {
     struct fallback *self = context;
-    struct restore *restore = self->restore;
-    const struct earlier_time time = restore->rollback.time;
+    struct restore_task *task = self->task;
+    const struct earlier_time time = task->rollback.time;
     struct earlier_entry older = *found;
 
     if (found->since_ns >= self->since_ns) {
@@ -165,12 +176,9 @@ try_version(void *context, const struct earlier_entry *found)
     if (!*found->backups)
         return true;
     older.has_gap = true;
-    restore->rollback.time.at_ns = found->since_ns;
-    if (restore->folder.settings)
-        restore_into_folder(restore, older.path, &older);
-    else
-        restore_on_primary(restore, &older);
-    restore->rollback.time = time;
+    task->rollback.time.at_ns = found->since_ns;
+    restore_path(task, older.path, &older);
+    task->rollback.time = time;
     self->has_restored = true;
     return false;
 }
@@ -183,7 +191,7 @@ try_version(void *context, const struct earlier_entry *found)
  *     3. We know of the last version, fail to read it, and give her nothing.
  */
 bool
-restore_older_version(struct restore *self, const struct earlier_entry *wanted,
+restore_older_version(struct restore_task *self, const struct earlier_entry *wanted,
     struct knarr_result *failure)
 {
     struct fallback fallback = { self, .since_ns = wanted->since_ns };
@@ -193,7 +201,7 @@ restore_older_version(struct restore *self, const struct earlier_entry *wanted,
 
     if (failure->outcome == KNARR_DONE || options.consistent)
         return false;
-    earlier_list(self->reader.knarr, &listing, &result);
+    earlier_list(self->rollback.reader, &listing, &result);
     knarr_result_clear(&result);
     if (fallback.has_restored)
         knarr_result_clear(failure);
@@ -225,18 +233,69 @@ forget_seen(struct restore *self)
     }
 }
 
-/* Restore a path of a watched folder, unless it has had its turn. */
-static void
-restore_once(struct restore *self, const char *path, const struct earlier_entry *earlier)
+bool
+restore_is_first(struct restore *self, const char *path)
 {
     struct seen_path *seen;
 
     if (has_seen(self, path))
-        return;
+        return false;
     seen = memory_new(sizeof *seen + strlen(path) + 1);
     strcpy(seen->path, path);
     HASH_ADD_STR(self->seen, path, seen);
-    restore_into_folder(self, path, earlier);
+    return true;
+}
+
+void
+restore_count_bytes(void *task, uint64_t count)
+{
+    struct restore_task *self = task;
+
+    count = MIN(count, self->uncounted_bytes); /* we may read a file twice */
+    self->uncounted_bytes -= count;
+    progress_add(&self->restore->progress, count);
+}
+
+static void
+run_task(void *take_task, struct knarr *reader, struct knarr *writer)
+{
+    struct restore_task *task = take_task;
+    struct restore *self = task->restore;
+
+    task->rollback = self->rollback;
+    task->rollback.reader = reader;
+    task->rollback.writer = writer;
+    task->rollback.context = task;
+    task->rollback.modes = (struct bytes){ NULL, 0, 0 };
+    if (!self->is_aborted)
+        restore_path(task, task->path, task->earlier);
+    rollback_take_modes(&self->rollback, &task->rollback);
+    restore_count_bytes(task, UINT64_MAX);
+    free(task->earlier);
+    free(task->path);
+    free(task);
+}
+
+/* Add the task for a path, unless it has had one. We may have to hash the file in the folder, too. */
+static void
+add_task(struct restore *self, const char *path, uint64_t size, const struct earlier_entry *earlier)
+{
+    struct restore_task *task;
+
+    if (self->folder.settings && !restore_is_first(self, path))
+        return;
+    task = memory_new(sizeof *task);
+    *task = (struct restore_task){ self, .path = view_dup(view_of(path)),
+        .earlier = earlier ? earlier_copy(earlier) : NULL, .uncounted_bytes = size };
+    if (self->folder.settings && options.at)
+        size = MAX(size, restore_folder_size(self, path));
+    tasks_add(self->tasks, path, size, run_task, task);
+}
+
+static bool
+is_wanted(const struct restore *self, const struct earlier_entry *earlier)
+{
+    return *earlier->entry.uri && !restore_skips(self, earlier->path);
 }
 
 static bool
@@ -244,12 +303,9 @@ visit_earlier(void *context, const struct earlier_entry *earlier)
 {
     struct restore *self = context;
 
-    if (!*earlier->entry.uri || restore_skips(self, earlier->path))
+    if (!is_wanted(self, earlier))
         return true;
-    if (self->folder.settings)
-        restore_once(self, earlier->path, earlier);
-    else
-        restore_on_primary(self, earlier);
+    add_task(self, earlier->path, earlier->entry.size, earlier);
     self->is_file |=
         earlier->exists && !earlier->entry.is_directory && strcmp(earlier->path, self->top) == 0;
     return !self->is_aborted;
@@ -266,20 +322,49 @@ visit_backups(struct restore *self, const char *path, enum history_scope scope,
     if (!self->asks_backups || self->is_aborted)
         return false;
     past_list(self->reader.knarr, &listing, &result);
+    if (self->tasks)
+        tasks_run(self->tasks);
     return !restore_check(self, &result) || !listing.is_uncertain;
 }
 
-void
-restore_parents(struct restore *self, const char *path)
+static bool
+visit_parent(void *context, const struct earlier_entry *earlier)
 {
+    struct restore_task *task = context;
+
+    if (is_wanted(task->restore, earlier) && restore_is_first(task->restore, earlier->path))
+        restore_into_folder(task, earlier->path, earlier);
+    return !task->restore->is_aborted;
+}
+
+static void
+restore_parent(struct restore_task *task, const char *parent)
+{
+    struct restore *self = task->restore;
+    struct earlier_listing listing = { task->rollback.time, parent, SCOPE_PATH, visit_parent,
+        .context = task };
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (self->asks_backups && !self->is_aborted && !has_seen(self, parent))
+        past_list(task->rollback.reader, &listing, &result);
+    restore_check(self, &result);
+    if (restore_is_first(self, parent))
+        restore_into_folder(task, parent, NULL);
+    if (restore_folder_lacks(self, parent) && !self->is_aborted && !self->rollback.is_dry)
+        restore_folder_make_parent(task, parent);
+}
+
+/* Several tasks may miss the same directory, and only the first one may make it. */
+void
+restore_parents(struct restore_task *task, const char *path)
+{
+    struct restore *self = task->restore;
     char *parent = view_dup(path_parent(view_of(path)));
 
     if (restore_is_within(parent, self->folder.copy) && restore_folder_lacks(self, parent)) {
-        if (!has_seen(self, parent))
-            visit_backups(self, parent, SCOPE_PATH, visit_earlier);
-        restore_once(self, parent, NULL);
-        if (restore_folder_lacks(self, parent) && !self->is_aborted && !self->rollback.is_dry)
-            restore_folder_make_parent(self, parent);
+        tasks_await_turn(self->tasks);
+        if (restore_folder_lacks(self, parent))
+            restore_parent(task, parent);
     }
     free(parent);
 }
@@ -292,7 +377,7 @@ visit_present(void *context, const struct knarr_entry *entry)
 
     call_path_or_empty(entry->uri, path);
     if (restore_is_within(path, self->top) && (options.at || restore_folder_lacks(self, path)))
-        restore_once(self, path, NULL);
+        add_task(self, path, entry->is_directory ? 0 : entry->size, NULL);
     return !self->is_aborted;
 }
 
@@ -306,11 +391,13 @@ visit_primary(struct restore *self)
 
     if (self->is_aborted || !stat_primary(self, self->top, &top))
         return;
-    restore_once(self, self->top, NULL);
+    add_task(self, self->top, top.is_directory ? 0 : top.size, NULL);
+    tasks_run(self->tasks);
     if (!top.is_directory || self->is_aborted)
         return;
-    if (knarr_list(self->writer->knarr, uri, 0, true, visit_present, self, &result) != KNARR_DONE &&
-        strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0)
+    knarr_list(self->writer->knarr, uri, 0, true, visit_present, self, &result);
+    tasks_run(self->tasks);
+    if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) != 0)
         restore_check(self, &result);
     knarr_result_clear(&result);
 }
@@ -330,6 +417,29 @@ is_settled_file(struct restore *self)
     return !present.is_directory && rollback_is_answer(&self->rollback, &present, NULL);
 }
 
+static bool
+add_to_totals(void *context, const struct earlier_entry *earlier)
+{
+    struct restore *self = context;
+
+    if (earlier->exists && !earlier->entry.is_directory && is_wanted(self, earlier))
+        progress_expect_file(&self->progress, earlier->entry.size);
+    return true;
+}
+
+/* If somebody sees the progress, count the files first. That is quick compared with their restore. */
+static void
+count_files(struct restore *self, const char *path, enum history_scope scope)
+{
+    struct earlier_listing listing = { self->rollback.time, path, scope, add_to_totals,
+        .context = self };
+    struct knarr_result result = { .outcome = KNARR_DONE };
+
+    if (self->asks_backups && !self->is_aborted && progress_is_visible(&self->progress))
+        earlier_list(self->reader.knarr, &listing, &result);
+    knarr_result_clear(&result);
+}
+
 static void
 restore_tree(struct restore *self, const char *path)
 {
@@ -338,13 +448,18 @@ restore_tree(struct restore *self, const char *path)
 
     self->rollback.writer = self->writer->knarr;
     self->is_file = false;
+    self->tasks = tasks_new(self->reader.knarr, self->folder.settings ? NULL : self->writer->knarr);
+    count_files(self, path, SCOPE_PATH);
     is_certain = visit_backups(self, path, SCOPE_PATH, visit_earlier);
-    if (!self->is_file)
+    if (!self->is_file) {
+        count_files(self, path, SCOPE_TREE);
         is_certain &= visit_backups(self, path, SCOPE_TREE, visit_earlier);
+    }
     if (self->folder.settings) {
         visit_primary(self);
         restore_folder_finish(self);
     }
+    tasks_free(&self->tasks);
     rollback_finish(&self->rollback, &result);
     restore_check(self, &result);
     if (is_certain || !self->rollback.time.at_ns || self->is_aborted)
@@ -567,12 +682,6 @@ usage_mistake(const struct call *call)
     return NULL;
 }
 
-static void
-count_bytes(void *progress, uint64_t count)
-{
-    progress_add(progress, count);
-}
-
 enum exit_code
 run_restore(struct call *call)
 {
@@ -582,8 +691,7 @@ run_restore(struct call *call)
             .overwrites = overwrites,
             .sets_aside = true,
             .is_dry = is_dry,
-            .on_bytes = count_bytes,
-            .context = &self.progress },
+            .on_bytes = restore_count_bytes },
         .folder.top_fd = -1,
         .json.out = stdout };
     const char *mistake = usage_mistake(call), *uri = call->arguments[0];

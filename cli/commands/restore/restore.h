@@ -11,6 +11,9 @@
  *     removals.c   lists the deleted files that have not come back, with their commands
  *     report.c     what the user reads
  *
+ * Each path is a task (client/mirror/tasks.h), so many downloads overlap, and many files share a sync.
+ * A task waits for its turn before it prints, which keeps the lines in the order of the paths.
+ *
  * No file is removed, and no content is destroyed. After an interruption, the same command either
  * goes on, or prints the command that does.
  */
@@ -21,6 +24,7 @@
 #include "cli/output/progress.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
+#include "client/mirror/tasks.h"
 
 /* The watched folder in which the named path lies. */
 struct restore_folder {
@@ -34,6 +38,7 @@ struct restore_folder {
 struct restore {
     struct call *writer, reader; /* reading and writing overlap, so each has a connection */
     struct rollback rollback;
+    struct tasks *tasks;    /* while we visit a tree; otherwise NULL */
     struct folders folders; /* that overlap the restored tree */
     /* The paths of their copies. We find them once, because the account may change later. */
     char (*copies)[PATH_BYTES_MAX + 1];
@@ -43,13 +48,23 @@ struct restore {
     bool asks_backups;            /* false: only the primary has files to offer */
     bool is_file;                 /* the named path, at the time */
     bool is_uncertain;            /* no backup reaches the time, so paths may be missing */
-    bool is_aborted;     /* the server does not answer any more, or the folder is unusable */
-    bool skipped_access; /* we left out the account with the access keys and bucket settings */
+    bool is_aborted;      /* the server does not answer any more, or the folder is unusable */
+    bool has_named_abort; /* one error is enough, however many requests were in flight */
+    bool skipped_access;  /* we left out the account with the access keys and bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
     uint64_t younger; /* files that came after the time, and have changed since */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
+};
+
+/* The task for one path. */
+struct restore_task {
+    struct restore *restore;
+    struct rollback rollback; /* as that of the restore, but with the task's connections */
+    char *path;
+    struct earlier_entry *earlier; /* or NULL */
+    uint64_t uncounted_bytes;      /* of that version, for the progress */
 };
 
 /* restore.c */
@@ -62,10 +77,13 @@ bool restore_lacks(struct restore *, const char *path);
  * After a failure: if no backup has the content of the wanted version, restore the newest one
  * before it, and name the path. True: that has happened, and the failure is cleared.
  */
-bool restore_older_version(struct restore *, const struct earlier_entry *wanted,
+bool restore_older_version(struct restore_task *, const struct earlier_entry *wanted,
     struct knarr_result *failure);
 /* In a watched folder: restore the missing directories above a path. */
-void restore_parents(struct restore *, const char *path);
+void restore_parents(struct restore_task *, const char *path);
+void restore_count_bytes(void *task, uint64_t count);
+/* Return true only at the first call with this text. */
+bool restore_is_first(struct restore *, const char *path);
 /* Return the words after "knarr restore" for a path; `time` may be NULL. The caller frees them. */
 char *restore_arguments(const struct restore *, const char *path, const char *time,
     bool overwrites);
@@ -73,14 +91,17 @@ char *restore_arguments(const struct restore *, const char *path, const char *ti
 /* folder.c */
 /* Begin to restore into a watched folder. False: the reason is printed. */
 bool restore_folder_open(struct restore *, const struct folder *);
-/* Give the restored directories their modes and times. */
+/* Give the restored directories their modes and times, durably. */
 void restore_folder_finish(struct restore *);
 void restore_folder_close(struct restore *);
 bool restore_folder_lacks(const struct restore *, const char *path);
 /* Create a private directory, for one whose mode at the time nobody knows. */
-void restore_folder_make_parent(struct restore *, const char *path);
+void restore_folder_make_parent(struct restore_task *, const char *path);
+/* Return the size of the local file, or 0. */
+uint64_t restore_folder_size(const struct restore *, const char *path);
 /* `earlier` is the backups' answer for the path, or NULL. */
-void restore_into_folder(struct restore *, const char *path, const struct earlier_entry *earlier);
+void restore_into_folder(struct restore_task *, const char *path,
+    const struct earlier_entry *earlier);
 
 /* removals.c */
 struct removals_left {

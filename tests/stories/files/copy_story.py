@@ -14,6 +14,7 @@ import zmq
 from support import MIB, backup, content_of, has, needs_root, until
 from support.s3_api import md5, serve
 from support.zmtp import next_answer
+from support.trees import make
 
 LARGE = 8 * MIB
 FIEMAP, FIEMAP_SYNC, EXTENT_SHARED, EXTENTS_MAX = 0xC020660B, 1, 0x2000, 256
@@ -88,6 +89,16 @@ def test_a_watched_folder_shares_blocks(site):
     site.knarr("folder", "add", site.path("disk/home"), "watched")
     until(lambda: os.path.exists(primary(site, "watched/film")), "the watcher has sent the file")
     check_shared(site, "watched/film", content)
+
+
+def test_documents_share_their_blocks_although_they_travel_in_batches(site):
+    on_one_disk(site)
+    documents = {"%d.pdf" % number: os.urandom(128 << 10) for number in range(50)}
+    make(site, documents, "disk/home")
+    site.start()
+    site.knarr("put", "-r", "disk/home", "imported")
+    for name, content in documents.items():
+        check_shared(site, "imported/" + name, content)
 
 
 def test_a_wrong_file_as_the_hint_changes_no_byte(site):

@@ -4,7 +4,7 @@ import contextlib
 import os
 import shutil
 
-from support import backup, same, tree, until
+from support import backup, content_of, same, tree, until
 from support.trees import URI, make, on, serve
 
 MANY = {"d%d/f%d" % (number % 4, number): b"%d" % number for number in range(40)}
@@ -66,3 +66,20 @@ def stopped(site):
 def remove(site, *names):
     for name in names:
         (shutil.rmtree if os.path.isdir(site.path("source", name)) else os.remove)(site.path("source", name))
+
+
+def set_aside(site, top="source"):
+    """Return {path: content} of the files below .knarr/replaced/TIME."""
+    found = tree(site.path(top, ".knarr/replaced"))
+    return {name.split(b"/", 1)[1].decode(): content for name, content in found.items() if content is not None}
+
+
+def entries(top):
+    """Return {path: (mode, content or target)} of all that is below the top, with knarr's temporary files, but without .knarr."""
+    found = {}
+    for here, directories, files in os.walk(top):
+        directories[:] = [name for name in directories if name != ".knarr"]
+        for path in (os.path.join(here, name) for name in directories + files):
+            read = os.readlink if os.path.islink(path) else content_of if os.path.isfile(path) else len
+            found[os.path.relpath(path, top)] = (oct(os.lstat(path).st_mode), None if read is len else read(path))
+    return found

@@ -10,9 +10,10 @@ import subprocess
 import pytest
 
 from support import MIB, ROOT, LeftOut, backup, content_of, has, needs_no_worker, needs_root, same, tree, until
+from support.calls import under_strace
 from support.disks import Mounted
 from support.encryption import configure as encrypt
-from support.folders import MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, start_watcher, stopped, watching
+from support.folders import MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, set_aside, start_watcher, stopped, watching
 from support.redirects import extensions, rule
 from support.trees import URI, attributes, make, serve
 from support.versions import moment, now
@@ -28,25 +29,12 @@ def printed_commands(output):
     return [shlex.split(command)[1:] for command in re.findall(r"knarr restore .*", output)]
 
 
-def set_aside(site, top="source"):
-    """Return {path: content} of the files below .knarr/replaced/TIME."""
-    found = tree(site.path(top, ".knarr/replaced"))
-    return {name.split(b"/", 1)[1].decode(): content for name, content in found.items() if content is not None}
-
-
 def on_primary(site, name, content):
     until(lambda: site.run("cat", URI + "/" + name).stdout == content, name + " is on the primary")
 
 
 def off_primary(site, name):
     until(lambda: site.run("stat", URI + "/" + name).returncode == 1, name + " has left the primary")
-
-
-def under_strace(site, *options, words):
-    if not shutil.which("strace"):
-        raise LeftOut("needs strace")
-    return subprocess.Popen(["strace", "-o", site.path("calls"), *options, os.path.join(site.programs, "knarr"), *words],
-                            cwd=site.directory, env=site.environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
 # ---- without a time ----------------------------------------------------------------------------
@@ -545,7 +533,6 @@ def test_the_advice_for_a_read_only_directory_works(site):
 
 @pytest.mark.slow
 def test_a_long_name_comes_back_on_exfat(site):
-    """A temporary name is shorter, and must not end within a character."""
     name = "x" + "\u00e4" * 120
     needs_root()
     site.disk("exfat", source(site))
