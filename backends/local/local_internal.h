@@ -106,6 +106,7 @@ struct backend {
     struct waiter *flushes;             /* a lock */
     _Atomic int sync_error;             /* errno of a failed sync, from any thread */
     uint64_t root_changes, root_synced; /* count possible new directories in the root */
+    size_t syncing_files;               /* jobs in local_sync_file() */
 
     /* Wall times: a sweep deletes the trash from before swept_ns; trash_ns is in the last name. */
     uint64_t swept_ns, trash_ns;

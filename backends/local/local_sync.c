@@ -4,8 +4,8 @@
  * A syncfs also writes the unwritten data of other programs, and waits for that data. So the handle
  * notes each changed file and directory, and a flush syncs only these. Each sync costs the disk a
  * request. So a flush is one syncfs if the changes come faster than a trickle, or if a note fails.
- * A durable change syncs its file and the directories above at once. For a job, a helper thread
- * makes these calls.
+ * A durable change syncs its file and the directories above at once, unless many others are doing
+ * the same: then they share a flush. For a job, a helper thread makes these calls.
  *
  * A note is an open descriptor. The descriptor follows a rename. It also keeps the inode in memory:
  * the kernel forgets a failed write when it evicts the inode, and a later fsync would succeed.
@@ -34,8 +34,9 @@
 enum {
     NOTES_FREE = 16, /* in each flush */
     NOTES_MAX = 256,
-    NOTE_MS = 40,  /* a trickle adds a further note at most this often, on average */
-    DEPTH_MAX = 8, /* a durable file and its directories; a deeper file costs a flush */
+    NOTE_MS = 40,   /* a trickle adds a further note at most this often, on average */
+    DEPTH_MAX = 8,  /* a durable file and its directories; a deeper file costs a flush */
+    SYNCS_MAX = 16, /* of durable files at once; further ones share a flush */
 };
 
 struct open_file {
@@ -278,7 +279,8 @@ enum outcome
 local_sync_file(struct backend *self, struct fiber *fiber, const char *path, struct report *report)
 {
     const uint64_t root_changes = self->root_changes;
-    bool has_all = !self->has_attribute_files;
+    const bool is_crowded = self->syncing_files >= SYNCS_MAX && disk_is_native(self->root);
+    bool has_all = !self->has_attribute_files && !is_crowded;
     struct open_file *files = NULL;
     enum outcome outcome;
     size_t depth = 0;
@@ -287,11 +289,15 @@ local_sync_file(struct backend *self, struct fiber *fiber, const char *path, str
         has_all = depth++ < DEPTH_MAX && add_path(self, &files, at);
     if (has_all && (depth == 1 || self->root_synced != root_changes))
         has_all = add_path(self, &files, view_of("/"));
+    if (is_crowded)
+        notes_give_up(self);
     if (!has_all) {
         close_all(&files);
         notes_add_change(self, &(struct change){ .path = path }); /* a slot file has no note yet */
     }
+    self->syncing_files++;
     outcome = has_all ? run_sync(self, fiber, files, report) : local_flush(self, fiber, report);
+    self->syncing_files--;
     if (outcome == DONE && has_all)
         self->root_synced = root_changes;
     return outcome;
