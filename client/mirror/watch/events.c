@@ -5,6 +5,7 @@
  * however fast a tree grows.
  */
 
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
@@ -43,6 +44,8 @@ events_close(struct watcher *self)
     if (self->inotify >= 0)
         close(self->inotify);
     self->inotify = -1;
+    bytes_free(&self->events);
+    self->taken_bytes = 0;
 }
 
 void
@@ -200,6 +203,22 @@ repeat_events(struct watcher *self, const char *from, const char *to)
 }
 
 /*
+ * Return the other half of a rename, or NULL if the entry has left the folder. Only the events of
+ * other processors can come between the two, so we need not search far.
+ */
+static const struct inotify_event *
+find_arrival(const struct inotify_event *event, const void *end)
+{
+    enum { DISTANCE_MAX = 1000 };
+    const struct inotify_event *other = next_event(event);
+
+    for (int i = 0; i < DISTANCE_MAX && other != end; i++, other = next_event(other))
+        if (other->cookie == event->cookie)
+            return other;
+    return NULL;
+}
+
+/*
  * Repeat a local rename on the server. The move only saves an upload. Both names are compared
  * afterwards.
  */
@@ -208,12 +227,10 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
 {
     struct copy_item source = { .path = from, .is_directory = event->mask & IN_ISDIR },
                      target = source;
-    const struct inotify_event *other = next_event(event);
+    const struct inotify_event *arrival = find_arrival(event, end);
     bool stays;
 
-    while (other != end && other->cookie != event->cookie)
-        other = next_event(other);
-    target.path = other != end ? path_of(self, other) : NULL;
+    target.path = arrival ? path_of(self, arrival) : NULL;
     stays = target.path && !copy_ignores(&self->plan, &target);
     work_cancel(self, from);
     if (source.is_directory)
@@ -226,15 +243,10 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
         sources_read(self, false); /* the kernel does not announce that a mount has moved */
     if (stays && !self->plan.is_aborted &&
         (source.is_directory || may_move_file(self, from, target.path))) {
-        char *old = copy_uri(&self->plan, &source), *new = copy_uri(&self->plan, &target);
-        struct knarr_result result;
-
         work_cancel(self, target.path);
-        knarr_move(self->plan.knarr, old, new, &watch_write_options, &result);
-        copy_check_result(&self->plan, &result);
-        excluded_look_again(self, from);
-        free(old);
-        free(new);
+        watch_move(self, &source, &target);
+        if (source.is_directory || job_find(self->excluded, from))
+            excluded_look_again(self, from);
     }
     free(target.path);
 }
@@ -296,19 +308,37 @@ is_behind(const struct watcher *self)
 }
 
 /* Read the whole queue, to have both halves of a rename. */
-void
-events_read(struct watcher *self)
+static void
+read_events(struct watcher *self)
 {
     int waiting = 0;
-    void *events, *end;
     ssize_t got;
 
     if (is_behind(self) || ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
         return;
-    events = memory_new((size_t) waiting);
-    got = read(self->inotify, events, (size_t) waiting);
-    end = (char *) events + (got > 0 ? got : 0);
-    for (const struct inotify_event *event = events; event != end; event = next_event(event))
-        take(self, event, end);
-    free(events);
+    self->events = (struct bytes){ memory_new((size_t) waiting), 0, (size_t) waiting };
+    got = read(self->inotify, self->events.at, (size_t) waiting);
+    self->events.length = got > 0 ? (size_t) got : 0;
+}
+
+/* Each rename waits for the server, so all events together may take longer than we may be silent. */
+bool
+events_take(struct watcher *self)
+{
+    const uint64_t until_ms = clock_ms() + SLICE_MS;
+
+    if (!self->events.at)
+        read_events(self);
+    while (self->taken_bytes < self->events.length && clock_ms() < until_ms) {
+        const struct inotify_event *event = (const void *) (self->events.at + self->taken_bytes);
+
+        self->taken_bytes += sizeof *event + event->len;
+        take(self, event, self->events.at + self->events.length);
+    }
+    watch_send_changes(self);
+    if (self->taken_bytes < self->events.length)
+        return false;
+    bytes_free(&self->events);
+    self->taken_bytes = 0;
+    return true;
 }

@@ -29,6 +29,12 @@ excluded_take(struct watcher *self, const struct copy_item *stored)
 }
 
 void
+excluded_forget(struct watcher *self, const char *path)
+{
+    job_drop(&self->excluded, job_find(self->excluded, path));
+}
+
+void
 excluded_look_again(struct watcher *self, const char *directory)
 {
     for (const struct watch_job *job = self->excluded; job; job = job->hh.next)
@@ -55,19 +61,19 @@ excluded_held(const struct watcher *self)
 bool
 excluded_clear_path(struct watcher *self, char *path)
 {
-    struct watch_job *job = job_find(self->excluded, path);
     struct copy_item stored = { .path = path };
     bool is_there;
 
-    if (!job)
+    if (!job_find(self->excluded, path))
         return true;
     is_there = copy_stat_remote(&self->plan, &stored) &&
         patterns_match(self->plan.excludes, path, stored.is_directory);
     free(stored.hash);
-    if (is_there && self->are_excludes_confirmed)
-        is_there = !watch_remove(self, &stored);
-    if (is_there || self->plan.has_failed)
+    if (self->plan.has_failed || (is_there && !self->are_excludes_confirmed))
         return false;
-    job_drop(&self->excluded, job);
+    if (is_there)
+        watch_remove(self, &stored);
+    else
+        excluded_forget(self, path);
     return true;
 }

@@ -7,6 +7,7 @@
 #include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
+#include "client/batch.h"
 #include "client/mirror/tree_copy.h"
 #include "client/news.h"
 
@@ -174,7 +175,7 @@ schedule_comparison(struct watcher *self)
 static bool
 is_idle(const struct watcher *self)
 {
-    return self->has_compared && !self->is_comparing && self->compare_ms > 0 &&
+    return self->has_compared && !self->is_comparing && self->compare_ms > 0 && !self->events.at &&
         work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
 }
 
@@ -455,8 +456,7 @@ step(struct watcher *self)
         return UINT64_MAX;
     }
     sources_follow_mounts(self);
-    events_read(self);
-    if (self->identity == 0)
+    if (!events_take(self) || self->identity == 0)
         return 0;
     if (own_secrets_are_outdated(&self->plan.secrets) && read_secrets(self))
         self->compare_ms = 0; /* the copy may have a file that has become a secret */
@@ -509,6 +509,7 @@ watcher_fini(struct watcher *self)
     events_close(self);
     sources_forget(self);
     mounts_free(&self->mounts);
+    batch_free(&self->plan.changes);
     copy_plan_fini(&self->plan);
     wakeup_free(&self->wakeup);
     if (self->mount_table)
@@ -561,7 +562,8 @@ watcher_init(struct watcher *self, const struct watch_args *args)
         .plan = { .knarr = args->knarr,
             .frontend = args->frontend,
             .top_fd = -1,
-            .is_upload = true },
+            .is_upload = true,
+            .changes = batch_new(args->knarr, false) },
         .args = args,
         .inotify = -1,
     };

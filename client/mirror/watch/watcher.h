@@ -23,8 +23,9 @@
  *     absences.c   holds the removals if a large part of the files is missing, or a disk of a pool
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
- * watcher.c has the loop, and reports to the server. The same thread reads the directory, so a hung
- * disk ends the reports, and the server notices the silence.
+ * watcher.c has the loop, and reports to the server between its steps, each of which is short. The
+ * same thread reads the directory, so a hung disk ends the reports, and the server notices the
+ * silence. The changes of a step travel in batches (client/batch.h), and share the server's syncs.
  *
  * The words that these files use:
  *
@@ -60,6 +61,7 @@ struct watch_job {
     bool is_deep;           /* a directory also needs a listing */
     bool is_missing;        /* in `paths` and `large`: the server has lost the content */
     bool is_cleared;        /* in `paths` and `listings`: what is gone here needs no review */
+    bool is_absent;         /* in `paths`: the server's listing has just lacked the name */
     bool is_held;           /* in `protected` and `absences`: the path waits for `accept` */
     bool is_directory;      /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
@@ -150,6 +152,8 @@ struct watcher {
     /* events.c */
     int inotify;
     struct watched_directory *watches;
+    struct bytes events;      /* that we have read; we take them in slices */
+    size_t taken_bytes;       /* of these */
     bool lacks_watches;       /* a directory has no inotify watch */
     bool has_unwatched_names; /* hard links, a second mount of a directory, or other machines */
 
@@ -160,7 +164,8 @@ struct watcher {
     struct watch_job *paths[PRIORITIES], *listings[PRIORITIES], *large[PRIORITIES];
     struct watch_job *missing; /* files whose content the server has lost, until the next step */
     struct watch_job *failed;
-    bool has_dropped; /* `failed` was full */
+    bool has_dropped;     /* `failed` was full */
+    uint64_t slice_bytes; /* of the content that one step sends */
     struct lane lanes[LANES];
     struct wakeup *wakeup;
 
@@ -190,7 +195,8 @@ void watch_add_excludes(struct local_settings *, char *const *excludes);
 void events_open(struct watcher *);
 void events_close(struct watcher *);
 void events_watch(struct watcher *, const struct copy_item *directory); /* before its listing */
-void events_read(struct watcher *);
+/* Take a slice of the waiting events. False: more have been read, and must come before any work. */
+bool events_take(struct watcher *);
 
 /* pace.c: lets a busy file wait between two uploads, because each one becomes a version. */
 enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
@@ -205,8 +211,13 @@ void pace_close(struct watcher *);
 
 /* work.c */
 extern const struct knarr_write_options watch_write_options;
-/* Remove an entry of the copy, without asking protection.c. */
-bool watch_remove(struct watcher *, const struct copy_item *stored);
+/*
+ * Remove an entry of the copy, without asking protection.c; or move it. Both wait in the plan's
+ * `changes` until watch_send_changes(), and a failure then is one of the plan.
+ */
+void watch_remove(struct watcher *, const struct copy_item *stored);
+void watch_move(struct watcher *, const struct copy_item *from, const struct copy_item *to);
+void watch_send_changes(struct watcher *);
 struct watch_job *job_find(struct watch_job *queue, const char *path);
 struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
 /* Return a job at or above the path, or NULL. */
@@ -274,10 +285,11 @@ void sources_forget(struct watcher *);
 /* excluded.c */
 /* Take over an entry of the copy if an exclude matches it. False: none does. */
 bool excluded_take(struct watcher *, const struct copy_item *stored);
+void excluded_forget(struct watcher *, const char *path); /* the copy has lost that entry */
 void excluded_look_again(struct watcher *, const char *directory); /* it may have left the copy */
 void excluded_confirm(struct watcher *);
 const struct watch_job *excluded_held(const struct watcher *);
-/* Remove the excluded entry at the path, if there is one. False: it is held, or an error. */
+/* Begin to remove the excluded entry at the path, if any. False: it is held, or an error. */
 bool excluded_clear_path(struct watcher *, char *path);
 
 /* absences.c */

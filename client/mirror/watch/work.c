@@ -7,6 +7,8 @@
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
 #include "base/system/thread.h"
+#include "client/batch.h"
+#include "client/change.h"
 #include "client/mirror/local.h"
 #include "client/mirror/tree_copy.h"
 #include "client/mirror/watch/watcher.h"
@@ -15,7 +17,8 @@
 #include <fcntl.h>
 #include <sys/param.h>
 
-enum { SMALL_BYTES = 1 << 20, SLICE_BYTES = 4 << 20, URGENT_BYTES = 64 << 20 };
+enum { URGENT_BYTES = 64 << 20 };
+enum { SLICE_BYTES_MIN = 256 << 10, SENDING_MS = 2000 };
 enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
 
 /* No writer waits for the watcher, so the watcher waits for no backup. */
@@ -396,15 +399,90 @@ work_cancel(struct watcher *self, const char *path)
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
-bool
+struct removal {
+    struct watcher *watcher;
+    char path[];
+};
+
+/* After a lost connection, one ping is enough to learn that the server is gone. */
+static bool
+check_answer(struct watcher *self, struct batch_answer *answer)
+{
+    if (!self->plan.is_aborted)
+        return copy_check_result(&self->plan, &answer->result);
+    knarr_result_clear(&answer->result);
+    return false;
+}
+
+static void
+on_removed(void *take_removal, struct batch_answer *answer)
+{
+    struct removal *removal = take_removal;
+
+    if (check_answer(removal->watcher, answer))
+        excluded_forget(removal->watcher, removal->path);
+    free(removal);
+}
+
+void
 watch_remove(struct watcher *self, const struct copy_item *stored)
 {
     char *uri = copy_uri(&self->plan, stored);
-    struct knarr_result result;
+    const struct message request = remove_message(uri, stored->is_directory, &watch_write_options);
+    struct removal *removal = memory_new(sizeof *removal + strlen(stored->path) + 1);
 
-    knarr_remove(self->plan.knarr, uri, stored->is_directory, &watch_write_options, &result);
+    removal->watcher = self;
+    strcpy(removal->path, stored->path);
+    batch_settle(self->plan.changes, uri);
+    batch_add(self->plan.changes, &request, NULL, on_removed, removal);
     free(uri);
-    return copy_check_result(&self->plan, &result);
+}
+
+static void
+on_moved(void *self, struct batch_answer *answer)
+{
+    check_answer(self, answer);
+}
+
+/* Return true if a listing has shown the path to be absent, and forget that: it may not be for long. */
+static bool
+take_absence(struct watcher *self, const char *path)
+{
+    bool is_absent = false;
+
+    for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
+        struct watch_job *job = job_find(self->paths[priority], path);
+
+        is_absent |= job && job->is_absent;
+        if (job)
+            job->is_absent = false;
+    }
+    return is_absent;
+}
+
+/* The server renames directories one by one anyway, so a batch of them could take minutes. */
+void
+watch_move(struct watcher *self, const struct copy_item *from, const struct copy_item *to)
+{
+    char *old = copy_uri(&self->plan, from), *new = copy_uri(&self->plan, to);
+    const struct message request = move_message(old, new, &watch_write_options);
+
+    take_absence(self, to->path);
+    batch_settle(self->plan.changes, old);
+    batch_settle(self->plan.changes, new);
+    batch_add(self->plan.changes, &request, NULL, on_moved, self);
+    if (from->is_directory)
+        watch_send_changes(self);
+    free(old);
+    free(new);
+}
+
+void
+watch_send_changes(struct watcher *self)
+{
+    if (self->plan.is_aborted)
+        batch_cancel(self->plan.changes);
+    batch_run(self->plan.changes);
 }
 
 /* Remove the server's entry, unless the protection holds that entry. False: the entry stays. */
@@ -416,7 +494,8 @@ remove_stored(struct watcher *self, const struct copy_item *stored)
     self->absences.is_outdated = true;
     if (stored->is_directory)
         excluded_look_again(self, stored->path);
-    return watch_remove(self, stored);
+    watch_remove(self, stored);
+    return true;
 }
 
 /*
@@ -435,7 +514,11 @@ clear_path(struct watcher *self, char *path, const struct copy_item *local)
     if (!exists ||
         (local ? local->is_directory == stored.is_directory : copy_ignores(&self->plan, &stored)))
         return true;
-    return remove_stored(self, &stored);
+    if (!remove_stored(self, &stored))
+        return false;
+    if (local)
+        watch_send_changes(self);
+    return !error_of(self);
 }
 
 /*
@@ -468,12 +551,13 @@ clear_gone_path(struct watcher *self, struct watch_job *job, enum priority prior
 /* Pass a local entry to the plan or to a queue. False: a listing or a lane continues the job. */
 static bool
 examine_local(struct watcher *self, struct watch_job *job, struct copy_item *item,
-    enum priority priority)
+    enum priority priority, bool is_absent)
 {
     struct copy_plan *plan = &self->plan;
-    const bool is_large = !item->is_directory && item->size > SMALL_BYTES;
+    const bool is_large = !item->is_directory && item->size > BATCH_FILE_BYTES;
 
-    if ((is_large || item->is_directory) && *job->path && !clear_path(self, job->path, item))
+    if ((is_large || item->is_directory) && *job->path && !is_absent &&
+        !clear_path(self, job->path, item))
         return true;
     if (is_large) {
         job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path)
@@ -482,11 +566,12 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
     }
     plan->is_protected = protection_covers(self, job->path);
     plan->is_missing = job->is_missing;
+    plan->is_absent = is_absent && !plan->is_protected;
     if (*job->path)
         copy_plan_item(plan, item);
     if (item->is_blocked && clear_path(self, job->path, item))
         copy_plan_item(plan, item);
-    plan->is_protected = plan->is_missing = false;
+    plan->is_protected = plan->is_missing = plan->is_absent = false;
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
         job_add(&self->listings[priority], job->path)->is_cleared |=
             job->is_cleared && priority == URGENT;
@@ -501,6 +586,7 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
 static bool
 examine(struct watcher *self, struct watch_job *job, enum priority priority)
 {
+    const bool is_absent = take_absence(self, job->path);
     struct copy_item item = { .path = job->path };
     bool exists, is_clear;
 
@@ -524,7 +610,7 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     sources_follow_mounts(self); /* only now: the entry may have gone with its disk just before */
     self->absences.is_outdated |= job_covering(self->absences.paths, job->path) != NULL;
     if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
-        return examine_local(self, job, &item, priority);
+        return examine_local(self, job, &item, priority, is_absent);
     /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
     is_clear = (exists && !item.is_special && !item.is_secret) ||
         (!error_of(self) && clear_gone_path(self, job, priority));
@@ -533,21 +619,40 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     return true;
 }
 
+/* Send the plan, and size the next slice so that it takes only seconds, even on a slow line. */
+static void
+send_plan(struct watcher *self)
+{
+    const uint64_t began_ms = clock_ms(), bytes = self->plan.bytes_missing;
+    uint64_t feasible;
+
+    watch_send_changes(self);
+    tree_send(&self->plan, &watch_write_options);
+    feasible = bytes * SENDING_MS / (clock_ms() - began_ms + 1);
+    if (bytes >= SLICE_BYTES_MIN)
+        self->slice_bytes = MIN(MIN(feasible, 4 * MAX(bytes, self->slice_bytes)), BATCH_BYTES);
+}
+
+static bool
+is_slice_full(const struct watcher *self)
+{
+    return self->plan.bytes_missing >= MAX(self->slice_bytes, SLICE_BYTES_MIN);
+}
+
 /* Send at most `most` paths together. After an error, each path goes alone, to find the culprit. */
 static void
 send_paths(struct watcher *self, enum priority priority, size_t most)
 {
     const uint64_t until_ms = clock_ms() + SLICE_MS;
     struct watch_job **queue = &self->paths[priority], *job = *queue;
-    bool is_complete[KNARR_BATCH_FILES], has_failed;
+    bool is_complete[BATCH_REQUESTS], has_failed;
     size_t count = 0;
 
     copy_plan_clear(&self->plan);
-    for (; job && count < most && !error_of(self) && self->plan.bytes_missing < SLICE_BYTES &&
-         clock_ms() < until_ms;
+    for (; job && count < most && !error_of(self) && !is_slice_full(self) && clock_ms() < until_ms;
          job = job->hh.next)
         is_complete[count++] = examine(self, job, priority);
-    tree_send(&self->plan, &watch_write_options);
+    send_plan(self);
     has_failed = error_of(self);
     if (!has_failed || (count > 1 && !self->plan.is_aborted))
         note_sent(self, &self->plan, has_failed);
@@ -593,6 +698,7 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
 {
     const struct listing *listing = context;
     struct watcher *self = listing->watcher;
+    struct watch_job *job;
 
     if (is_extra && excluded_take(self, item))
         return;
@@ -605,11 +711,12 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
         absences_add(self, item);
     if (is_extra || !item->is_new)
         protection_suspect(self, item->path);
-    if (item->is_directory && listing->is_cleared)
-        work_add_cleared(self, item->path, listing->priority);
-    else if (item->is_directory || protection_covers(self, item->path) ||
-        !can_wait(self, item->path))
-        job_add(&self->paths[listing->priority], item->path)->is_deep = true;
+    if (!item->is_directory && !protection_covers(self, item->path) && can_wait(self, item->path))
+        return;
+    job = job_add(&self->paths[listing->priority], item->path);
+    job->is_deep = true;
+    job->is_cleared |= item->is_directory && listing->is_cleared;
+    job->is_absent = !is_extra && item->is_new;
 }
 
 /* Watch and compare the next queued directory. A failed listing may hide any difference. */
@@ -641,7 +748,7 @@ list_directory(struct watcher *self, enum priority priority)
 static bool
 may_list(const struct watcher *self, enum priority priority)
 {
-    return self->listings[priority] && HASH_COUNT(self->paths[priority]) < KNARR_BATCH_FILES &&
+    return self->listings[priority] && HASH_COUNT(self->paths[priority]) < BATCH_REQUESTS &&
         HASH_COUNT(self->large[priority]) < JOBS_MAX;
 }
 
@@ -670,7 +777,7 @@ work_step(struct watcher *self)
         while (may_list(self, priority) && !self->plan.is_aborted && clock_ms() < until_ms)
             list_directory(self, priority);
         if (self->paths[priority])
-            send_paths(self, priority, KNARR_BATCH_FILES);
+            send_paths(self, priority, BATCH_REQUESTS);
     }
     run_lanes(self);
 }
