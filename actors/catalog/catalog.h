@@ -303,6 +303,11 @@ bool catalog_former_path(struct catalog *, char path[PATH_BYTES_MAX + 1], uint64
 bool catalog_was_moved(struct catalog *, const char *path, uint64_t seq);
 /* Drop the tombstones and renames up to a position, unless a failed path needs them. */
 void catalog_forget_passed(struct catalog *, uint64_t position);
+/*
+ * Do a part of that work, with a few thousand tombstones. The next call continues behind them, and
+ * starts over once it has reached the position. True: some were dropped, and more may be waiting.
+ */
+bool catalog_forget_some(struct catalog *, uint64_t position);
 uint64_t catalog_forgotten(struct catalog *); /* the highest position of a dropped tombstone */
 
 /* `place` is the id of a backup, or 0 for the primary. */

@@ -35,6 +35,12 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(file.path, ?6) AS BLOB)"
+#define TOMBSTONES_BETWEEN \
+    " file INDEXED BY file_tombstones WHERE " IS_TOMBSTONE " AND position > ?1 AND position <= ?2"
+/* Renames have no index by position, but their positions rise with their seqs. */
+#define END_OF_PASSED                                                    \
+    "ifnull((SELECT seq FROM renamed WHERE position > ?2 ORDER BY seq)," \
+    " (SELECT max(seq) FROM renamed))"
 
 #define OF_ORIGIN "SELECT packed FROM item WHERE origin = ?1"
 #define OF_VERSION "SELECT packed FROM item WHERE version <> 0 AND version = ?1"
@@ -109,15 +115,17 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
     STATEMENT(SECRETS_REKEY, "UPDATE bytes SET value = rekey(value) WHERE name GLOB 'secret:*'")   \
+    STATEMENT(TOMBSTONES_END,                                                                      \
+        "SELECT position FROM" TOMBSTONES_BETWEEN " ORDER BY position LIMIT 1 OFFSET 255")         \
     STATEMENT(TOMBSTONES_DROP,                                                                     \
-        "DELETE FROM file WHERE path IN (SELECT path FROM file INDEXED BY file_tombstones"         \
-        " WHERE " IS_TOMBSTONE " AND position <= ?1 AND NOT is_uncertain"                          \
-        " AND path NOT IN (SELECT path FROM failed) LIMIT 256) RETURNING position")                \
+        "DELETE FROM" TOMBSTONES_BETWEEN " AND NOT is_uncertain"                                   \
+        " AND path NOT IN (SELECT path FROM failed) RETURNING position")                           \
     STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3, ?4)")                \
     STATEMENT(RENAME_FIND,                                                                         \
         "SELECT seq, source FROM renamed WHERE target = ?1 AND seq < ?2 ORDER BY seq DESC")        \
     STATEMENT(RENAMES_DROP,                                                                        \
-        "DELETE FROM renamed WHERE position <= ?1 AND target NOT IN (SELECT path FROM failed)"     \
+        "DELETE FROM renamed WHERE position > ?1 AND position <= ?2 AND seq <= " END_OF_PASSED     \
+        " AND target NOT IN (SELECT path FROM failed)"                                             \
         " AND source NOT IN (SELECT path FROM failed)")                                            \
     STATEMENT(RENAME_FROM, "SELECT 1 FROM renamed WHERE source = ?1 AND seq > ?2")                 \
     STATEMENT(RENAME_LAST, "SELECT max(seq) FROM renamed")                                         \
@@ -252,6 +260,7 @@ struct catalog {
     uint64_t head,
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
+    uint64_t swept;       /* catalog_forget_some() continues after this position */
     struct catalog_totals totals;
     uint64_t digest, digest_key; /* the id of its root key; 0: the digest is unknown */
     bool is_index, is_read_only;

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* ---- totals and the digest --------------------------------------------------------------- */
 
@@ -572,17 +573,55 @@ catalog_was_moved(struct catalog *self, const char *path, uint64_t seq)
     return is_found;
 }
 
-/* Delete rows up to a position, and raise `highest`. Return true if a row was deleted. */
-static bool
-drop(struct catalog *self, enum statement which, uint64_t position, uint64_t *highest)
+/* ---- forgetting -------------------------------------------------------------------------- */
+
+enum { SWEEP_BATCHES = 32 }; /* of 256 tombstones, in one catalog_forget_some() */
+
+struct sweep {
+    uint64_t after, until; /* the positions that are left */
+    uint64_t highest;      /* of a dropped tombstone; or 0 */
+};
+
+static sqlite3_stmt *
+begin_between(struct catalog *self, enum statement which, uint64_t after, uint64_t until)
 {
     sqlite3_stmt *statement = catalog_begin(self, which);
 
-    catalog_bind_number(statement, 1, position);
+    catalog_bind_number(statement, 1, after);
+    catalog_bind_number(statement, 2, until);
+    return statement;
+}
+
+/*
+ * Go over the next batch of tombstones. Those that stay count, too, so that no batch has to step
+ * over all the failed paths.
+ */
+static void
+sweep_batch(struct catalog *self, struct sweep *sweep)
+{
+    sqlite3_stmt *statement = begin_between(self, TOMBSTONES_END, sweep->after, sweep->until);
+    const uint64_t end =
+        catalog_step(statement) ? catalog_column_number(statement, 0) : sweep->until;
+
+    catalog_end_or_break(self, statement);
+    statement = begin_between(self, TOMBSTONES_DROP, sweep->after, end);
     while (!self->is_broken && catalog_step(statement))
-        if (catalog_column_number(statement, 0) > *highest)
-            *highest = catalog_column_number(statement, 0);
-    return catalog_end_or_break(self, statement) && sqlite3_changes(self->db) > 0;
+        sweep->highest = MAX(sweep->highest, catalog_column_number(statement, 0));
+    catalog_end_or_break(self, statement);
+    sweep->after = end;
+}
+
+/* Drop the tombstones of so many batches, and the renames among them. */
+static struct sweep
+forget(struct catalog *self, uint64_t after, uint64_t until, size_t batches)
+{
+    struct sweep sweep = { after, until, .highest = 0 };
+
+    for (size_t i = 0; i < batches && sweep.after < until; i++)
+        sweep_batch(self, &sweep);
+    catalog_run_or_break(self, begin_between(self, RENAMES_DROP, after, sweep.after));
+    catalog_note_number(self, FORGOTTEN, MAX(catalog_forgotten(self), sweep.highest));
+    return sweep;
 }
 
 uint64_t
@@ -594,10 +633,15 @@ catalog_forgotten(struct catalog *self)
 void
 catalog_forget_passed(struct catalog *self, uint64_t position)
 {
-    uint64_t highest = catalog_forgotten(self);
+    forget(self, 0, position, SIZE_MAX);
+}
 
-    drop(self, RENAMES_DROP, position, &highest);
-    while (drop(self, TOMBSTONES_DROP, position, &highest))
-        ;
-    catalog_note_number(self, FORGOTTEN, highest);
+bool
+catalog_forget_some(struct catalog *self, uint64_t position)
+{
+    const uint64_t after = self->swept;
+    const struct sweep sweep = forget(self, after, position, SWEEP_BATCHES);
+
+    self->swept = sweep.after < position ? sweep.after : 0;
+    return sweep.highest > 0 && (after > 0 || self->swept > 0);
 }

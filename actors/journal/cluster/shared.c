@@ -157,7 +157,7 @@ shared_take(struct journal *self, const struct message_shared *m, struct view fa
     if (m->counter > catalog_counter(self->catalog))
         catalog_set_counter(self->catalog, m->counter);
     if (m->passed <= catalog_number(self->catalog, NODE_BASE))
-        catalog_forget_passed(self->catalog, m->passed);
+        catalog_forget_some(self->catalog, m->passed);
     if (polls_horizon(self) < horizon) /* a crash must not make us forget that a client follows */
         journal_commit_soon(self);
     rows_load(self);

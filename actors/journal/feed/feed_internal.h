@@ -24,6 +24,7 @@ struct feeds {
     unsigned prunes[BACKUPS_MAX]; /* unanswered; a reload ends them under their old index */
     uint64_t assignments;         /* so far */
     uint64_t checkpoint_position; /* the end of the catalog when the newest checkpoint began */
+    bool has_more_to_forget;      /* that checkpoint has dropped only some of the tombstones */
     struct wait *waits;
     struct poll *polls;
     struct limit_request *limit_requests;

@@ -472,6 +472,12 @@ feeds_begin_checkpoint(struct journal *self)
     self->feeds->checkpoint_position = catalog_head(self->catalog);
 }
 
+/*
+ * Save the cursors, and drop the tombstones that all places have passed. No write goes on meanwhile,
+ * so after a large removal we spread that over many checkpoints, which follow each other at once.
+ *
+ * Test: many_tombstones_go_in_several_checkpoints, in catalog_story.py.
+ */
 void
 feeds_save(struct journal *self)
 {
@@ -482,7 +488,7 @@ feeds_save(struct journal *self)
     for (unsigned b = 0; b < self->backup_count; b++)
         place_record_save(self, b);
     catalog_backups(self->catalog, lower_horizon, &horizon);
-    catalog_forget_passed(self->catalog, horizon.position);
+    self->feeds->has_more_to_forget = catalog_forget_some(self->catalog, horizon.position);
 }
 
 /* ---- FOLLOW -------------------------------------------------------------------------------- */
@@ -665,4 +671,6 @@ feeds_committed(struct journal *self)
             send_feed(self, b);
         feed->is_place_unsaved = false;
     }
+    if (self->feeds->has_more_to_forget && !self->is_finishing)
+        journal_commit_soon(self);
 }

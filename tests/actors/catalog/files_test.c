@@ -257,26 +257,15 @@ the_cost_does_not_depend_on_other_rows(void)
     end_catalog();
 }
 
-/* The instructions of SQLite, in all statements, since the last call. */
-static int
-steps_of_all(void)
-{
-    int steps = 0;
-
-    for (sqlite3_stmt *each = NULL; (each = sqlite3_next_stmt(catalog->db, each));)
-        steps += sqlite3_stmt_status(each, SQLITE_STMTSTATUS_VM_STEP, true);
-    return steps;
-}
-
 static int
 steps_of_one_write(const char *path)
 {
     struct catalog_row row;
 
-    steps_of_all();
+    catalog_steps();
     check(!exists(path) && !catalog_row_get(catalog, path, &row));
     put(path, PUT);
-    return steps_of_all();
+    return catalog_steps();
 }
 
 static void

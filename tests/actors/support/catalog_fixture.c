@@ -1,5 +1,6 @@
 #include "tests/actors/support/catalog_fixture.h"
 
+#include "actors/catalog/catalog_internal.h"
 #include "tests/check.h"
 
 #include <unistd.h>
@@ -32,6 +33,16 @@ end_catalog(void)
     catalog_close(&catalog);
     snprintf(command, sizeof command, "rm -rf '%s'", catalog_directory);
     check(system(command) == 0);
+}
+
+int
+catalog_steps(void)
+{
+    int steps = 0;
+
+    for (sqlite3_stmt *each = NULL; (each = sqlite3_next_stmt(catalog->db, each));)
+        steps += sqlite3_stmt_status(each, SQLITE_STMTSTATUS_VM_STEP, true);
+    return steps;
 }
 
 void

@@ -113,6 +113,28 @@ def every_change(site, key=None):
     rows_are_right(site, key)
 
 
+def test_many_tombstones_go_in_several_checkpoints(site):
+    """No write goes on while a checkpoint drops tombstones, so it takes only some. The next one follows without a new change."""
+    def tombstones():
+        """Count in a copy, because the server locks its catalog. A commit may tear that copy."""
+        for name in "catalog.db", "catalog.db-wal":
+            shutil.copy(site.path("data/.knarr", name), site.path(name))
+        with contextlib.closing(sqlite3.connect(site.path("catalog.db"))) as db, contextlib.suppress(sqlite3.DatabaseError):
+            return db.execute("SELECT count(*) FROM file WHERE kind = 2").fetchone()[0]
+
+    os.makedirs(site.path(PRIMARY, "default/resources/0"))
+    for number in range(1000):
+        os.mknod(site.path(PRIMARY, "default/resources/0/%d" % number))
+    site.configure([], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    for number in range(40):
+        site.knarr("mv", str(number), str(number + 1))
+    assert site.stop() == 0
+    assert tombstones() > 0
+    site.start()
+    until(lambda: tombstones() == 0, "all tombstones are gone")
+
+
 def test_every_change_leaves_the_sha_256_of_the_file(site):
     begin(site)
     every_change(site)
