@@ -263,6 +263,9 @@ bool catalog_row_get(struct catalog *, const char *path, struct catalog_row *);
 /* Visit files and directories at and below `path`, in path order, after `after` or "". */
 size_t catalog_rows(struct catalog *, const char *path, const char *after, size_t limit,
     catalog_visit *each, void *context);
+/* Like catalog_rows, but tombstones are visited and counted, too. So the limit bounds the work. */
+size_t catalog_rows_with_tombstones(struct catalog *, const char *path, const char *after,
+    size_t limit, catalog_visit *each, void *context);
 /* Like catalog_rows, for uncertain rows and for files without a hash. */
 size_t catalog_rows_incomplete(struct catalog *, const char *after, size_t limit,
     catalog_visit *each, void *context);

@@ -81,6 +81,7 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(FILE_GET, "SELECT * FROM file WHERE path = ?1")                                      \
     STATEMENT(FILE_RANGE,                                                                          \
         "SELECT * FROM file WHERE path > ?1 AND path < ?2 AND NOT " IS_TOMBSTONE " ORDER BY path") \
+    STATEMENT(FILE_RANGE_ALL, "SELECT * FROM file WHERE path > ?1 AND path < ?2 ORDER BY path")    \
     STATEMENT(FILE_INCOMPLETE,                                                                     \
         "SELECT * FROM file INDEXED BY file_incomplete"                                            \
         " WHERE path > ?1 AND " IS_INCOMPLETE " ORDER BY path")                                    \

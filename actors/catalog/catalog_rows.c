@@ -291,22 +291,38 @@ visit_rows(struct catalog *self, sqlite3_stmt *statement, size_t limit, catalog_
     return count;
 }
 
-size_t
-catalog_rows(struct catalog *self, const char *path, const char *after, size_t limit,
-    catalog_visit *each, void *context)
+/* Visit the path itself, and then the rows below it. `which` is FILE_RANGE or FILE_RANGE_ALL. */
+static size_t
+visit_tree(struct catalog *self, enum statement which, const char *path, const char *after,
+    size_t limit, catalog_visit *each, void *context)
 {
     struct catalog_range range;
     struct catalog_row row;
     sqlite3_stmt *statement;
     size_t count = 0;
 
-    if (limit > 0 && strcmp(path, after) > 0 && catalog_row_get(self, path, &row)) {
+    if (limit > 0 && strcmp(path, after) > 0 &&
+        (catalog_row_get(self, path, &row) || (which == FILE_RANGE_ALL && row.position > 0))) {
         each(context, &row);
         count++;
     }
-    statement = catalog_begin(self, FILE_RANGE);
+    statement = catalog_begin(self, which);
     catalog_bind_below(statement, 1, &range, path, after);
     return count + visit_rows(self, statement, limit - count, each, context);
+}
+
+size_t
+catalog_rows(struct catalog *self, const char *path, const char *after, size_t limit,
+    catalog_visit *each, void *context)
+{
+    return visit_tree(self, FILE_RANGE, path, after, limit, each, context);
+}
+
+size_t
+catalog_rows_with_tombstones(struct catalog *self, const char *path, const char *after,
+    size_t limit, catalog_visit *each, void *context)
+{
+    return visit_tree(self, FILE_RANGE_ALL, path, after, limit, each, context);
 }
 
 size_t

@@ -3,7 +3,6 @@
  * programs and for the web page.
  */
 
-#include "base/clock.h"
 #include "base/health/remedy.h"
 #include "client/backups/numbers.h"
 #include "client/folder.h"
@@ -12,20 +11,16 @@
 #include "gateway/monitor/page_scan.h"
 #include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
-#include "gateway/server/wait.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 
 #include <string.h>
-#include <sys/param.h>
 
 enum {
     HISTORY_STEP = 5, /* samples in one step: 10 s */
     FAILURES_MAX = 100,
     FINDINGS_MAX = 10000,  /* with the findings of other users */
     EXAMINED_MAX = 200000, /* the server also lists files without a failure */
-    REST_FACTOR = 20,      /* a rest is so many times as long as the request before it */
-    REST_MS_MAX = 5000,
 };
 
 /* ---- now --------------------------------------------------------------------------------- */
@@ -268,28 +263,13 @@ add_failure(void *context, const struct knarr_path_status *copy)
     return json_array_size(self->list) < FAILURES_MAX && ++self->examined < EXAMINED_MAX;
 }
 
-/*
- * The journal walks the pending removals of all accounts in one turn, so even two readers could keep
- * every write waiting.  Each of the readers' threads therefore rests between two of these requests.
- * Test: a_reader_who_keeps_asking_for_failures_leaves_the_journal_mostly_free in readers_story.py.
- */
 void
 observer_failures(struct request *request)
 {
-    static _Thread_local uint64_t rested_ms;
-    struct failures self = { .request = request };
+    struct failures self = { .request = request, .list = json_array() };
     struct knarr_result result;
-    uint64_t began_ms = clock_ms();
 
-    if (began_ms < rested_ms && wait_has_hung_up(request, (int) (rested_ms - began_ms))) {
-        answer_error(request, CAUSE_BUSY, NULL, "other requests for failures come first");
-        return;
-    }
-    self.list = json_array();
-    began_ms = clock_ms();
     knarr_status(request->knarr, "viking://", NULL, NULL, add_failure, &self, &result);
-    if (request->identity.role == ROLE_READER)
-        rested_ms = clock_ms() + MIN(REST_FACTOR * (clock_ms() - began_ms), REST_MS_MAX);
     answer_outcome(request, &result, "viking://", self.list);
 }
 

@@ -29,8 +29,6 @@ struct packing {
     char *at;
     size_t used, capacity;
     uint64_t count;
-    unsigned backup; /* for the TARGETs of removed paths */
-    size_t left;
     struct view reads; /* the STATUS_REQUEST's body */
     char last[PATH_BYTES_MAX + 1];
 };
@@ -181,12 +179,16 @@ pack_target(struct packing *p, unsigned b, const struct catalog_row *row)
 }
 
 /*
- * Return true if the status names the row. As in OpenViking, a directory appears only if a client's
- * request has named that directory.
+ * Return true if the status names the row for this backup. A removal appears while it is pending. As
+ * in OpenViking, a directory appears only if a client's request has named that directory.
  */
 static bool
-is_listed(const struct catalog_row *row)
+is_listed(struct journal *self, unsigned b, const struct catalog_row *row)
 {
+    if (!self->backups[b].receives)
+        return false;
+    if (row->kind == REMOVE)
+        return row->seq > 0 && feed_lacks(self, b, row);
     return row->kind != MKDIR || row->mtime_ns != 0;
 }
 
@@ -199,7 +201,7 @@ pack_path(struct packing *p, const struct catalog_row *version)
     uint64_t count = p->count;
 
     for (unsigned b = 0; b < self->backup_count; b++) {
-        if (!self->backups[b].receives || pack_target(p, b, version))
+        if (!is_listed(self, b, version) || pack_target(p, b, version))
             continue;
         p->used = used; /* all backups of a path, or none */
         p->count = count;
@@ -210,7 +212,7 @@ pack_path(struct packing *p, const struct catalog_row *version)
 
 /* A copy of a row, because other lookups run while the rows are used. */
 struct version_row {
-    struct version_row *next;
+    struct version_row *prev, *next;
     struct catalog_row version;
     char path[];
 };
@@ -230,53 +232,31 @@ keep_version(void *context, const struct catalog_row *version)
     memcpy(row->path, version->path, length);
     row->version = *version;
     row->version.path = row->path;
-    LL_APPEND(rows->first, row);
+    DL_APPEND(rows->first, row);
     rows->count++;
 }
 
-/* Pack the paths after `after`, in path order. true: there are more paths. */
+/*
+ * Pack the paths after `after`, in path order. True: there are more paths. Rows that are not listed
+ * count against the limit, too, so that no page keeps the writes waiting.
+ */
 static bool
 pack_paths(struct packing *p, const char *path, const char *after, size_t limit)
 {
     struct version_rows rows = { NULL, 0 };
     bool fits = true;
 
-    catalog_rows(p->journal->catalog, path, after, limit, keep_version, &rows);
+    catalog_rows_with_tombstones(p->journal->catalog, path, after, limit, keep_version, &rows);
     while (rows.first) {
         struct version_row *row = rows.first;
 
-        fits = fits && (!is_listed(&row->version) || pack_path(p, &row->version));
+        fits = fits && pack_path(p, &row->version);
         if (fits)
             snprintf(p->last, sizeof p->last, "%s", row->path);
         rows.first = row->next;
         free(row);
     }
     return !fits || rows.count == limit;
-}
-
-/* Pack a pending tombstone. Half of the page stays free for other paths. */
-static bool
-pack_gone(void *context, const struct catalog_row *row)
-{
-    struct packing *p = context;
-
-    if (row->kind == REMOVE && row->seq > 0 && p->left > 0 &&
-        feed_lacks(p->journal, p->backup, row))
-        p->left -= pack_target(p, p->backup, row);
-    return p->left > 0 && p->used < p->capacity / 2;
-}
-
-static void
-pack_all_gone(struct packing *p, unsigned b, const char *path, size_t limit)
-{
-    struct journal *self = p->journal;
-    struct catalog_row top;
-
-    p->backup = b;
-    p->left = limit;
-    catalog_row_get(self->catalog, path, &top);
-    if (!feed_is_idle(self, b) && pack_gone(p, &top))
-        catalog_tombstones(self->catalog, path, pack_gone, p);
 }
 
 static bool
@@ -286,8 +266,6 @@ pack_targets(struct packing *p, const struct message_status_request *m)
     char *path = view_dup(m->path), *after = view_dup(m->after);
     bool has_more;
 
-    for (unsigned b = 0; b < p->journal->backup_count && m->after.length == 0; b++)
-        pack_all_gone(p, b, path, limit);
     has_more = limit > 0 && pack_paths(p, path, after, limit);
     free(path);
     free(after);

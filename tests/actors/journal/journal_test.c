@@ -514,6 +514,33 @@ a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths(void)
     journal_end();
 }
 
+/* Return true if a page of one row ends with this path, and more pages follow. */
+static bool
+status_page_ends_at(const char *after, const char *last)
+{
+    const struct message *page;
+
+    journal_send((struct message){ .tag = STATUS_REQUEST,
+        .status_request = { 1, view_of("/d"), view_of(after), .limit = 1 } });
+    page = journal_receive(to_router);
+    return page->tag == PAGE_RESPONSE && page->page_response.more &&
+        view_is(page->page_response.next, last);
+}
+
+/* No write goes on during a page, so it must not walk all the tombstones of a large removal. */
+static void
+tombstones_count_against_the_limit_of_a_status_page(void)
+{
+    journal_begin();
+    done_on_the_primary(PUT, "/d/a", "");
+    done_on_the_primary(PUT, "/d/b", "");
+    done_on_the_primary(PUT, "/d/c", "");
+    done_on_the_primary(REMOVE, "/d/b", "");
+    done_on_the_primary(REMOVE, "/d/a", "");
+    check(status_page_ends_at("/d", "/d/a") && status_page_ends_at("/d/a", "/d/b"));
+    journal_end();
+}
+
 static void
 a_prune_forgets_a_held_file_that_has_got_a_row(void)
 {
@@ -572,6 +599,8 @@ static const struct test tests[] = {
         a_rename_is_kept_until_the_backup_has_all_its_rows },
     { "a tombstone is kept until the backup has reported its failed paths",
         a_tombstone_is_kept_until_the_backup_has_reported_its_failed_paths },
+    { "tombstones count against the limit of a status page",
+        tombstones_count_against_the_limit_of_a_status_page },
     { "a prune forgets a held file that has got a row",
         a_prune_forgets_a_held_file_that_has_got_a_row },
 };

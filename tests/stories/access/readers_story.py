@@ -9,15 +9,13 @@ import select
 import signal
 import socket
 import struct
-import threading
-import time
 import urllib.parse
 
 import pytest
 
 from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, s3_api, until
 from support.folders import keeping
-from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, serve, user_key
+from support.gateway import FEW_DESCRIPTORS, ask, await_gateway, user_key
 from support.processes import children
 from support.trees import make
 
@@ -228,42 +226,6 @@ def test_readers_get_only_two_heavy_requests_to_the_server_at_once(site):
     assert select.select(waiting, [], [], 0.5)[0] == []
     worker.send_signal(signal.SIGCONT)
     assert [int(connection.recv(12)[9:]) for connection in waiting[1:]] == [200, 200, 200, 400, 400]
-
-
-def test_a_reader_who_keeps_asking_for_failures_leaves_the_journal_mostly_free(site):
-    """The journal walks the pending removals of all accounts for each request, and no write goes on meanwhile."""
-    def ask_on():
-        while not is_over.is_set():
-            statuses.add(ask(site, "GET", "/api/v1/observer/failures", headers=key).status)
-
-    def busy_seconds():
-        """Count the waits for a processor, too, so that a loaded machine hides nothing."""
-        return sum(map(int, content_of(journal + "/schedstat").split()[:2])) / 1e9
-
-    def busy_share():
-        began, before = time.monotonic(), busy_seconds()
-        time.sleep(2)
-        return (busy_seconds() - before) / (time.monotonic() - began)
-
-    os.makedirs(site.path("data/viking/default/resources/a"))
-    for number in range(4000):
-        os.mknod(site.path("data/viking/default/resources/a/%d" % number))
-    serve(site, {"root_api_key": "a root key"})
-    site.knarr("backup", "pause", "b1")
-    for old, new in zip("abcd", "bcde"):
-        site.knarr("mv", old, new)
-    key = {"X-API-Key": user_key(site, "prometheus", "--read-only", "--account", "empty")}
-    journal, = (task for task in glob.glob("/proc/%d/task/*" % site.servers[-1].pid) if content_of(task + "/comm") == b"journal\n")
-    is_over, statuses, threads = threading.Event(), set(), [threading.Thread(target=ask_on) for _ in range(4)]
-    for thread in threads:
-        thread.start()
-    try:
-        until(lambda: busy_share() < 0.25, "the journal is mostly free")
-    finally:
-        is_over.set()
-        for thread in threads:
-            thread.join()
-    assert statuses == {200}
 
 
 def test_stalled_uploads_of_a_link_leave_a_writer_its_wait(site):

@@ -272,6 +272,21 @@ def test_an_old_file_is_not_in_sync_on_a_new_backup_that_is_down(site):
     assert site.entries("viking://resources/d/a")[0]["all_synced"] is True
 
 
+def test_the_status_of_a_path_lists_all_its_pending_removals(site):
+    """They fill more than one page, and each appears once, with the backups that lack it."""
+    names = ["default/resources/d/%04d" % number for number in range(1100)]
+    os.makedirs(site.path("data/viking/default/resources/d"))
+    for name in names:
+        os.mknod(site.path("data/viking", name))
+    site.configure([backup(name, site.path(name)) for name in ("b1", "b2")])
+    site.start()
+    site.knarr("backup", "pause", "b2")
+    site.knarr("rm", "-r", "d")
+    site.knarr("wait", "--on", "b1")
+    found = [(entry["path"], [target["name"] for target in entry["targets"]]) for entry in site.entries("d")]
+    assert found == [("/" + name, ["b2"]) for name in ["default/resources/d", *names]]
+
+
 def test_many_writes_to_one_path_are_one_pending_change(site):
     one_flaky(site)
     site.start()
