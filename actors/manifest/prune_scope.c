@@ -1,13 +1,17 @@
 #include "actors/manifest/prune_scope.h"
 
 #include "actors/manifest/query.h"
+#include "base/memory.h"
 #include "base/names/object.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
+#define uthash_malloc(bytes) memory_new(bytes)
+#include <uthash.h>
 
-enum { COPIES_MAX = 8, TURN_PATHS = 64 };
+enum { COPIES_MAX = 8, TURN_PATHS = 64, MANY_ROWS = 16 };
 
 bool
 prune_reaches(const struct prune_scope *scope, struct view path, uint64_t time_ns)
@@ -39,27 +43,85 @@ content_end_ns(const struct message_segment *head, const struct message_item *pr
     return head->clock_ns - MIN(kept_ns, head->clock_ns);
 }
 
-bool
-prune_covers_content(struct manifest *manifest, const struct prune_scope *scope,
-    const struct item *prior)
+/* As prune_covers_content(). `rows` gets the number of old rows that we had to read. */
+static bool
+covers_content(struct manifest *manifest, const struct prune_scope *scope, const struct item *prior,
+    size_t *rows)
 {
     struct item_search searches[] = {
         { ITEMS_ROWS_WITH, .number = manifest_key(content_hash_view(prior->copy.hash)) },
         { ITEMS_CHAIN_ROWS, .number = prior->copy.chain },
     };
     struct item old = { .path = NULL };
-    bool is_covered = true, has_row = false;
+    bool is_covered = true;
 
+    *rows = 0;
     for (size_t i = 0; i < sizeof searches / sizeof *searches; i++)
         while (is_covered && manifest_first(manifest, searches[i], &old)) {
             is_covered = prune_covers(scope, &old.row);
-            has_row = true;
+            ++*rows;
             searches[i].arrival = MAX(old.row.arrival, 1);
         }
     item_fini(&old);
-    if (has_row)
+    if (*rows > 0)
         return is_covered;
     return prune_reaches(scope, prior->row.origin, content_end_ns(&manifest->head, &prior->row));
+}
+
+bool
+prune_covers_content(struct manifest *manifest, const struct prune_scope *scope,
+    const struct item *prior)
+{
+    return covers_content(manifest, scope, prior, &(size_t){ 0 });
+}
+
+/* ---- previews ------------------------------------------------------------------------------- */
+
+/*
+ * Thousands of files may have the same content, as empty files do. A preview asks about that content
+ * for each of them, so it remembers the answers that took many rows. The prune itself must not,
+ * because a new row may need the content at any time.
+ */
+struct preview {
+    struct manifest *manifest;
+    const struct prune_scope *scope;
+    struct known_content {
+        uint64_t key[2]; /* of the hash; the chain */
+        bool is_covered;
+        UT_hash_handle hh;
+    } * known;
+};
+
+static bool
+preview_covers(struct preview *self, const struct item *prior)
+{
+    const uint64_t key[] = { manifest_key(content_hash_view(prior->copy.hash)), prior->copy.chain };
+    struct known_content *known;
+    bool is_covered;
+    size_t rows;
+
+    HASH_FIND(hh, self->known, key, sizeof key, known);
+    if (known)
+        return known->is_covered;
+    is_covered = covers_content(self->manifest, self->scope, prior, &rows);
+    if (rows >= MANY_ROWS) {
+        known = memory_new(sizeof *known);
+        *known = (struct known_content){ { key[0], key[1] }, .is_covered = is_covered };
+        HASH_ADD(hh, self->known, key, sizeof key, known);
+    }
+    return is_covered;
+}
+
+static void
+preview_fini(struct preview *self)
+{
+    struct known_content *known, *next;
+
+    HASH_ITER(hh, self->known, known, next)
+    {
+        HASH_DEL(self->known, known);
+        free(known);
+    }
 }
 
 uint64_t
@@ -67,31 +129,31 @@ prune_measure(struct manifest *manifest, const struct prune_scope *scope, uint64
     struct fiber *fiber)
 {
     struct item_pages pages = { ITEMS_VERSIONS, .directory = "/" };
+    struct preview preview = { manifest, scope, .known = NULL };
     uint64_t bytes = 0;
 
     while (!fiber_is_cancelled(fiber) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages))
-            if (pages.item.row.end_arrival <= last_arrival &&
-                prune_covers_content(manifest, scope, &pages.item))
+            if (pages.item.row.end_arrival <= last_arrival && preview_covers(&preview, &pages.item))
                 bytes += pages.item.copy.stored.size;
         fiber_pause(fiber);
     }
     item_pages_fini(&pages);
+    preview_fini(&preview);
     return bytes;
 }
 
 /* Return true if the scope frees every copy of the row's content. A renamed file keeps one. */
 static bool
-frees_all_copies(struct manifest *manifest, const struct prune_scope *scope,
-    const struct message_item *row)
+frees_all_copies(struct preview *preview, const struct message_item *row)
 {
     struct bytes found = { NULL, 0, 0 };
     struct item copy = { .path = NULL };
     bool frees_all = true;
 
-    history_find_content(manifest, row, COPIES_MAX, &found);
+    history_find_content(preview->manifest, row, COPIES_MAX, &found);
     for (struct view rest = bytes_view(&found); frees_all && item_next(&rest, &copy);)
-        frees_all = item_is_history(&copy) && prune_covers_content(manifest, scope, &copy);
+        frees_all = item_is_history(&copy) && preview_covers(preview, &copy);
     item_fini(&copy);
     bytes_free(&found);
     return frees_all;
@@ -99,8 +161,9 @@ frees_all_copies(struct manifest *manifest, const struct prune_scope *scope,
 
 /* Return true if the path has no file now, and the scope frees its newest version. */
 static bool
-loses_last_version(struct manifest *manifest, const struct prune_scope *scope, const char *path)
+loses_last_version(struct preview *preview, const char *path)
 {
+    struct manifest *manifest = preview->manifest;
     struct item last = { .path = NULL };
     bool is_found = false, is_lost;
 
@@ -109,8 +172,8 @@ loses_last_version(struct manifest *manifest, const struct prune_scope *scope, c
             (last.row.end_arrival == 0 ||
                 history_availability(manifest, &last.row) != CONTENT_MISSING);
     is_lost = is_found && last.row.end_arrival > 0 &&
-        prune_reaches(scope, view_of(path), last.row.end_ns) &&
-        frees_all_copies(manifest, scope, &last.row);
+        prune_reaches(preview->scope, view_of(path), last.row.end_ns) &&
+        frees_all_copies(preview, &last.row);
     item_fini(&last);
     return is_lost;
 }
@@ -122,17 +185,19 @@ prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope
     char path[PATH_BYTES_MAX + 1] = "/";
     const struct item_search next = { ITEMS_OLD_BELOW, "/", .after = path };
     struct item old = { .path = NULL };
+    struct preview preview = { manifest, scope, .known = NULL };
     uint64_t files = 0;
 
     for (unsigned count = 1; !fiber_is_cancelled(fiber) && manifest_first(manifest, next, &old);
          count++) {
         snprintf(path, sizeof path, "%.*s", VIEW(old.row.origin));
         if (!path_is_internal(view_of(path)) && !path_is_in_snapshot(view_of(path)))
-            files += loses_last_version(manifest, scope, path);
+            files += loses_last_version(&preview, path);
         if (count % TURN_PATHS == 0)
             fiber_pause(fiber);
     }
     item_fini(&old);
+    preview_fini(&preview);
     snprintf(text, REPORT_TEXT_BYTES, "%" PRIu64 " file%s would be gone altogether", files,
         files == 1 ? "" : "s");
 }

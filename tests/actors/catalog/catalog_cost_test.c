@@ -57,7 +57,7 @@ begin_with_two_renames(int files)
     catalog_tree_remove(catalog, &(struct catalog_tree){ "/b", "/c", 3, 0 });
     for (int i = 0; i < files; i++)
         put_failed(1, path_of("/a", i), 1, 0);
-    catalog_steps();
+    catalog_steps(catalog);
 }
 
 static int
@@ -67,7 +67,7 @@ steps_to_forget_all(int files)
 
     begin_with_two_renames(files);
     catalog_forget_passed(catalog, catalog_head(catalog));
-    steps = catalog_steps();
+    steps = catalog_steps(catalog);
     check(tombstones_below("/a") == files && tombstones_below("/b") == 0);
     end_catalog();
     return steps;
@@ -90,7 +90,7 @@ steps_of_longest_part(int files)
         int steps;
 
         catalog_forget_some(catalog, catalog_head(catalog));
-        steps = catalog_steps();
+        steps = catalog_steps(catalog);
         longest = MAX(longest, steps);
     }
     check(tombstones_below("/a") == files && tombstones_below("/b") == 0);
@@ -146,9 +146,9 @@ steps_beside_pending_renames(int count)
     put_many("/pending", 1, PUT);
     for (int i = 0; i < count; i++)
         catalog_rename_put(catalog, path_of("/a", i), "/b", 2 + (uint64_t) i);
-    catalog_steps();
+    catalog_steps(catalog);
     catalog_forget_some(catalog, passed);
-    steps = catalog_steps();
+    steps = catalog_steps(catalog);
     end_catalog();
     return steps;
 }

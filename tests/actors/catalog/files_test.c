@@ -262,10 +262,10 @@ steps_of_one_write(const char *path)
 {
     struct catalog_row row;
 
-    catalog_steps();
+    catalog_steps(catalog);
     check(!exists(path) && !catalog_row_get(catalog, path, &row));
     put(path, PUT);
-    return catalog_steps();
+    return catalog_steps(catalog);
 }
 
 static void

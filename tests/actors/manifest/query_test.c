@@ -2,7 +2,9 @@
 
 #include "actors/past/past.h"
 
+#include "actors/manifest/prune_scope.h"
 #include "backends/place/place.h"
+#include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
 
 enum { FILES = 3000 };
@@ -253,6 +255,42 @@ a_late_row_with_a_new_key_hides_no_thinned_version(void)
     check(lists("/", 25, "/a ") && has_gap);
 }
 
+/* Preview a prune of so many deleted files with one content, and return the steps of the index. */
+static int
+steps_of_preview(unsigned files, uint64_t before_ns, unsigned lost)
+{
+    const struct copy copy = { .exists = true,
+        .hash = { 1 },
+        .stored = { .size = 4, .hash = { 1 } } };
+    char name[PRIOR_PATH_BYTES], path[32], text[REPORT_TEXT_BYTES];
+    struct item prior;
+
+    begin();
+    prior_path(copy.hash, name);
+    prior = item_prior(&copy, name, view_of("/0"), false, (struct item_end){ .use_ns = 1 });
+    manifest_put(&manifest, &prior, 0);
+    for (unsigned i = 0; i < files; i++) {
+        struct message_item row;
+
+        snprintf(path, sizeof path, "/%u", i);
+        row = row_of(path, 10 + i);
+        row.hash = content_hash_view(copy.hash);
+        put_row(row, 1000 + i);
+    }
+    catalog_steps(manifest.index);
+    prune_describe_losses(&manifest, &(struct prune_scope){ "", before_ns }, NULL, text);
+    check(strtoul(text, NULL, 10) == lost);
+    return catalog_steps(manifest.index);
+}
+
+static void
+a_preview_of_a_prune_takes_linear_time_with_equal_files(void)
+{
+    check(steps_of_preview(400, 2000, 400) < 5 * steps_of_preview(100, 2000, 100));
+    /* The last file has ended too late, so its content stays for all of them. */
+    check(steps_of_preview(400, 1398, 0) < 5 * steps_of_preview(100, 1098, 0));
+}
+
 static const struct test tests[] = {
     { "a late row with a new key hides no thinned version",
         a_late_row_with_a_new_key_hides_no_thinned_version },
@@ -267,6 +305,8 @@ static const struct test tests[] = {
     { "a pending row replaces the row of the index", a_pending_row_replaces_the_row_of_the_index },
     { "a row of an earlier series ends with that series",
         a_row_of_an_earlier_series_ends_with_that_series },
+    { "a preview of a prune takes linear time with equal files",
+        a_preview_of_a_prune_takes_linear_time_with_equal_files },
 };
 
 TEST_MAIN(tests)

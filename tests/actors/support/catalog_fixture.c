@@ -36,11 +36,11 @@ end_catalog(void)
 }
 
 int
-catalog_steps(void)
+catalog_steps(struct catalog *self)
 {
     int steps = 0;
 
-    for (sqlite3_stmt *each = NULL; (each = sqlite3_next_stmt(catalog->db, each));)
+    for (sqlite3_stmt *each = NULL; (each = sqlite3_next_stmt(self->db, each));)
         steps += sqlite3_stmt_status(each, SQLITE_STMTSTATUS_VM_STEP, true);
     return steps;
 }

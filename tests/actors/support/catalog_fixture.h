@@ -14,7 +14,8 @@ extern struct report catalog_report;
 void begin_catalog(void);
 void reopen_catalog(void);
 void end_catalog(void);
-int catalog_steps(void); /* the instructions of SQLite, in all statements, since the last call */
+/* Return the instructions of SQLite, in all statements, since the last call. */
+int catalog_steps(struct catalog *);
 
 void put_failed(uint32_t backup, const char *path, uint64_t position, uint64_t size);
 bool lacks(uint32_t backup, const char *path);
