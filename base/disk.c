@@ -193,6 +193,14 @@ type_of(int fd)
 }
 
 static bool
+real_is_fuse(int fd)
+{
+    const unsigned long fuse = 0x65735546;
+
+    return type_of(fd) == fuse;
+}
+
+static bool
 copies_on_write(unsigned long type)
 {
     const unsigned long bcachefs = 0xca451a4e;
@@ -344,6 +352,7 @@ const struct disk disk_real = {
     .linkat = real_linkat,
     .has_unnamed = real_has_unnamed,
     .may_hold = real_may_hold,
+    .is_fuse = real_is_fuse,
     .unlinkat = unlinkat,
     .chmod = real_chmod,
     .utimens = futimens,

@@ -59,6 +59,8 @@ struct disk {
      * system must allow the rename and the removal of an open file without a trace. NULL: never.
      */
     bool (*may_hold)(int fd);
+    /* Is this a FUSE mount, where syncfs() may succeed without any effect? NULL: never. */
+    bool (*is_fuse)(int fd);
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);

@@ -176,6 +176,8 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         make_private_if_new(self->root, found.st_mode);
     self->device = found.st_dev;
     self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);
+    if (!args->is_reader && disk->is_fuse && disk->is_fuse(self->root))
+        self->fuse = fuse_new(self->trash_ns);
     fs_limits_probe(&self->limits, self->root, args);
     self->has_attribute_files = attributes_need_files(self);
     return DONE;
@@ -215,6 +217,7 @@ local_close(struct backend **backend)
     if (self->root >= 0)
         disk->lock(self->root, LOCK_UN); /* a starting child process may share the descriptor */
     notes_give_up(self);
+    fuse_free(&self->fuse);
     parents_forget(self);
     parent_release(&self->top);
     free(self->names);

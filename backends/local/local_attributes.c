@@ -194,8 +194,11 @@ write_file(struct backend *self, const char *path, struct view bytes, struct rep
     if (outcome != DONE)
         return outcome == REFUSED && bytes.length == 0 ? DONE : outcome; /* no such directory */
     beside = attribute_file_of(path);
+    fuse_release(self, beside);
     if (write_at(parent->fd, name_of(beside), bytes) != 0)
         outcome = local_failed(self, errno, "set the attributes of", path, report);
+    else if (self->fuse && bytes.length > 0)
+        notes_add(self, view_of(beside));
     free(beside);
     parent_release(&parent);
     return outcome;

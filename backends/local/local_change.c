@@ -280,12 +280,13 @@ local_change(struct backend *self, struct fiber *fiber, const struct change *cha
     enum outcome outcome = local_prepare(self, change, &is_noop, report);
 
     if (outcome == DONE && !is_noop) {
+        fuse_prepare(self, change);
         outcome = changes[change->kind](self, change, report);
         if (outcome == DONE)
             outcome = attributes_follow(self, change, report);
         if (change->kind == REMOVE || change->kind == REMOVE_TREE || change->kind == RENAME)
             notes_drop_removed(self);
-        notes_add_change(self, change);
+        notes_add_change(self, change, outcome);
     }
     if (change->kind == REMOVE && outcome == DONE)
         names_forget(self, change->path);

@@ -7,6 +7,7 @@
  *
  *     local.c            open, close, space, and the struct backend_kind
  *     local_sync.c       flush, and durable changes
+ *     local_fuse.c       what a flush must add on FUSE
  *     local_parent.c     opens the parent directory of a path, part by part
  *     local_temporary.c  writes a file atomically: create, fill, publish
  *     local_put.c        PUT
@@ -100,6 +101,7 @@ struct backend {
     struct open_file *notes; /* what the next flush must sync; see notes_add() */
     bool lacks_notes;        /* `notes` is incomplete, so the next flush is a syncfs */
     uint64_t notes_paid_ms;  /* limits the rate of notes */
+    struct fuse *fuse;       /* or NULL: the place is not on FUSE, or is only read */
     bool is_lost;            /* a flush failed: the handle is no longer trusted */
     struct report loss;
     struct pool *pool;                  /* or NULL */
@@ -261,11 +263,11 @@ int local_remove_empty(struct backend *, int dir, const char *name);
 
 /*
  * Note a changed file or directory, so that the next flush syncs it. Every change of the place
- * needs a note. A note is an open descriptor.
+ * needs a note. A note is an open descriptor, or on FUSE a path.
  */
 void notes_add(struct backend *, struct view path);
 /* Note the paths of a change and their parents. Call after the change, also after a failure. */
-void notes_add_change(struct backend *, const struct change *);
+void notes_add_change(struct backend *, const struct change *, enum outcome);
 /*
  * Call when a file may have lost its last name. It needs no sync, and its note would keep its
  * space.
@@ -281,6 +283,20 @@ int local_note_sync(struct backend *, int result);
 enum outcome local_flush(struct backend *, struct fiber *, struct report *);
 /* Make the file at the path durable, with its name. */
 enum outcome local_sync_file(struct backend *, struct fiber *, const char *path, struct report *);
+
+struct fuse *fuse_new(uint64_t opened_ns);
+void fuse_free(struct fuse **);
+void fuse_note(struct backend *, struct view path); /* for notes_add() */
+/* The next four functions do nothing in a place that is not on FUSE. */
+
+/* Note a file that a lookup has found, if a killed process may have left it unsynced. */
+void fuse_note_if_inherited(struct backend *, const char *path, const struct stat *);
+/* Let a running flush finish with a file or tree, which you are about to replace or remove. */
+void fuse_release(struct backend *, const char *path);
+/* Call before a change other than PUT. Syncs what a flush could no longer open afterwards. */
+void fuse_prepare(struct backend *, const struct change *);
+/* Sync the noted paths. A failure sets sync_error. False: the job was cancelled. */
+bool fuse_flush(struct backend *, struct fiber *);
 
 /* The first step of every change. Sets `is_noop` for a removal that has nothing to remove. */
 enum outcome local_prepare(struct backend *, const struct change *, bool *is_noop, struct report *);

@@ -123,6 +123,9 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
     if (attributes_write_new(self, temporary->fd, change->attributes,
             &upload->draft->summing.sums) != 0)
         return attributes_failed(self, errno, change->path, report);
+    /* On FUSE a flush opens the file again, which this mode forbids. */
+    if (self->fuse && !(change->mode & S_IRUSR) && disk->sync(temporary->fd) != 0)
+        return local_failed(self, errno, "finish", change->path, report);
     if (!needs_sync(self, upload))
         return DONE;
     if (change->await_flush)
@@ -378,7 +381,7 @@ local_finish(struct backend *self, struct upload *upload, struct report *report)
 {
     const enum outcome outcome = complete(self, upload, report);
 
-    notes_add_change(self, &upload->change);
+    notes_add_change(self, &upload->change, outcome);
     if (outcome != DONE || !upload->change.is_durable)
         return outcome;
     return local_sync_file(self, upload->place.fiber, upload->change.path, report);

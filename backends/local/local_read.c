@@ -107,6 +107,7 @@ local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
         return RETRY;
     if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode))
         return no_file(self, lookup->path, report);
+    fuse_note_if_inherited(self, lookup->path, &found);
     lookup->entry = entry_of(self, &found);
     return DONE;
 }

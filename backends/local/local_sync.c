@@ -17,6 +17,8 @@
  *
  * The first flush of a handle is a syncfs. A killed process may have left unflushed changes, and
  * the next process finds these changes done and counts them as applied.
+ *
+ * On FUSE, a syncfs is not enough, and a note is a path: see local_fuse.c.
  */
 #include "backends/local/local_internal.h"
 
@@ -139,6 +141,10 @@ notes_add(struct backend *self, struct view path)
 {
     char *relative;
 
+    if (self->fuse) {
+        fuse_note(self, path);
+        notes_give_up(self);
+    }
     if (self->lacks_notes)
         return;
     relative = relative_path(path);
@@ -159,15 +165,25 @@ notes_drop_removed(struct backend *self)
             at = &(*at)->next;
 }
 
+/*
+ * Return true for a path on FUSE that we cannot even look at, such as an impossible name. Its note
+ * would fail the flush of all other files.
+ */
+static bool
+is_unreachable(const struct backend *self, const char *path)
+{
+    return self->fuse && path[1] && disk->statat(self->root, path + 1, &(struct stat){ 0 }) != 0;
+}
+
 void
-notes_add_change(struct backend *self, const struct change *change)
+notes_add_change(struct backend *self, const struct change *change, enum outcome outcome)
 {
     const char *const paths[] = { change->path, change->to, change->partial };
 
-    if (self->has_attribute_files)
+    if (self->has_attribute_files || self->fuse)
         notes_give_up(self);
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
-        if (paths[i]) {
+        if (paths[i] && (outcome == DONE || !is_unreachable(self, paths[i]))) {
             notes_add(self, path_parent(view_of(paths[i])));
             notes_add(self, view_of(paths[i]));
         }
@@ -253,7 +269,10 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
             parents_forget(self); /* restore the modes before the sync */
         self->notes = NULL;       /* a change during the sync needs the next flush */
         self->lacks_notes = false;
-        outcome = run_sync(self, fiber, notes, report);
+        if (fuse_flush(self, fiber))
+            outcome = run_sync(self, fiber, notes, report);
+        else
+            outcome = report_cancelled(report);
         if (outcome != DONE)
             notes_give_up(self);
     }
@@ -293,7 +312,7 @@ local_sync_file(struct backend *self, struct fiber *fiber, const char *path, str
         notes_give_up(self);
     if (!has_all) {
         close_all(&files);
-        notes_add_change(self, &(struct change){ .path = path }); /* a slot file has no note yet */
+        notes_add_change(self, &(struct change){ .path = path }, DONE); /* for a slot file */
     }
     self->syncing_files++;
     outcome = has_all ? run_sync(self, fiber, files, report) : local_flush(self, fiber, report);

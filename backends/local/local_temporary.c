@@ -256,6 +256,7 @@ temporary_publish(struct backend *self, struct temporary *temporary, const char 
         temporary_drop(temporary);
         return outcome;
     }
+    fuse_release(self, path);
     outcome = place(self, temporary, path, report);
     notes_drop_removed(self);
     if (outcome != DONE)

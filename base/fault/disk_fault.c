@@ -250,6 +250,12 @@ fault_may_hold(int fd)
     return below->may_hold && below->may_hold(fd);
 }
 
+static bool
+fault_is_fuse(int fd)
+{
+    return below->is_fuse && below->is_fuse(fd);
+}
+
 static int
 fault_unlinkat(int dir, const char *name, int flags)
 {
@@ -343,6 +349,7 @@ static const struct disk disk_fault = {
     .clone_range = fault_clone_range,
     .has_unnamed = fault_has_unnamed,
     .may_hold = fault_may_hold,
+    .is_fuse = fault_is_fuse,
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,
     .utimens = fault_utimens,
