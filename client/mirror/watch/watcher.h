@@ -191,6 +191,19 @@ struct watcher {
 bool watch_run(const struct watch_args *);
 void watch_add_excludes(struct local_settings *, char *const *excludes);
 
+/* queues.c */
+struct watch_job *job_find(struct watch_job *queue, const char *path);
+struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
+/* Return a job at or above the path, or NULL. */
+struct watch_job *job_covering(struct watch_job *queue, const char *path);
+/* Rename the jobs within `from`; or drop them if `to` is NULL. False: there is none. */
+bool jobs_move(struct watch_job **queue, const char *from, const char *to);
+void job_drop(struct watch_job **queue, struct watch_job *); /* accepts NULL */
+void jobs_clear(struct watch_job **queue);
+/* Append the path as a line, if the list has space. */
+void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
+bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
+
 /* events.c */
 void events_open(struct watcher *);
 void events_close(struct watcher *);
@@ -218,17 +231,6 @@ extern const struct knarr_write_options watch_write_options;
 void watch_remove(struct watcher *, const struct copy_item *stored);
 void watch_move(struct watcher *, const struct copy_item *from, const struct copy_item *to);
 void watch_send_changes(struct watcher *);
-struct watch_job *job_find(struct watch_job *queue, const char *path);
-struct watch_job *job_add(struct watch_job **queue, const char *path); /* or finds the job */
-/* Return a job at or above the path, or NULL. */
-struct watch_job *job_covering(struct watch_job *queue, const char *path);
-/* Rename the jobs within `from`; or drop them if `to` is NULL. False: there is none. */
-bool jobs_move(struct watch_job **queue, const char *from, const char *to);
-void job_drop(struct watch_job **queue, struct watch_job *); /* accepts NULL */
-void jobs_clear(struct watch_job **queue);
-/* Append the path as a line, if the list has space. */
-void job_append_line(const struct watch_job *, char list[FOLDER_LIST_BYTES]);
-bool watch_is_within(const char *path, const char *outer); /* or equal; "" is the top */
 /* Return true if a path from outside is legal, and neither it nor a parent is left out. */
 bool watch_may_read(struct watcher *, const char *path);
 /* Queue a path where the copy may lose whatever the folder lacks, even on a pool. */

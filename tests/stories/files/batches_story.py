@@ -155,13 +155,12 @@ def test_changes_of_one_path_keep_their_order_in_a_batch(site):
 
 
 def test_the_watcher_does_not_ask_about_files_that_its_listing_has_shown_to_be_new(site):
-    def questions():
-        return sum(count for name, count in gateway.metrics(site).items() if 'operation="stat"' in name.lower())
-
     make(site, {"d/%d" % number: b"x" for number in range(300)})
     gateway.serve(site, items=[keeping(site)], knarr=folder(site))
     site.in_sync()
-    assert 0 < questions() < 30
+    name = 'knarr_requests_total{operation="%s",outcome="%s"}'
+    found = gateway.metrics_with(site, lambda samples: samples.get(name % ("WRITE", "done"), 0) >= 300, "the metrics are up to date")
+    assert found.get(name % ("STAT", "refused"), 0) < 30
 
 
 @pytest.mark.slow
