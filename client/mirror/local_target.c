@@ -178,6 +178,15 @@ temporary_publish(struct temporary *self)
         self->error = errno;
 }
 
+/* Many FUSE file systems ignore the sync of a directory, but that of the file covers its name. */
+static void
+temporary_sync_name(struct temporary *self, struct tree_file target, struct shared_sync *sync)
+{
+    shared_sync_add(sync, self->directory, &self->error);
+    if (!disk_is_native(self->directory))
+        shared_sync_add_path(sync, target, &self->error);
+}
+
 static void
 temporary_close(struct temporary *self)
 {
@@ -193,6 +202,22 @@ temporary_close(struct temporary *self)
 
 /* ---- single files ------------------------------------------------------------------------ */
 
+static void
+store(struct temporary *self, const struct knarr_entry *entry, struct tree_file target,
+    const struct knarr_result *read)
+{
+    struct shared_sync *sync = shared_sync_new();
+
+    if (temporary_set_attributes(self, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0)
+        temporary_publish(self);
+    else
+        self->error = errno;
+    if (!self->error)
+        temporary_sync_name(self, target, sync);
+    shared_sync_run(sync);
+    shared_sync_free(&sync);
+}
+
 static enum knarr_outcome
 replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, const struct frontend *frontend,
@@ -202,12 +227,8 @@ replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_f
     struct local_target self = { temporary.fd, temporary.error, .frontend = frontend };
 
     if (!self.error && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
-        if (temporary_set_attributes(&temporary, entry->mode, entry->mtime_ns, result) &&
-            fsync(self.fd) == 0)
-            temporary_publish(&temporary);
-        else
-            temporary.error = errno;
-        self.error = temporary.error ? temporary.error : shared_sync_one(temporary.directory);
+        store(&temporary, entry, target, result);
+        self.error = temporary.error;
     }
     temporary_close(&temporary);
     return self.error ? local_refuse(result, target.path, "written", self.error) : result->outcome;
@@ -383,7 +404,7 @@ target_store_batch(struct target_file files[], const struct knarr_file reads[], 
             publish(&temporaries[i], &files[i], &reads[i]);
         files[i].is_new &= temporaries[i].error != 0; /* the name is ours now */
         if (!temporaries[i].error)
-            shared_sync_add(sync, temporaries[i].directory, &temporaries[i].error);
+            temporary_sync_name(&temporaries[i], files[i].target, sync);
     }
     shared_sync_run(sync);
     for (size_t i = 0; i < count; i++) {

@@ -44,12 +44,6 @@ shared_sync_free(struct shared_sync **self)
 
 /* ---- the entries ----------------------------------------------------------------------------- */
 
-static int
-open_for_sync(int directory, const char *path)
-{
-    return nofollow_open(directory, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
-}
-
 static struct entry *
 add_entry(struct shared_sync *self, const struct stat *found, int *result)
 {
@@ -74,7 +68,7 @@ add_to_open(struct shared_sync *self, int directory, const char *path, const str
 
     if (entry->is_synced)
         return;
-    entry->fd = open_for_sync(directory, path);
+    entry->fd = nofollow_open(directory, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     entry->owns_fd = entry->fd >= 0;
 }
 
@@ -109,18 +103,6 @@ sync_one(int fd, bool is_directory)
     if (fd < 0)
         (sync)(); /* a test build has a macro of that name */
     return fd < 0 || fsync(fd) == 0 || (is_directory && errno == EINVAL) ? 0 : errno;
-}
-
-int
-shared_sync_one(int fd)
-{
-    const int directory = open_for_sync(fd, "");
-    const int error =
-        directory < 0 && errno == ENOTDIR ? sync_one(fd, false) : sync_one(directory, true);
-
-    if (directory >= 0)
-        close(directory);
-    return error;
 }
 
 /* Sync the file system of an entry. An old kernel's syncfs() hides errors, so we ask each file. */

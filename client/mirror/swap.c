@@ -101,6 +101,15 @@ set_name(struct swap *self, char *take_name)
         interrupt_remove(self->directory, self->name);
 }
 
+/* Close before you remove a name: FUSE and NFS would keep an open file under yet another one. */
+static void
+close_file(struct swap *self)
+{
+    if (self->fd >= 0)
+        close(self->fd);
+    self->fd = -1;
+}
+
 static void
 remove_name(struct swap *self)
 {
@@ -211,6 +220,7 @@ seal_link(struct swap *self, uint64_t mtime_ns)
     const bool is_valid = pread(self->fd, target, sizeof target - 1, 0) == self->written &&
         strlen(target) == (size_t) self->written;
 
+    close_file(self);
     remove_name(self);
     set_name(self, local_temporary_name(""));
     self->error = is_valid
@@ -237,9 +247,8 @@ swap_seal(struct swap *self, const struct knarr_entry *entry)
 void
 swap_close(struct swap *self)
 {
+    close_file(self);
     remove_name(self);
-    if (self->fd >= 0)
-        close(self->fd);
     if (self->directory >= 0)
         close(self->directory);
     if (self->defers_interrupts)
@@ -286,8 +295,9 @@ static bool
 exchange_through(struct swap *self, int aside)
 {
     const char *name = local_name(self->target.below);
+    const bool has_new_file = self->fd >= 0 || self->name;
 
-    if (self->fd < 0 || !give_name(self, aside, name))
+    if (!has_new_file || !give_name(self, aside, name))
         return false;
     self->is_published = renameat2(aside, name, self->directory, name, RENAME_EXCHANGE) == 0;
     if (self->is_published) {
@@ -435,16 +445,14 @@ publish(struct swap *self, struct existing_entry *existing)
 bool
 swap_publish(struct swap *self, struct existing_entry *existing)
 {
-    const bool is_unnamed = !self->name;
-
     self->defers_interrupts = existing;
     if (existing)
         interrupt_defer(true);
     self->is_published = publish(self, existing);
     if (!self->is_published)
         return false;
-    if (is_unnamed)
-        tasks_sync_later(self->tasks, self->fd); /* for its count of links */
+    if (self->fd >= 0) /* for its count of links, and because FUSE may not sync a directory */
+        tasks_sync_later(self->tasks, self->fd);
     self->error = tasks_sync(self->tasks, self->directory);
     return !self->error;
 }
