@@ -19,6 +19,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/system/parallel.h"
 #include "base/system/thread.h"
 
 #include <errno.h>
@@ -29,7 +30,6 @@
 
 enum {
     NOTES_MAX = 1024,
-    THREADS_MAX = 16,
     UNWRITTEN_SECONDS = 300, /* ten times as long as Linux keeps unwritten data by default */
 };
 
@@ -46,12 +46,9 @@ struct fuse {
     uint64_t opened_ns;    /* wall time */
 };
 
-/* The threads that sync the notes of a table at and below `top`. */
-struct team {
+struct chosen_notes {
     struct backend *place;
-    struct view top;
-    struct mutex mutex;
-    struct note *next;
+    struct note **at;
 };
 
 /* ---- syncs, in any thread ------------------------------------------------------------------- */
@@ -102,52 +99,30 @@ first_within(struct note *note, struct view top)
     return note;
 }
 
-/* Return the team's next note, or NULL at the end. */
-static struct note *
-team_next(struct team *team)
-{
-    struct note *note;
-
-    mutex_lock(&team->mutex);
-    note = team->next;
-    if (note)
-        team->next = first_within(note->hh.next, team->top);
-    mutex_unlock(&team->mutex);
-    return note;
-}
-
 static void
-team_work(void *arg)
+sync_note(void *context, size_t index)
 {
-    struct team *team = arg;
+    const struct chosen_notes *chosen = context;
+    struct note *note = chosen->at[index];
 
-    for (struct note *note = team_next(team); note; note = team_next(team)) {
-        mutex_lock(&note->mutex);
-        if (!note->is_synced && team->place->sync_error == 0)
-            sync_path(team->place, note->path);
-        note->is_synced = true;
-        mutex_unlock(&note->mutex);
-    }
+    mutex_lock(&note->mutex);
+    if (!note->is_synced && chosen->place->sync_error == 0)
+        sync_path(chosen->place, note->path);
+    note->is_synced = true;
+    mutex_unlock(&note->mutex);
 }
 
 /* Sync the notes at and below `top`. If another thread is syncing one of them, wait for that. */
 static void
 sync_within(struct backend *self, struct note *notes, struct view top)
 {
-    struct team team = { .place = self, .top = top, .next = first_within(notes, top) };
-    struct thread *threads[THREADS_MAX - 1];
+    struct note *at[NOTES_MAX];
     size_t count = 0;
 
-    mutex_init(&team.mutex);
-    for (const struct note *note = team.next; note && count < THREADS_MAX - 1;) {
-        note = first_within(note->hh.next, top);
-        if (note)
-            threads[count++] = thread_start(team_work, &team);
-    }
-    team_work(&team);
-    for (size_t i = 0; i < count; i++)
-        if (threads[i])
-            thread_join(&threads[i]);
+    for (struct note *note = first_within(notes, top); note;
+         note = first_within(note->hh.next, top))
+        at[count++] = note;
+    parallel_for_each(count, sync_note, &(struct chosen_notes){ self, at });
 }
 
 /*

@@ -104,11 +104,12 @@ struct backend {
     struct fuse *fuse;       /* or NULL: the place is not on FUSE, or is only read */
     bool is_lost;            /* a flush failed: the handle is no longer trusted */
     struct report loss;
-    struct pool *pool;                  /* or NULL */
-    struct waiter *flushes;             /* a lock */
-    _Atomic int sync_error;             /* errno of a failed sync, from any thread */
-    uint64_t root_changes, root_synced; /* count possible new directories in the root */
-    size_t syncing_files;               /* jobs in local_sync_file() */
+    struct pool *pool;                       /* or NULL */
+    struct waiter *flushes;                  /* a lock */
+    uint64_t flushes_begun, last_good_flush; /* they count from 1 */
+    _Atomic int sync_error;                  /* errno of a failed sync, from any thread */
+    uint64_t root_changes, root_synced;      /* count possible new directories in the root */
+    size_t syncing_files;                    /* jobs in local_sync_file() */
 
     /* Wall times: a sweep deletes the trash from before swept_ns; trash_ns is in the last name. */
     uint64_t swept_ns, trash_ns;

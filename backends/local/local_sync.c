@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/system/parallel.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,9 +37,10 @@
 enum {
     NOTES_FREE = 16, /* in each flush */
     NOTES_MAX = 256,
-    NOTE_MS = 40,   /* a trickle adds a further note at most this often, on average */
-    DEPTH_MAX = 8,  /* a durable file and its directories; a deeper file costs a flush */
-    SYNCS_MAX = 16, /* of durable files at once; further ones share a flush */
+    NOTE_MS = 40,    /* a trickle adds a further note at most this often, on average */
+    DEPTH_MAX = 8,   /* a durable file and its directories; a deeper file costs a flush */
+    IN_TURN_MAX = 8, /* syncs that are not worth any threads */
+    SYNCS_MAX = 16,  /* of durable files at once; further ones share a flush */
 };
 
 struct open_file {
@@ -215,25 +217,39 @@ check_syncs(struct backend *self, struct report *report)
     return local_mark_lost(self, report);
 }
 
+/* Sync one of the files; if there are none, the file system. */
+static void
+sync_one(void *context, size_t index)
+{
+    const struct syncing *syncing = context;
+    struct backend *self = syncing->place;
+    const struct open_file *file = syncing->files;
+
+    for (; index > 0; index--)
+        file = file->next;
+    if (self->sync_error == 0 && (file ? disk->sync(file->fd) : disk->syncfs(self->root)) != 0)
+        self->sync_error = errno;
+}
+
 /*
  * Sync the files; without a list, the file system. Not fdatasync: time, checksums and link count
  * must be durable, too. All writes begin first, so that one commit of the file system covers them.
+ * Each sync still flushes the disk's cache, unless they wait at the same time.
  */
 static void
 sync_all(void *arg)
 {
-    const struct syncing *syncing = arg;
-    struct backend *self = syncing->place;
-    const struct open_file *file;
+    struct syncing *syncing = arg;
+    size_t count = 0;
 
-    if (!syncing->files && disk->syncfs(self->root) != 0)
-        self->sync_error = errno;
-    for (file = syncing->files; file; file = file->next)
+    for (const struct open_file *file = syncing->files; file; file = file->next, count++)
         if (S_ISREG(file->found.st_mode) && disk->writeout(file->fd, 0, 0, WRITEOUT_START) != 0)
-            self->sync_error = errno;
-    for (file = syncing->files; file && self->sync_error == 0; file = file->next)
-        if (disk->sync(file->fd) != 0)
-            self->sync_error = errno;
+            syncing->place->sync_error = errno;
+    if (count > IN_TURN_MAX)
+        parallel_for_each(count, sync_one, syncing);
+    else
+        for (size_t i = 0; i < MAX(count, 1); i++)
+            sync_one(syncing, i);
 }
 
 static enum outcome
@@ -253,18 +269,21 @@ run_sync(struct backend *self, struct fiber *fiber, struct open_file *take_files
 
 /*
  * Sync the changes, if any. Flushes take turns: the place is not clean until the running flush has
- * succeeded.
+ * succeeded. But one that has begun after our call covers our changes, so all who wait share it.
  */
 enum outcome
 local_flush(struct backend *self, struct fiber *fiber, struct report *report)
 {
+    const uint64_t earlier_flushes = self->flushes_begun;
     struct waiter waiter = { .pool = self->pool, .fiber = fiber };
     enum outcome outcome =
         pool_lock(&self->flushes, &waiter) ? check_syncs(self, report) : report_cancelled(report);
 
-    if (outcome == DONE && (self->notes || self->lacks_notes)) {
+    if (outcome == DONE && self->last_good_flush <= earlier_flushes &&
+        (self->notes || self->lacks_notes)) {
         struct open_file *const notes = self->notes;
 
+        self->flushes_begun++;
         if (self->has_lent)
             parents_forget(self); /* restore the modes before the sync */
         self->notes = NULL;       /* a change during the sync needs the next flush */
@@ -273,7 +292,9 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
             outcome = run_sync(self, fiber, notes, report);
         else
             outcome = report_cancelled(report);
-        if (outcome != DONE)
+        if (outcome == DONE)
+            self->last_good_flush = self->flushes_begun;
+        else
             notes_give_up(self);
     }
     pool_unlock(&self->flushes, &waiter);

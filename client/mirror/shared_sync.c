@@ -3,16 +3,14 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "base/system/thread.h"
+#include "base/system/parallel.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdatomic.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <unistd.h>
 
-enum { ENTRIES_MAX = 512, FEW_ENTRIES = 16, THREADS_MAX = 32 };
+enum { ENTRIES_MAX = 512, FEW_ENTRIES = 16 };
 
 struct entry {
     int fd; /* -1: we may not open it */
@@ -26,7 +24,6 @@ struct entry {
 struct shared_sync {
     struct entry entries[ENTRIES_MAX];
     size_t count;
-    atomic_size_t next; /* for the threads */
 };
 
 struct shared_sync *
@@ -138,34 +135,23 @@ count_on_device(const struct shared_sync *self, const struct entry *first)
 }
 
 static void
-sync_singly(void *arg)
+sync_singly(void *entries, size_t index)
 {
-    struct shared_sync *self = arg;
+    struct entry *entry = ((struct entry **) entries)[index];
 
-    for (size_t i = self->next++; i < self->count; i = self->next++) {
-        struct entry *entry = &self->entries[i];
-
-        if (!entry->is_synced)
-            entry->error = sync_one(entry->fd, entry->is_directory);
-    }
+    entry->error = sync_one(entry->fd, entry->is_directory);
 }
 
-/* Syncs that wait at the same time share the file system's commits and the disk's flushes. */
 static void
-sync_in_threads(struct shared_sync *self)
+sync_rest(struct shared_sync *self)
 {
-    struct thread *threads[THREADS_MAX] = { NULL };
+    struct entry *rest[ENTRIES_MAX];
     size_t count = 0;
 
     for (size_t i = 0; i < self->count; i++)
-        count += !self->entries[i].is_synced;
-    self->next = 0;
-    for (size_t i = 1; i < MIN(count, THREADS_MAX); i++)
-        threads[i] = thread_start(sync_singly, self);
-    sync_singly(self);
-    for (size_t i = 0; i < THREADS_MAX; i++)
-        if (threads[i])
-            thread_join(&threads[i]);
+        if (!self->entries[i].is_synced)
+            rest[count++] = &self->entries[i];
+    parallel_for_each(count, sync_singly, rest);
 }
 
 void
@@ -176,7 +162,7 @@ shared_sync_run(struct shared_sync *self)
     for (struct entry *entry = self->entries; entry < end; entry++)
         if (!entry->is_synced && entry->fd >= 0 && count_on_device(self, entry) > FEW_ENTRIES)
             sync_file_system(self, entry);
-    sync_in_threads(self);
+    sync_rest(self);
     for (struct entry *entry = self->entries; entry < end; entry++) {
         if (entry->first->error)
             *entry->result = entry->first->error;

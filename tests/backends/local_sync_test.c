@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 
 static struct pool *pool;
-static struct fibers jobs = { .limit = 8 };
+static struct fibers jobs = { .limit = 100 };
 static struct scene scene;
 static unsigned successes;
 
@@ -150,6 +150,42 @@ many_changes_share_one_syncfs(void)
 }
 
 static void
+those_who_wait_for_a_flush_share_the_next_one(void)
+{
+    begin("");
+    for (int i = 0; i < 5; i++) {
+        check(put(&scene, "/a", "x") == DONE);
+        fiber_start(&jobs, job, NULL, NULL);
+    }
+    while (jobs.running) {
+        check(put(&scene, "/later", "x") == DONE);
+        pool_serve(pool);
+    }
+    check(fault_count("syncfs") == 1 && fault_count("sync") <= 3);
+    end();
+}
+
+static void
+many_durable_changes_share_their_syncs(void)
+{
+    enum { COUNT = 90 };
+    struct change stages[COUNT];
+    char paths[COUNT][16];
+
+    begin("");
+    check(flush_costs(0, 1));
+    fault_plan("");
+    for (int i = 0; i < COUNT; i++) {
+        snprintf(paths[i], sizeof paths[i], "/d/%d", i);
+        stages[i] = stage;
+        stages[i].path = paths[i];
+        fiber_start(&jobs, job, NULL, &stages[i]);
+    }
+    check(run(NULL) == COUNT + 1 && fault_count("syncfs") == 2 && fault_count("sync") < COUNT);
+    end();
+}
+
+static void
 a_file_that_cannot_stay_open_costs_a_syncfs(void)
 {
     struct rlimit limit;
@@ -261,6 +297,9 @@ static const struct test tests[] = {
     { "an overwrite waits for the shared flush", an_overwrite_waits_for_the_shared_flush },
     { "a copy for a new mode is synced with its metadata",
         a_copy_for_a_new_mode_is_synced_with_its_metadata },
+    { "those who wait for a flush share the next one",
+        those_who_wait_for_a_flush_share_the_next_one },
+    { "many durable changes share their syncs", many_durable_changes_share_their_syncs },
     { "many changes share one syncfs", many_changes_share_one_syncfs },
     { "a file that cannot stay open costs a syncfs", a_file_that_cannot_stay_open_costs_a_syncfs },
     { "a failed sync of one file fails every later flush",

@@ -116,13 +116,15 @@ def test_documents_that_have_grown_send_only_their_new_bytes(site):
     same(tree(on(site, "primary")), tree(source(site)))
 
 
-def test_the_stages_of_many_documents_share_a_flush(site):
-    slow_down(site, "fsync", 200)
-    make_documents(site)
+def test_the_syncs_of_a_flush_wait_at_the_same_time(site):
+    slow_down(site, "fsync")
+    make(site, dict.fromkeys(NAMES, b"x"))
     serve(site)
+    site.in_sync()
     site.knarr("put", "-r", "source", URI)
-    threads = set(re.findall(rb"(\d+) +fsync\(\d+<[^>]*-stage/", content_of(site.path("server-calls"))))
-    assert 0 < len(threads) <= COUNT * 2 // 3, "each stage syncs itself, in a thread of its own"
+    same(site.stop(), 0)  # with a checkpoint
+    threads = set(re.findall(rb"(\d+) +fsync\(\d+<[^>]*/copy/", content_of(site.path("server-calls"))))
+    assert len(threads) > 8, threads
 
 
 def test_a_private_directory_keeps_its_mode_although_its_files_follow_at_once(site):
