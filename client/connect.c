@@ -171,6 +171,7 @@ on_welcome(struct knarr *self, const struct message *message, struct report *rep
         return session_protocol_error(self, "the server grants no credit", report);
     self->chunk_bytes = session_min(message->welcome.chunk_bytes, CHUNK_BYTES_MAX);
     self->credit_bytes = message->welcome.credit_bytes;
+    self->clients_max = message->welcome.clients_max;
     self->server_knows_marks = message->welcome.knows_marks;
     snprintf(self->server, sizeof self->server, "%.*s", VIEW(message->welcome.server));
     return DONE;

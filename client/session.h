@@ -61,6 +61,7 @@ struct knarr {
     uint64_t last_ping, answered_ping;
     struct tcp_meter meter;
     uint64_t chunk_bytes, credit_bytes; /* from the WELCOME, within limits */
+    uint64_t clients_max;               /* likewise; 0: the server does not say */
     char server[128];
 
     uint64_t open_requests;   /* requests without an answer */

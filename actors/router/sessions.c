@@ -262,7 +262,8 @@ on_greet(void *arg, struct envelope *envelope)
                 .server = view_of("knarr/" KNARR_VERSION),
                 .chunk_bytes = CHUNK_BYTES,
                 .credit_bytes = self->conf->settings.credit_bytes,
-                .knows_marks = m->knows_marks },
+                .knows_marks = m->knows_marks,
+                .clients_max = self->conf->settings.clients_max },
         },
         NULL);
 }

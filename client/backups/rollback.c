@@ -8,6 +8,7 @@
 #include "client/pages.h"
 #include "client/put.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 
 enum rollback_action
@@ -356,6 +357,22 @@ rollback_take_modes(struct rollback *self, struct rollback *other)
     bytes_free(&other->modes);
 }
 
+static size_t
+depth_of(const struct final_mode *directory)
+{
+    size_t depth = 0;
+
+    for (const char *at = directory->uri; *at; at++)
+        depth += *at == '/';
+    return depth;
+}
+
+static int
+deepest_first(const void *a, const void *b)
+{
+    return (int) depth_of(b) - (int) depth_of(a);
+}
+
 static void
 keep_first_failure(void *first, struct batch_answer *answer)
 {
@@ -372,10 +389,13 @@ rollback_finish(struct rollback *self, struct knarr_result *result)
 {
     const struct knarr_write_options options = { .how = KNARR_REPLACE };
     struct final_mode *modes = (void *) self->modes.at;
+    const size_t count = self->modes.length / sizeof *modes;
     struct batch *batch = batch_new(self->writer, false);
 
     result_init(result);
-    for (size_t i = self->modes.length / sizeof *modes; i-- > 0;) { /* children first */
+    if (count > 0) /* a mode may close the way to the children */
+        qsort(modes, count, sizeof *modes, deepest_first);
+    for (size_t i = 0; i < count; i++) {
         const struct message request = chmod_message(modes[i].uri, modes[i].mode, &options);
 
         batch_settle(batch, modes[i].uri);

@@ -19,7 +19,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -70,6 +72,21 @@ local_times(uint64_t mtime_ns, struct timespec times[2])
 /* ---- writing --------------------------------------------------------------------------------- */
 
 static bool inherits_owners;
+
+size_t
+local_files_at_once(size_t wanted)
+{
+    enum { DESCRIPTORS_EACH = 8, DESCRIPTORS_SPARE = 56 };
+    struct rlimit limit = { 0, 0 };
+
+    getrlimit(RLIMIT_NOFILE, &limit);
+    if (limit.rlim_cur < limit.rlim_max &&
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){ limit.rlim_max, limit.rlim_max }) == 0)
+        limit.rlim_cur = limit.rlim_max;
+    if (limit.rlim_cur < DESCRIPTORS_SPARE + DESCRIPTORS_EACH)
+        return 1;
+    return MIN((limit.rlim_cur - DESCRIPTORS_SPARE) / DESCRIPTORS_EACH, wanted);
+}
 
 int
 local_open_top(const char *path)

@@ -39,6 +39,11 @@ const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
  */
 
 /*
+ * Raise our limit of open files as far as we may, and return how many of the `wanted` files we can
+ * then write at once, with their directories and connections. At least 1.
+ */
+size_t local_files_at_once(size_t wanted);
+/*
  * Open a directory that the user has typed, with O_PATH. Root follows another user's link only to a
  * directory of that user; otherwise errno is ELOOP.
  */

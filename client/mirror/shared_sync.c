@@ -24,12 +24,16 @@ struct entry {
 struct shared_sync {
     struct entry entries[ENTRIES_MAX];
     size_t count;
+    size_t open_count, open_max; /* of the descriptors that we own */
 };
 
 struct shared_sync *
 shared_sync_new(void)
 {
-    return memory_new(sizeof(struct shared_sync));
+    struct shared_sync *self = memory_new(sizeof *self);
+
+    self->open_max = local_files_at_once(ENTRIES_MAX);
+    return self;
 }
 
 void
@@ -46,7 +50,7 @@ add_entry(struct shared_sync *self, const struct stat *found, int *result)
 {
     struct entry *entry;
 
-    if (self->count == ENTRIES_MAX)
+    if (self->count == ENTRIES_MAX || self->open_count == self->open_max)
         shared_sync_run(self);
     entry = &self->entries[self->count++];
     *entry = (struct entry){ -1, .is_directory = S_ISDIR(found->st_mode), .device = found->st_dev,
@@ -67,6 +71,7 @@ add_to_open(struct shared_sync *self, int directory, const char *path, const str
         return;
     entry->fd = nofollow_open(directory, path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     entry->owns_fd = entry->fd >= 0;
+    self->open_count += entry->owns_fd;
 }
 
 void
@@ -169,5 +174,17 @@ shared_sync_run(struct shared_sync *self)
         if (entry->owns_fd)
             close(entry->fd);
     }
-    self->count = 0;
+    self->count = self->open_count = 0;
+}
+
+int
+shared_sync_alone(int fd)
+{
+    struct shared_sync *self = shared_sync_new();
+    int error = 0;
+
+    shared_sync_add(self, fd, &error);
+    shared_sync_run(self);
+    shared_sync_free(&self);
+    return error;
 }

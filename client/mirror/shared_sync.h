@@ -30,4 +30,7 @@ void shared_sync_add(struct shared_sync *, int fd, int *error);
 void shared_sync_add_path(struct shared_sync *, struct tree_file, int *error);
 void shared_sync_run(struct shared_sync *);
 
+/* Sync a single file or directory at once. Return 0 or an errno. */
+int shared_sync_alone(int fd);
+
 #endif

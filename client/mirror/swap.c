@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
 
 #include <dirent.h>
@@ -267,7 +268,7 @@ make_parents(struct tasks *tasks, int directory, const char *path)
 
         directory = local_make_directory(parent, name, S_IRWXU);
         if (directory >= 0)
-            tasks_sync_later(tasks, parent);
+            tasks_sync_later(tasks, parent, NULL);
         close(parent);
         free(name);
     }
@@ -301,7 +302,7 @@ exchange_through(struct swap *self, int aside)
         return false;
     self->is_published = renameat2(aside, name, self->directory, name, RENAME_EXCHANGE) == 0;
     if (self->is_published) {
-        tasks_sync_later(self->tasks, aside);
+        tasks_sync_later(self->tasks, aside, NULL);
         return true;
     }
     set_name(self, local_temporary_name(PARTIAL_SUFFIX));
@@ -309,7 +310,16 @@ exchange_through(struct swap *self, int aside)
     return false;
 }
 
-/* Move the old entry to a durable directory. Return 0 or an errno; it may have moved all the same. */
+/*
+ * Move the old entry to a durable directory. Return 0 or an errno; it may have moved all the same.
+ * While its name is missing, we let no other task go on. Otherwise:
+ *
+ *     1. Each task of a batch moves its file away, and waits for the shared sync.
+ *     2. The watcher finds hundreds of files gone, and removes them from the primary.
+ *     3. We are killed. Their content is now only in .knarr, and we have not said so.
+ *
+ * Test: without_an_exchange_only_one_file_is_missing_at_a_time, in restore_many_story.py.
+ */
 static int
 move_to(struct swap *self, int aside, bool *has_moved)
 {
@@ -321,7 +331,7 @@ move_to(struct swap *self, int aside, bool *has_moved)
         return self->error;
     if (!rename_to_free_name(self->directory, name, aside, name))
         return errno;
-    error = tasks_sync(self->tasks, aside);
+    error = shared_sync_alone(aside);
     *has_moved = !error || !rename_to_free_name(aside, name, self->directory, name);
     return error;
 }
@@ -452,7 +462,7 @@ swap_publish(struct swap *self, struct existing_entry *existing)
     if (!self->is_published)
         return false;
     if (self->fd >= 0) /* for its count of links, and because FUSE may not sync a directory */
-        tasks_sync_later(self->tasks, self->fd);
+        tasks_sync_later(self->tasks, self->fd, NULL);
     self->error = tasks_sync(self->tasks, self->directory);
     return !self->error;
 }

@@ -88,12 +88,9 @@ make_durably(const char *target, struct tree_file link, uint64_t mtime_ns)
 {
     const int directory = local_open_parent(link);
     int error = directory < 0 ? errno : local_make_link(target, link, mtime_ns);
-    struct shared_sync *sync = shared_sync_new();
 
     if (!error)
-        shared_sync_add(sync, directory, &error);
-    shared_sync_run(sync);
-    shared_sync_free(&sync);
+        error = shared_sync_alone(directory);
     if (directory >= 0)
         close(directory);
     return error;

@@ -11,12 +11,11 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <sys/resource.h>
 
 enum {
     TASKS_MAX = 256,
     CHANNELS_MAX = 32,
-    TASK_DESCRIPTORS = 8, /* with its share of the connections */
+    CLIENTS_PART = 16,
     BATCH_BYTES =
         64 << 20, /* that a batch may need on the disk beside the files that it replaces */
     FLIGHT_BYTES = 8 << 20, /* so that the transfers do not starve each other on a slow link */
@@ -98,8 +97,8 @@ close_channel(struct channel *channel)
 }
 
 /*
- * Open another channel. We open one at a time, because the server limits the handshakes. If it takes
- * no more clients, we do with the channels that we have.
+ * Open another channel. We open one at a time, because the server limits the handshakes. If that
+ * fails, we do with the channels that we have.
  */
 static void
 add_channel(struct tasks *self)
@@ -181,7 +180,7 @@ tasks_sync(struct tasks *self, int fd)
     struct task *task = self->running;
     int error;
 
-    tasks_sync_later(self, fd);
+    tasks_sync_later(self, fd, NULL);
     step_aside(self, AWAITS_SYNC);
     error = task->sync_error;
     task->sync_error = 0;
@@ -189,10 +188,10 @@ tasks_sync(struct tasks *self, int fd)
 }
 
 void
-tasks_sync_later(struct tasks *self, int fd)
+tasks_sync_later(struct tasks *self, int fd, int *error)
 {
     assert(self->running);
-    shared_sync_add(self->sync, fd, &self->running->sync_error);
+    shared_sync_add(self->sync, fd, error ? error : &self->running->sync_error);
 }
 
 void
@@ -343,16 +342,15 @@ tasks_add(struct tasks *self, const char *path, uint64_t bytes, task_run *run, v
     self->bytes += bytes;
 }
 
-/* Raise our limit of open files as far as we may, and return how many tasks fit into it. */
+/* A full server would end other sessions for ours, so we take only a small part of its places. */
 static size_t
-count_affordable(void)
+count_channels(const struct tasks *self)
 {
-    struct rlimit limit = { 0, 0 };
+    const struct channel *first = self->channels;
+    const uint64_t offered = first->reader->clients_max / CLIENTS_PART / (first->writer ? 2 : 1);
+    const size_t wanted = self->count_max * CHANNELS_MAX / TASKS_MAX;
 
-    getrlimit(RLIMIT_NOFILE, &limit);
-    if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){ limit.rlim_max, limit.rlim_max }) == 0)
-        limit.rlim_cur = limit.rlim_max;
-    return (size_t) MIN(MAX(limit.rlim_cur / TASK_DESCRIPTORS, 8) - 7, TASKS_MAX);
+    return MAX(first->reader->clients_max > 0 ? MIN(wanted, offered) : wanted, 1);
 }
 
 struct tasks *
@@ -361,9 +359,9 @@ tasks_new(struct knarr *reader, struct knarr *writer)
     struct tasks *self = memory_new(sizeof *self);
 
     self->fibers = (struct fibers){ .owner = self, .limit = TASKS_MAX };
-    self->count_max = count_affordable();
+    self->count_max = local_files_at_once(TASKS_MAX);
     self->channels[self->channel_count++] = (struct channel){ reader, writer, NULL };
-    self->channels_max = MAX(self->count_max * CHANNELS_MAX / TASKS_MAX, 1);
+    self->channels_max = count_channels(self);
     self->sync = shared_sync_new();
     return self;
 }

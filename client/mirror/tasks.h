@@ -37,8 +37,11 @@ void tasks_run(struct tasks *);
 
 /* Make a file or a directory durable. Return 0 or an errno. */
 int tasks_sync(struct tasks *, int fd);
-/* Let the next sync cover this one, too. The task's next tasks_sync() returns the error. */
-void tasks_sync_later(struct tasks *, int fd);
+/*
+ * Let the batch's next sync cover this one, too. A failure sets `*error`, which must outlive the
+ * task; with NULL, the task's next tasks_sync() returns it.
+ */
+void tasks_sync_later(struct tasks *, int fd, int *error);
 /*
  * Wait until all earlier tasks have ended, for example to print in their order. Outside a task, and
  * with NULL, this returns at once.

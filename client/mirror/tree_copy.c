@@ -29,7 +29,7 @@ enum { POLL_MS = 200 };
 struct downloads {
     struct knarr_file reads[BATCH_REQUESTS];
     struct target_file files[BATCH_REQUESTS];
-    size_t count, bytes;
+    size_t count, count_max, bytes;
     struct tasks *tasks;      /* for the files of an earlier time; or NULL */
     struct shared_sync *sync; /* of the directories and the modes */
     int sync_error;
@@ -518,7 +518,7 @@ get_entry(struct tree_copy *self, struct copy_item *item, const char *path, cons
         get_alone(self, &file, &read);
         return;
     }
-    if (batch->count == BATCH_REQUESTS || batch->bytes + read.length > BATCH_BYTES)
+    if (batch->count == batch->count_max || batch->bytes + read.length > BATCH_BYTES)
         get_batch(self);
     file.target = copy_tree_file(self->plan, view_dup(view_of(path)));
     read.uri = view_dup(view_of(uri));
@@ -688,6 +688,7 @@ tree_fetch(struct copy_plan *plan, const struct knarr_read_options *read_options
 {
     struct downloads *batch = memory_new(sizeof *batch);
 
+    batch->count_max = local_files_at_once(BATCH_REQUESTS);
     batch->tasks = plan->frontend->past ? tasks_new(plan->knarr, NULL) : NULL;
     batch->sync = shared_sync_new();
     copy_items(&(

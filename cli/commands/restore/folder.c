@@ -220,14 +220,13 @@ restore_folder_finish(struct restore *self)
     struct final_directory *all = (void *) folder->directories.at;
     struct shared_sync *sync = shared_sync_new();
     struct knarr_result result = { .outcome = KNARR_DONE };
-    int error = 0;
 
     for (size_t i = folder->directories.length / sizeof *all; i-- > 0;) { /* children first */
         char *name = restore_name(self, all[i].path);
         const struct tree_file local = { folder->top_fd, below_top(folder, all[i].path), name };
 
         result_init(&result);
-        shared_sync_add_path(sync, local, &error);
+        shared_sync_add_path(sync, local, &folder->sync_error);
         local_set_mtime(local, all[i].mtime_ns);
         if (!local_set_mode(local, all[i].mode))
             local_refuse(&result, name, "given its mode", errno);
@@ -238,10 +237,23 @@ restore_folder_finish(struct restore *self)
     bytes_free(&folder->directories);
     shared_sync_run(sync);
     shared_sync_free(&sync);
-    if (error) {
-        local_refuse(&result, folder->settings->directory, "written", error);
+    if (folder->sync_error) {
+        local_refuse(&result, folder->settings->directory, "written", folder->sync_error);
         restore_check(self, &result);
     }
+}
+
+/*
+ * If the disk is full, wait until the other tasks have freed the files that they replace, and return
+ * true.
+ */
+static bool
+awaits_room(const struct job *self, int error)
+{
+    if (error != ENOSPC && error != EDQUOT)
+        return false;
+    tasks_await_turn(self->restore->tasks);
+    return true;
 }
 
 /* Return 0 or an errno. */
@@ -261,7 +273,7 @@ make_directory(const struct job *self)
     else if (fd >= 0)
         close(fd);
     if (!error)
-        tasks_sync_later(self->restore->tasks, parent);
+        tasks_sync_later(self->restore->tasks, parent, &self->restore->folder.sync_error);
     if (parent >= 0)
         close(parent);
     self->restore->is_aborted |= is_top && error;
@@ -291,6 +303,8 @@ restore_directory(struct job *self)
         ? swap_move_aside(self->local, &self->existing, self->restore->tasks)
         : 0;
     if (!error && !rollback->is_dry)
+        error = make_directory(self);
+    if (!self->is_occupied && *self->local.below && awaits_room(self, error))
         error = make_directory(self);
     if (error)
         fail(self, "made", error);
@@ -506,16 +520,6 @@ write_wanted(struct job *self, struct knarr_result *result)
     swap_close(&self->swap);
 }
 
-/* Return true if the other files of the batch may have taken the room that this one needs. */
-static bool
-lacks_room(const struct job *self)
-{
-    const int error = self->swap.error;
-
-    return (error == ENOSPC || error == EDQUOT) && self->is_occupied && !self->swap.is_published &&
-        !self->existing.moved_to;
-}
-
 static void
 restore_file(struct job *self, struct knarr_result *result)
 {
@@ -525,12 +529,14 @@ restore_file(struct job *self, struct knarr_result *result)
         report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
         return;
     }
+    if (self->is_occupied && self->existing.found.st_nlink > 1) {
+        tasks_await_turn(self->restore->tasks); /* the task for another name changes its stamp */
+        look(&self->restore->folder, self->path, &self->existing.found);
+    }
     self->existing.is_safe = self->is_occupied && is_kept_by_backup(self);
     write_wanted(self, result);
-    if (lacks_room(self)) {
-        tasks_await_turn(self->restore->tasks);
+    if (!self->swap.is_published && !self->existing.moved_to && awaits_room(self, self->swap.error))
         write_wanted(self, result);
-    }
     if (result->outcome == KNARR_RETRY && strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0)
         write_wanted(self, result); /* the server now looks for another copy */
     if (!self->swap.error)

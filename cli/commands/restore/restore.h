@@ -32,6 +32,7 @@ struct restore_folder {
     const char *copy;              /* the path of the folder's copy on the primary */
     int top_fd;                    /* -1 while the folder itself is missing */
     struct bytes directories;      /* that get their mode and time at the end */
+    int sync_error;                /* errno of a failed sync of a directory, or 0 */
     char time[MOMENT_BYTES];       /* names this run below .knarr/replaced */
 };
 

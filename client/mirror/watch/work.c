@@ -554,6 +554,7 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     const uint64_t until_ms = clock_ms() + SLICE_MS;
     struct watch_job **queue = &self->paths[priority], *job = *queue;
     bool is_complete[BATCH_REQUESTS], has_failed;
+    uint64_t failed_ms;
     size_t count = 0;
 
     copy_plan_clear(&self->plan);
@@ -562,10 +563,13 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
         is_complete[count++] = examine(self, job, priority);
     send_plan(self);
     has_failed = error_of(self);
+    failed_ms = clock_ms();
     if (!has_failed || (count > 1 && !self->plan.is_aborted))
         note_sent(self, &self->plan, has_failed);
     for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
         if (has_failed && count > 1) {
+            if (i > 0 && clock_ms() > failed_ms + SENDING_MS)
+                break; /* time to report; the other paths stay in the queue */
             send_paths(self, priority, 1);
             continue;
         }

@@ -5,13 +5,14 @@ import os
 import re
 import resource
 import signal
+import subprocess
 import threading
 import time
 
 import pytest
 
 from proxy import Proxy
-from support import MIB, content_of, files_in, needs_root, same, tree, until
+from support import MIB, content_if_there, content_of, files_in, needs_root, same, tree, until
 from support.buckets import store
 from support.calls import calls_of, needs_strace, server_calls, slow_down, under_strace
 from support.disks import Hanging, Mounted
@@ -83,7 +84,8 @@ def test_replaced_files_share_their_syncs_and_their_lines_keep_their_order(site,
 def test_outside_a_folder_the_writes_share_the_syncs_of_the_journal(site):
     slow_down(site)
     make(site, FILES)
-    os.chmod(source(site, "d/1"), 0o500)
+    make(site, {"e/%02d/sub/file" % number: b"x" for number in range(80)})
+    subprocess.run(["chmod", "-R", "a-w", source(site, "e")], check=True)
     os.chmod(source(site, "d/2"), 0o700)
     serve(site, keeping(site))
     site.knarr("put", "-r", "source", URI)
@@ -92,7 +94,7 @@ def test_outside_a_folder_the_writes_share_the_syncs_of_the_journal(site):
     before = server_calls(site, "data/.knarr/journal")
     listed = json.loads(site.knarr("restore", URI, "--json"))["files"]
     assert server_calls(site, "data/.knarr/journal") - before < COUNT // 2
-    same([file["uri"] for file in listed], [URI + "/" + name for name in sorted(FILES)])
+    same([file["uri"] for file in listed][:COUNT], [URI + "/" + name for name in sorted(FILES)])
     site.knarr("get", "-r", URI, "got")
     same(entries(site.path("got")), entries(source(site)))
 
@@ -108,13 +110,47 @@ def test_one_bad_file_fails_alone(site):
     same(sum(content is not None for content in tree(source(site)).values()), COUNT - 1)
 
 
-def test_few_open_files_and_few_connections_are_enough(site):
-    make(site, FILES)
-    serve(site, keeping(site), knarr={**folder(site), "clients_max": 6})
+@pytest.mark.parametrize("clients_max", [8, 1024])
+def test_few_open_files_and_few_connections_are_enough(site, clients_max):
+    def few_files():
+        resource.setrlimit(resource.RLIMIT_NOFILE, (256, 256))
+
+    make(site, {"d/%03d/file" % number: b"%d" % number for number in range(COUNT)})
+    serve(site, keeping(site), knarr={**folder(site), "clients_max": clients_max})
     site.in_sync()
+    done = site.run("get", "-r", URI + "/d", "got", preexec_fn=few_files)
     lost = lose_directory(site)
-    done = site.run("restore", source(site, "d"), preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200)))
+    same((done.returncode, entries(site.path("got"))), (0, lost), done.stderr)
+    done = site.run("restore", source(site, "d"), preexec_fn=few_files)
     same((done.returncode, entries(source(site, "d"))), (0, lost), done.stderr)
+
+
+def test_a_restore_takes_few_of_the_servers_places_for_clients(site):
+    """A full server would end the sessions of others."""
+    make(site, FILES)
+    serve(site, keeping(site), knarr={**folder(site), "clients_max": 32})
+    site.in_sync()
+    lose_directory(site)
+    assert len(calls_of(site, "connect", "restore", source(site, "d"))) <= 8
+
+
+def test_a_directory_whose_name_cannot_be_synced_fails_the_restore(site):
+    os.makedirs(source(site, "d"))
+    watching(site, {"stays": b"s"})
+    lose_directory(site)
+    restore = under_strace(site, "-etrace=fsync", "-einject=fsync:error=EIO:when=1", words=["restore", source(site, "d")])
+    assert b"Input/output error" in restore.communicate()[0] and restore.returncode == 1
+
+
+def test_two_names_of_a_backed_up_file_are_not_set_aside(site):
+    make(site, {"a": b"good"})
+    os.link(source(site, "a"), source(site, "b"))
+    watching(site, {})
+    before = moment(site)
+    make(site, {"a": b"EVIL!"})
+    site.in_sync()
+    site.knarr("restore", source(site), "--at", before, "--overwrite")
+    same((tree(source(site)), set_aside(site)), ({b"a": b"good", b"b": b"good"}, {}))
 
 
 def test_a_long_restore_shows_how_far_it_has_got(site):
@@ -178,13 +214,21 @@ def test_a_server_that_dies_is_reported_once(site):
 def test_a_replaced_file_is_never_missing_and_an_interrupt_hides_none(site):
     words = overwrite_files(site, is_backed_up=False)
     for signal_name, count in ("KILL", 20), ("TERM", 100):
-        before = set_aside(site)
+        before = contents(site)
         restore = under_strace(site, "-etrace=renameat2", "-einject=renameat2:signal=%s:when=%d" % (signal_name, count), words=words)
         said = restore.communicate()[0].decode()
-        now, aside = contents(site), set_aside(site)
-        assert now != FILES and all(DAMAGED[name] in (now[name], aside.get(name)) for name in FILES)
-    named = re.findall("replaced %s/(.*);" % source(site), said)
-    same(named, sorted(name for name in aside if aside[name] != before.get(name)))
+        now, aside = contents(site), set(tree(source(site, ".knarr/replaced")).values())
+        assert now != FILES and all(DAMAGED[name] == now[name] or DAMAGED[name] in aside for name in FILES)
+    same(re.findall("replaced %s/(.*);" % source(site), said), [name for name in sorted(FILES) if now[name] != before[name]])
+
+
+def test_without_an_exchange_only_one_file_is_missing_at_a_time(site):
+    """As on exFAT and NFS. Each file takes a few renames, so the kill comes after some dozens."""
+    words = overwrite_files(site, is_backed_up=False)
+    under_strace(site, "-etrace=renameat,renameat2", "-einject=renameat2:error=EINVAL", "-einject=renameat:signal=KILL:when=100",
+                 words=words).communicate()
+    found = [content_if_there(source(site, name)) for name in FILES]
+    assert found.count(None) <= 1 and 10 < sum(content == FILES[name] for name, content in zip(FILES, found)) < COUNT
 
 
 @pytest.mark.slow
@@ -213,10 +257,12 @@ def test_the_temporary_files_of_an_interrupted_restore_are_not_backed_up_and_do_
 def test_on_a_nearly_full_disk_the_files_are_replaced_one_after_the_other(site):
     """There is room for a few more files, but not for a whole batch."""
     good, evil = ({"disk/%02d" % number: os.urandom(100_000) for number in range(30)} for _ in range(2))
+    good["disk/removed"] = os.urandom(300_000)
     with Mounted(site, "source/disk", 4 * MIB):
         watching(site, good)
         before = moment(site)
         make(site, evil)
+        remove(site, "disk/removed")
         site.in_sync()
         site.knarr("restore", source(site), "--at", before, "--overwrite")
         same({name: content_of(source(site, name)) for name in good}, good)
