@@ -20,7 +20,7 @@
  *     PUT          path is a file with this content. The file appears complete or not at all.
  *     MKDIR        path is a directory, and existing content stays.
  *     REMOVE       path does not exist. DIRECTORY_NOT_EMPTY for a directory with content.
- *     REMOVE_TREE  path and all paths below do not exist.
+ *     REMOVE_TREE  path and all paths below do not exist. A job may pause here, even on a disk.
  *     RENAME       the file or directory is at `to`. NOT_FOUND leaves `to` unchanged.
  *     LINK         `to` is a hard link or a copy of the file at path.
  *     CHMOD        path has this mode, or NOT_FOUND. A directory may also get the time.

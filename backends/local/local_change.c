@@ -105,7 +105,8 @@ remove_at(struct backend *self, int dir, const char *path, struct report *report
 }
 
 static enum outcome
-remove_path(struct backend *self, const struct change *change, struct report *report)
+remove_path(struct backend *self, struct fiber *fiber, const struct change *change,
+    struct report *report)
 {
     struct parent *parent;
     enum outcome outcome = parent_open(self, change->path, false, &parent, report);
@@ -115,7 +116,8 @@ remove_path(struct backend *self, const struct change *change, struct report *re
     if (change->kind == REMOVE)
         outcome = remove_at(self, parent->fd, change->path, report);
     else
-        outcome = local_remove_at(self, parent->fd, name_of(change->path), change->path, report);
+        outcome = local_remove_in_job(self, fiber, parent->fd, name_of(change->path), change->path,
+            report);
     parent_release(&parent);
     return outcome;
 }
@@ -251,8 +253,6 @@ check_names(struct backend *self, const struct change *change, bool *is_noop, st
 static enum outcome (*const changes[CHANGE_KINDS])(struct backend *, const struct change *,
     struct report *) = {
     [MKDIR] = make_directory,
-    [REMOVE] = remove_path,
-    [REMOVE_TREE] = remove_path,
     [RENAME] = local_rename,
     [LINK] = local_link,
     [CHMOD] = change_mode,
@@ -276,15 +276,17 @@ enum outcome
 local_change(struct backend *self, struct fiber *fiber, const struct change *change,
     struct report *report)
 {
+    const bool is_removal = change->kind == REMOVE || change->kind == REMOVE_TREE;
     bool is_noop = false;
     enum outcome outcome = local_prepare(self, change, &is_noop, report);
 
     if (outcome == DONE && !is_noop) {
         fuse_prepare(self, change);
-        outcome = changes[change->kind](self, change, report);
+        outcome = is_removal ? remove_path(self, fiber, change, report)
+                             : changes[change->kind](self, change, report);
         if (outcome == DONE)
             outcome = attributes_follow(self, change, report);
-        if (change->kind == REMOVE || change->kind == REMOVE_TREE || change->kind == RENAME)
+        if (is_removal || change->kind == RENAME)
             notes_drop_removed(self);
         notes_add_change(self, change, outcome);
     }

@@ -255,9 +255,12 @@ bool trash_is_older(const char *name, uint64_t before_ns);
  */
 enum outcome local_remove_at(struct backend *, int dir, const char *name, const char *path,
     struct report *);
+/* Likewise, but pause the job now and then, once the tree is in the trash. */
+enum outcome local_remove_in_job(struct backend *, struct fiber *, int dir, const char *name,
+    const char *path, struct report *);
 /* Remove a directory name by name. Stop when clock_ns() reaches `until_ns`; 0: no limit. */
-enum outcome local_remove_tree(struct backend *, int dir, const char *name, const char *path,
-    uint64_t until_ns, struct report *);
+enum outcome local_remove_tree(struct backend *, struct fiber *, int dir, const char *name,
+    const char *path, uint64_t until_ns, struct report *);
 enum outcome local_removal_failed(struct backend *, const char *path, struct report *);
 /* Remove the directory `name` if it contains only leftovers. Returns 0, or -1 with errno. */
 int local_remove_empty(struct backend *, int dir, const char *name);

@@ -132,7 +132,7 @@ trash_sweep(struct backend *self)
     self->has_leftovers = false;
     while ((more = disk->list(self->root, &stream, &name, &type)) > 0)
         if (trash_is_older(name, self->swept_ns) && disk->unlinkat(self->root, name, 0) != 0 &&
-            local_remove_tree(self, self->root, name, name, until_ns, &report) != DONE)
+            local_remove_tree(self, NULL, self->root, name, name, until_ns, &report) != DONE)
             log_leftover(self, name, report.text);
     if (more < 0)
         log_leftover(self, ".", strerror(errno));

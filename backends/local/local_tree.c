@@ -5,7 +5,8 @@
  * deeper directory is moved to the top of the tree under a temporary name, and removed in the next
  * round. So neither the stack nor the number of open files grows with the depth. The removal can be
  * repeated after a crash in the middle. No reader sees a partial tree, because a tree goes to the
- * trash (local_trash.c) before the removal.
+ * trash (local_trash.c) before the removal. No change can reach it there either, so a job pauses now
+ * and then, and lets its thread do other work. A cancelled job finishes the removal without pauses.
  */
 #include "backends/local/local_internal.h"
 
@@ -18,12 +19,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { DEPTH_MAX = 16 };
+enum { DEPTH_MAX = 16, TURN_NAMES = 256 };
 
 struct removal {
     struct backend *backend;
+    struct fiber *fiber; /* or NULL */
     int top;
     bool has_hoisted;
+    uint64_t names;    /* visited so far */
     uint64_t hoisted;  /* count of moved directories; gives the next name */
     uint64_t until_ns; /* clock_ns() at which to stop; 0: never */
 };
@@ -144,6 +147,8 @@ remove_directory(struct removal *removal, int dir, const char *name, int depth)
 static int
 remove_name(struct removal *removal, int dir, const char *name, unsigned char type, int depth)
 {
+    if (++removal->names % TURN_NAMES == 0)
+        fiber_pause(removal->fiber);
     if (removal->until_ns && clock_ns() > removal->until_ns) {
         errno = ETIME;
         return -1;
@@ -170,22 +175,20 @@ local_removal_failed(struct backend *self, const char *path, struct report *repo
 }
 
 static enum outcome
-empty(struct backend *self, int dir, const char *path, uint64_t until_ns, struct report *report)
+empty(struct removal removal, const char *path, struct report *report)
 {
-    struct removal removal = { .backend = self, .top = dir, .until_ns = until_ns };
-
-    parents_forget(self);
+    parents_forget(removal.backend);
     do {
         removal.has_hoisted = false;
-        if (remove_names(&removal, dir, 0) != 0)
-            return local_removal_failed(self, path, report);
+        if (remove_names(&removal, removal.top, 0) != 0)
+            return local_removal_failed(removal.backend, path, report);
     } while (removal.has_hoisted);
     return DONE;
 }
 
 enum outcome
-local_remove_tree(struct backend *self, int dir, const char *name, const char *path,
-    uint64_t until_ns, struct report *report)
+local_remove_tree(struct backend *self, struct fiber *fiber, int dir, const char *name,
+    const char *path, uint64_t until_ns, struct report *report)
 {
     for (int tries = 1;; tries++) {
         const int top = open_directory(dir, name);
@@ -196,7 +199,8 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
         if (top < 0 || prepare(self, top) != 0)
             outcome = local_removal_failed(self, path, report);
         else
-            outcome = empty(self, top, path, until_ns, report);
+            outcome =
+                empty((struct removal){ self, fiber, top, .until_ns = until_ns }, path, report);
         if (top >= 0)
             disk->close(top);
         if (outcome != DONE)
@@ -213,15 +217,16 @@ local_remove_tree(struct backend *self, int dir, const char *name, const char *p
  * name back, so that the mount does not move.
  */
 static enum outcome
-remove_through_trash(struct backend *self, int dir, const char *name, const char *path,
-    struct report *report)
+remove_through_trash(struct backend *self, struct fiber *fiber, int dir, const char *name,
+    const char *path, struct report *report)
 {
     struct trash trash = { .name = "" };
     enum outcome outcome = trash_move(self, &trash, dir, name, path, report);
 
     if (outcome != DONE || !trash.name[0])
         return outcome;
-    outcome = local_remove_tree(self, trash.dir, trash.name, path, 0, report);
+    names_forget(self, NULL); /* other jobs may use the names during a pause */
+    outcome = local_remove_tree(self, fiber, trash.dir, trash.name, path, 0, report);
     if (outcome == REFUSED && report->cause == CAUSE_UNSUPPORTED) {
         trash_put_back(self, &trash, dir, name);
         return outcome;
@@ -231,8 +236,8 @@ remove_through_trash(struct backend *self, int dir, const char *name, const char
 }
 
 enum outcome
-local_remove_at(struct backend *self, int dir, const char *name, const char *path,
-    struct report *report)
+local_remove_in_job(struct backend *self, struct fiber *fiber, int dir, const char *name,
+    const char *path, struct report *report)
 {
     if (disk_unlink(dir, name) == 0 || errno == ENOENT)
         return DONE;
@@ -244,8 +249,15 @@ local_remove_at(struct backend *self, int dir, const char *name, const char *pat
     if (errno != ENOTEMPTY && errno != EEXIST)
         return local_removal_failed(self, path, report);
     if (name_is_temporary(name))
-        return local_remove_tree(self, dir, name, path, 0, report);
-    return remove_through_trash(self, dir, name, path, report);
+        return local_remove_tree(self, NULL, dir, name, path, 0, report);
+    return remove_through_trash(self, fiber, dir, name, path, report);
+}
+
+enum outcome
+local_remove_at(struct backend *self, int dir, const char *name, const char *path,
+    struct report *report)
+{
+    return local_remove_in_job(self, NULL, dir, name, path, report);
 }
 
 /* Return true for a temporary file or an attribute file. Both are garbage without other files. */

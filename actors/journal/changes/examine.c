@@ -24,7 +24,7 @@
 
 #include <string.h>
 
-enum { PROBED_NAMES = 16 };
+enum { PROBED_NAMES = 16, TURN_ENTRIES = 256 };
 
 static enum outcome
 refuse_unknown(struct step *step, const char *path)
@@ -108,15 +108,19 @@ examine_tree(struct journal *self, struct step *step)
 {
     enum outcome outcome = examine_directory(step, step->op);
     struct walk walk;
+    size_t count = 0;
 
     if (outcome != DONE || !primary_is_atomic(self))
         return outcome;
     walk_init(&walk, step->place.kind, step->place.backend, step->path);
     walk.reports_denied = true;
     for (enum walk_step found = walk_next(&walk); outcome == DONE && found <= WALK_DENIED;
-         found = walk_next(&walk))
+         found = walk_next(&walk)) {
         if (found == WALK_ENTRY && !walk.entry.is_directory && !has_row(self, walk.path))
             outcome = refuse_unknown(step, walk.path);
+        if (++count % TURN_ENTRIES == 0)
+            fiber_pause(step->place.fiber);
+    }
     /* The part that we could not list may have such a file. */
     if (outcome == DONE && walk.outcome != DONE && !is_absent(walk.outcome, &walk.report)) {
         outcome = walk.outcome;

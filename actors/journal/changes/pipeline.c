@@ -228,6 +228,19 @@ on_examined(struct journal *self, struct step *step)
         refuse(self, op, outcome, &step->report);
 }
 
+/*
+ * Return true if later changes may overtake this one on a disk, because its time grows with a whole
+ * tree. The router keeps them out of that tree. A cluster relies on changes that end in order.
+ *
+ * Test: a_write_overtakes_the_removal_of_a_large_tree, in removal_test.c.
+ */
+static bool
+may_pause(const struct journal *self, const struct op *op)
+{
+    return op->kind == REMOVE_TREE && (self->primary_kind->traits & HAS_NO_NETWORK) &&
+        !self->leader && !self->standby;
+}
+
 void
 changes_submit(struct journal *self, struct op *op)
 {
@@ -237,6 +250,7 @@ changes_submit(struct journal *self, struct op *op)
             .ended = on_examined,
             .path = op->path,
             .to = op->to,
+            .may_pause = may_pause(self, op),
             .op = op });
 }
 
@@ -357,7 +371,7 @@ on_applied(struct journal *self, struct step *step)
     op_free(&op);
 }
 
-/* A disk applies a change without yielding, so no other client can take the freed reserve. */
+/* Apply a change. A second attempt runs without a fiber, so no other client can take the reserve. */
 static enum outcome
 step_apply(struct journal *self, struct step *step)
 {
@@ -366,6 +380,7 @@ step_apply(struct journal *self, struct step *step)
     if (outcome == DONE || step->report.cause != CAUSE_NO_SPACE || !self->primary_directory ||
         !may_use_reserve(step->op))
         return outcome;
+    step->place.fiber = NULL;
     reserve_free(self->conf->workspace, *self->primary_directory);
     outcome = op_apply(self, step);
     reserve_take(self->conf->workspace, *self->primary_directory);
@@ -383,5 +398,6 @@ change_apply(struct journal *self, struct op *op)
             .ended = on_applied,
             .path = op->path,
             .to = op->to,
+            .may_pause = may_pause(self, op),
             .op = op });
 }

@@ -88,7 +88,7 @@ primary_link_staged(struct journal *self, struct blocking place, const char *sta
 static bool
 is_immediate(const struct step *step)
 {
-    return step->op && (step->journal->primary_kind->traits & HAS_NO_NETWORK);
+    return step->op && !step->may_pause && (step->journal->primary_kind->traits & HAS_NO_NETWORK);
 }
 
 static struct step **
@@ -119,6 +119,18 @@ admit_oldest(struct primary *self)
         make_due(self->steps);
 }
 
+/* Request the lock of a step. On a disk, a client's change does without it rather than wait. */
+static void
+request_lock(struct primary *self, struct step *step)
+{
+    path_lock_request(self->locks, &step->lock, step->path, step->to);
+    if (step->may_pause && !path_lock_is_granted(&step->lock)) {
+        path_lock_release(self->locks, &step->lock);
+        step->may_pause = false;
+        make_due(step);
+    }
+}
+
 void
 primary_start(struct journal *self, struct step given)
 {
@@ -137,7 +149,7 @@ primary_start(struct journal *self, struct step given)
     else if (is_immediate(step))
         make_due(step);
     else
-        path_lock_request(self->primary->locks, &step->lock, step->path, step->to);
+        request_lock(self->primary, step);
 }
 
 static void

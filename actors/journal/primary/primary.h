@@ -11,7 +11,9 @@
  * path, such as a flush, runs after all earlier steps that are not long. No step waits for a flush.
  * Steps begin and end only in primary_work(), so any code may start a step.
  *
- * A disk applies a client's change at once, without a lock and without a fiber.
+ * A disk applies a client's change at once, without a lock and without a fiber. The exception is a
+ * change that `may_pause`, which runs as it would in a bucket, provided that its lock is free. So
+ * no client ever waits for a repair or a recall.
  */
 
 #include "actors/journal/core/context.h"
@@ -26,6 +28,7 @@ struct step {
     void (*ended)(struct journal *, struct step *);       /* or NULL; not called at a stop */
     const char *path, *to;                                /* or NULL; primary_start() copies both */
     bool is_long;
+    bool may_pause;  /* only if no later change overlaps this one before it has ended */
     struct op *op;   /* a client's change; or NULL */
     uint64_t number; /* of the task, or the epoch of `config apply` */
     uint64_t content_id;
