@@ -184,10 +184,12 @@ find_later_content_files(struct manifest *manifest, const struct message_item *r
     bytes_free(&rows);
 }
 
-void
-history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
-    struct bytes *found)
+static void
+find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
+    bool wants_nearest_prior, struct bytes *found)
 {
+    const struct item_search priors = { ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
+        .limit = limit };
     const struct copy wanted =
         item_copy(&(struct item){ .row = *row }, (struct fingerprint){ .size = row->size });
     const struct view origin = row->origin.length > 0 ? row->origin : row->path;
@@ -203,10 +205,10 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
         if (manifest_get(manifest, path, &present) && present.copy.exists)
             item_pack(&present, found);
     }
-    find_nearest(manifest,
-        (struct item_search){ ITEMS_PRIORS_WITH, .number = manifest_key(row->hash),
-            .limit = limit },
-        row, found);
+    if (wants_nearest_prior)
+        find_nearest(manifest, priors, row, found);
+    else
+        catalog_items(manifest->index, &priors, found);
     manifest_find(manifest, &wanted, 0, limit, found);
     find_nearest(manifest,
         (struct item_search){ ITEMS_CHAIN_COPIES, .number = row->chain, .limit = limit }, row,
@@ -217,6 +219,20 @@ history_find_content(struct manifest *manifest, const struct message_item *row, 
     add_object_versions(found, begin);
     item_fini(&present);
     free(path);
+}
+
+void
+history_find_content(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    find_content(manifest, row, limit, /* wants_nearest_prior: */ true, found);
+}
+
+void
+history_sample_content(struct manifest *manifest, const struct message_item *row, size_t limit,
+    struct bytes *found)
+{
+    find_content(manifest, row, limit, /* wants_nearest_prior: */ false, found);
 }
 
 enum availability

@@ -69,6 +69,12 @@ enum { LATER_ROWS = 64 }; /* limits that search among many files with the same c
  */
 void history_find_content(struct manifest *, const struct message_item *row, size_t limit,
     struct bytes *found);
+/*
+ * Like history_find_content(), for a caller that reads none of the copies. It takes any priors with
+ * the hash, whereas finding the row's own one means looking at all of them.
+ */
+void history_sample_content(struct manifest *, const struct message_item *row, size_t limit,
+    struct bytes *found);
 
 enum availability { /* from worst to best */
     CONTENT_MISSING,

@@ -111,6 +111,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
     }
     if (item_is_history(item))
         describe_history(item, &entry);
+    self->indexed.old_rows_put += entry.arrival > 0;
     count_version(self, item);
     if (item->row.state == ITEM_APPLIED && !row_is_live(&item->row) && !copy->exists &&
         !item_is_history(item))

@@ -240,7 +240,7 @@ note_written(struct manifest *self, const struct message_segment *head, struct v
     self->head.number = head->number;
     self->head.first = head->first;
     self->bytes += file.length + FILE_COST_BYTES;
-    self->unsaved_bytes += file.length;
+    self->indexed.unsaved_bytes += file.length;
 }
 
 static void
@@ -317,8 +317,9 @@ manifest_write(struct manifest *self, struct blocking place, struct intake *log,
 bool
 manifest_wants_save(const struct manifest *self)
 {
-    const bool start_would_be_slow = self->saved == 0 || self->unsaved_bytes >= SAVE_BYTES ||
-        self->head.number - self->saved >= SAVE_SEGMENTS;
+    const bool start_would_be_slow = self->indexed.saved == 0 ||
+        self->indexed.unsaved_bytes >= SAVE_BYTES ||
+        self->head.number - self->indexed.saved >= SAVE_SEGMENTS;
     const bool frees_segments =
         self->obsolete < self->head.first && self->oldest < self->head.first;
 
@@ -339,10 +340,10 @@ manifest_save(struct manifest *self, struct report *report)
     catalog_note_number(self->index, "oldest", self->oldest);
     catalog_note_number(self->index, "bytes", self->bytes);
     catalog_note_number(self->index, "swept_bytes", self->compacted_bytes);
-    self->saved = self->head.number;
+    self->indexed.saved = self->head.number;
     self->obsolete = self->head.first;
-    self->unsaved_bytes = 0;
-    outcome = catalog_checkpoint(self->index, self->saved, report);
+    self->indexed.unsaved_bytes = 0;
+    outcome = catalog_checkpoint(self->index, self->indexed.saved, report);
     if (outcome == DONE && self->wants_shrink && catalog_should_shrink(self->index))
         catalog_shrink(self->index);
     self->wants_shrink = false;
@@ -351,7 +352,7 @@ manifest_save(struct manifest *self, struct report *report)
     self->is_erasing = false;
     catalog_erase_remnants(self->index);
     catalog_note_number(self->index, "secrets", false);
-    return catalog_checkpoint(self->index, self->saved, report);
+    return catalog_checkpoint(self->index, self->indexed.saved, report);
 }
 
 void
@@ -523,7 +524,7 @@ static enum outcome
 catch_up(struct manifest *self, struct blocking place, struct segment *segment, bool *fits,
     struct report *report)
 {
-    enum outcome outcome = read_segment(place, self->saved, segment, report);
+    enum outcome outcome = read_segment(place, self->indexed.saved, segment, report);
 
     if (!segment->is_valid ||
         catalog_number(self->index, "checksum") !=
@@ -555,7 +556,7 @@ skip_archived(struct manifest *self, struct blocking place, struct segment *segm
     enum outcome outcome;
 
     self->oldest = self->head.first = catalog_number(self->index, "oldest");
-    for (uint64_t number = self->saved;; number++) {
+    for (uint64_t number = self->indexed.saved;; number++) {
         outcome = read_segment(place, number, segment, report);
         if (outcome == DONE ? segment->file.length == 0 : report->cause != CAUSE_ARCHIVED)
             break;
@@ -654,8 +655,8 @@ manifest_open(struct manifest *self, struct blocking place, const char *director
     self->has_segments = place.kind->traits & IS_PERSISTENT;
     if (outcome != DONE || !self->has_segments)
         return outcome;
-    self->saved = catalog_checkpoint_seq(self->index);
-    if (self->saved > 0)
+    self->indexed.saved = catalog_checkpoint_seq(self->index);
+    if (self->indexed.saved > 0)
         outcome = catch_up(self, place, &segment, &fits, report);
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED)
         outcome = skip_archived(self, place, &segment, report);
@@ -679,7 +680,7 @@ manifest_renew_head(struct manifest *self, struct blocking place, uint64_t seq,
     char path[NAME_BYTES];
     enum outcome outcome = DONE;
 
-    if (place.kind->directory && self->head.number > self->saved)
+    if (place.kind->directory && self->head.number > self->indexed.saved)
         outcome = read_segment(place, self->head.number, &segment, report);
     if (segment.is_valid)
         outcome =

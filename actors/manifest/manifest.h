@@ -64,8 +64,11 @@ struct manifest {
     struct manifest_stage fresh, flushing, ready; /* in the order of the drawing */
     struct message_segment newest; /* with omits_history: the head at which the replay will end */
     uint64_t fresh_count;
-    uint64_t oldest, obsolete;     /* the segments from `oldest` up to `obsolete` may go */
-    uint64_t saved, unsaved_bytes; /* the last segment of the committed index; the later segments */
+    uint64_t oldest, obsolete; /* the segments from `oldest` up to `obsolete` may go */
+    struct index_progress {
+        uint64_t saved, unsaved_bytes; /* the last committed segment; the later segments */
+        uint64_t old_rows_put;         /* since the opening */
+    } indexed;
     uint64_t bytes, compacted_bytes; /* in all segments; in the last compaction */
     bool has_gap;                    /* items are lost, until the end of the next compaction */
     uint64_t checked;                /* the last segment that manifest_check() has read */

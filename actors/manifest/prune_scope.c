@@ -75,31 +75,23 @@ prune_covers_content(struct manifest *manifest, const struct prune_scope *scope,
     return covers_content(manifest, scope, prior, &(size_t){ 0 });
 }
 
-/* ---- previews ------------------------------------------------------------------------------- */
-
-/*
- * Thousands of files may have the same content, as empty files do. A preview asks about that content
- * for each of them, so it remembers the answers that took many rows. The prune itself must not,
- * because a new row may need the content at any time.
- */
-struct preview {
-    struct manifest *manifest;
-    const struct prune_scope *scope;
-    struct known_content {
-        uint64_t key[2]; /* of the hash; the chain */
-        bool is_covered;
-        UT_hash_handle hh;
-    } * known;
+struct known_content {
+    uint64_t key[2]; /* of the hash; the chain */
+    bool is_covered;
+    UT_hash_handle hh;
 };
 
-static bool
-preview_covers(struct preview *self, const struct item *prior)
+bool
+prune_cache_covers(struct prune_cache *self, const struct item *prior)
 {
     const uint64_t key[] = { manifest_key(content_hash_view(prior->copy.hash)), prior->copy.chain };
     struct known_content *known;
     bool is_covered;
     size_t rows;
 
+    if (self->old_rows_put != self->manifest->indexed.old_rows_put)
+        prune_cache_fini(self);
+    self->old_rows_put = self->manifest->indexed.old_rows_put;
     HASH_FIND(hh, self->known, key, sizeof key, known);
     if (known)
         return known->is_covered;
@@ -112,8 +104,8 @@ preview_covers(struct preview *self, const struct item *prior)
     return is_covered;
 }
 
-static void
-preview_fini(struct preview *self)
+void
+prune_cache_fini(struct prune_cache *self)
 {
     struct known_content *known, *next;
 
@@ -124,36 +116,39 @@ preview_fini(struct preview *self)
     }
 }
 
+/* ---- previews ------------------------------------------------------------------------------- */
+
 uint64_t
 prune_measure(struct manifest *manifest, const struct prune_scope *scope, uint64_t last_arrival,
     struct fiber *fiber)
 {
     struct item_pages pages = { ITEMS_VERSIONS, .directory = "/" };
-    struct preview preview = { manifest, scope, .known = NULL };
+    struct prune_cache cache = { manifest, scope, .known = NULL };
     uint64_t bytes = 0;
 
     while (!fiber_is_cancelled(fiber) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages))
-            if (pages.item.row.end_arrival <= last_arrival && preview_covers(&preview, &pages.item))
+            if (pages.item.row.end_arrival <= last_arrival &&
+                prune_cache_covers(&cache, &pages.item))
                 bytes += pages.item.copy.stored.size;
         fiber_pause(fiber);
     }
     item_pages_fini(&pages);
-    preview_fini(&preview);
+    prune_cache_fini(&cache);
     return bytes;
 }
 
 /* Return true if the scope frees every copy of the row's content. A renamed file keeps one. */
 static bool
-frees_all_copies(struct preview *preview, const struct message_item *row)
+frees_all_copies(struct prune_cache *cache, const struct message_item *row)
 {
     struct bytes found = { NULL, 0, 0 };
     struct item copy = { .path = NULL };
     bool frees_all = true;
 
-    history_find_content(preview->manifest, row, COPIES_MAX, &found);
+    history_sample_content(cache->manifest, row, COPIES_MAX, &found);
     for (struct view rest = bytes_view(&found); frees_all && item_next(&rest, &copy);)
-        frees_all = item_is_history(&copy) && preview_covers(preview, &copy);
+        frees_all = item_is_history(&copy) && prune_cache_covers(cache, &copy);
     item_fini(&copy);
     bytes_free(&found);
     return frees_all;
@@ -161,9 +156,9 @@ frees_all_copies(struct preview *preview, const struct message_item *row)
 
 /* Return true if the path has no file now, and the scope frees its newest version. */
 static bool
-loses_last_version(struct preview *preview, const char *path)
+loses_last_version(struct prune_cache *cache, const char *path)
 {
-    struct manifest *manifest = preview->manifest;
+    struct manifest *manifest = cache->manifest;
     struct item last = { .path = NULL };
     bool is_found = false, is_lost;
 
@@ -172,8 +167,8 @@ loses_last_version(struct preview *preview, const char *path)
             (last.row.end_arrival == 0 ||
                 history_availability(manifest, &last.row) != CONTENT_MISSING);
     is_lost = is_found && last.row.end_arrival > 0 &&
-        prune_reaches(preview->scope, view_of(path), last.row.end_ns) &&
-        frees_all_copies(preview, &last.row);
+        prune_reaches(cache->scope, view_of(path), last.row.end_ns) &&
+        frees_all_copies(cache, &last.row);
     item_fini(&last);
     return is_lost;
 }
@@ -185,19 +180,19 @@ prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope
     char path[PATH_BYTES_MAX + 1] = "/";
     const struct item_search next = { ITEMS_OLD_BELOW, "/", .after = path };
     struct item old = { .path = NULL };
-    struct preview preview = { manifest, scope, .known = NULL };
+    struct prune_cache cache = { manifest, scope, .known = NULL };
     uint64_t files = 0;
 
     for (unsigned count = 1; !fiber_is_cancelled(fiber) && manifest_first(manifest, next, &old);
          count++) {
         snprintf(path, sizeof path, "%.*s", VIEW(old.row.origin));
         if (!path_is_internal(view_of(path)) && !path_is_in_snapshot(view_of(path)))
-            files += loses_last_version(&preview, path);
+            files += loses_last_version(&cache, path);
         if (count % TURN_PATHS == 0)
             fiber_pause(fiber);
     }
     item_fini(&old);
-    preview_fini(&preview);
+    prune_cache_fini(&cache);
     snprintf(text, REPORT_TEXT_BYTES, "%" PRIu64 " file%s would be gone altogether", files,
         files == 1 ? "" : "s");
 }

@@ -21,6 +21,23 @@ bool prune_covers(const struct prune_scope *, const struct message_item *);
 /* True if the scope covers all old rows of the content, or, without any, its own end. */
 bool prune_covers_content(struct manifest *, const struct prune_scope *, const struct item *prior);
 
+/*
+ * Thousands of files may have the same content, as empty files do, and a versioned bucket has a prior
+ * for each of them. A cache remembers the answers that took many rows. It forgets them as soon as
+ * another row ends, because that row may need the content. Start with the first two fields, and zeros.
+ *
+ * Test: a_prune_sees_a_row_that_ends_meanwhile, in query_test.c.
+ */
+struct prune_cache {
+    struct manifest *manifest;
+    const struct prune_scope *scope;
+    struct known_content *known;
+    uint64_t old_rows_put; /* of the manifest, when the answers were found */
+};
+
+bool prune_cache_covers(struct prune_cache *, const struct item *prior); /* as the function above */
+void prune_cache_fini(struct prune_cache *);
+
 /* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
 uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
     struct fiber *);

@@ -129,6 +129,7 @@ free_content(struct job *job, struct prune *prune, bool is_last_resort)
 {
     struct manifest *manifest = &job->backup->manifest;
     struct item_pages pages = { ITEMS_VERSIONS, .directory = "/" };
+    struct prune_cache cache = { manifest, &prune->scope, .known = NULL };
     const struct item *prior = &job->old;
     struct message_alarm alarm;
     bool is_complete = true;
@@ -136,7 +137,7 @@ free_content(struct job *job, struct prune *prune, bool is_last_resort)
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
             if (!expiry_await_item(job, pages.item.path) || !item_is_history(prior) ||
-                !prune_covers_content(manifest, &prune->scope, prior))
+                !prune_cache_covers(&cache, prior))
                 continue;
             if (!is_held(job->backup, prune, &alarm) &&
                 expiry_free_content(job, prior,
@@ -148,6 +149,7 @@ free_content(struct job *job, struct prune *prune, bool is_last_resort)
         fiber_pause(job->fiber);
     }
     item_pages_fini(&pages);
+    prune_cache_fini(&cache);
     return is_complete;
 }
 

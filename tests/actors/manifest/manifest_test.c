@@ -88,14 +88,14 @@ note(uint64_t file, uint64_t position, enum item_state state)
 static uint64_t
 run_round(void)
 {
-    const uint64_t before = manifest.unsaved_bytes;
+    const uint64_t before = manifest.indexed.unsaved_bytes;
 
     manifest_begin_compaction(&manifest, false);
     check(manifest_write(&manifest, place, NULL, 1, &report) == DONE);
     manifest_compact(&manifest, false);
     manifest_flushing(&manifest);
     manifest_flushed(&manifest);
-    return manifest.unsaved_bytes - before;
+    return manifest.indexed.unsaved_bytes - before;
 }
 
 /* Segment n has file n and cursor n. */

@@ -291,6 +291,73 @@ a_preview_of_a_prune_takes_linear_time_with_equal_files(void)
     check(steps_of_preview(400, 1398, 0) < 5 * steps_of_preview(100, 1098, 0));
 }
 
+/* ---- equal files in a versioned bucket, which has a prior for each of them ---- */
+
+static const struct copy equal_copy = { .exists = true,
+    .hash = { 1 },
+    .stored = { .size = 4, .hash = { 1 } } };
+
+static void
+put_equal_file(unsigned number, uint64_t end)
+{
+    char *path = memory_print("/%u", number);
+    char *name = memory_print(OBJECT_VERSIONS "/v%s", path);
+    const struct item prior =
+        item_prior(&equal_copy, name, view_of(path), false, (struct item_end){ .use_ns = end });
+    struct message_item row = row_of(path, 10 + number);
+
+    row.hash = content_hash_view(equal_copy.hash);
+    put_row(row, end);
+    manifest_put(&manifest, &prior, 0);
+    free(name);
+    free(path);
+}
+
+static void
+begin_with_equal_files(unsigned files)
+{
+    begin();
+    for (unsigned i = 0; i < files; i++)
+        put_equal_file(i, 1000 + i);
+    catalog_steps(manifest.index);
+}
+
+/* Preview a prune, and then ask about each prior as the prune does. */
+static int
+steps_of_prune(unsigned files)
+{
+    const struct prune_scope scope = { "", 2000 };
+    struct prune_cache cache = { &manifest, &scope, .known = NULL };
+    char text[REPORT_TEXT_BYTES];
+
+    begin_with_equal_files(files);
+    prune_describe_losses(&manifest, &scope, NULL, text);
+    check(strtoul(text, NULL, 10) == files);
+    for (unsigned i = 0; i < files; i++)
+        check(prune_cache_covers(&cache, &(struct item){ .copy = equal_copy }));
+    prune_cache_fini(&cache);
+    return catalog_steps(manifest.index);
+}
+
+static void
+a_prune_takes_linear_time_with_equal_priors(void)
+{
+    check(steps_of_prune(400) < 5 * steps_of_prune(100));
+}
+
+static void
+a_prune_sees_a_row_that_ends_meanwhile(void)
+{
+    const struct prune_scope scope = { "", 2000 };
+    struct prune_cache cache = { &manifest, &scope, .known = NULL };
+
+    begin_with_equal_files(100);
+    check(prune_cache_covers(&cache, &(struct item){ .copy = equal_copy }));
+    put_equal_file(100, 3000);
+    check(!prune_cache_covers(&cache, &(struct item){ .copy = equal_copy }));
+    prune_cache_fini(&cache);
+}
+
 static const struct test tests[] = {
     { "a late row with a new key hides no thinned version",
         a_late_row_with_a_new_key_hides_no_thinned_version },
@@ -307,6 +374,8 @@ static const struct test tests[] = {
         a_row_of_an_earlier_series_ends_with_that_series },
     { "a preview of a prune takes linear time with equal files",
         a_preview_of_a_prune_takes_linear_time_with_equal_files },
+    { "a prune takes linear time with equal priors", a_prune_takes_linear_time_with_equal_priors },
+    { "a prune sees a row that ends meanwhile", a_prune_sees_a_row_that_ends_meanwhile },
 };
 
 TEST_MAIN(tests)
