@@ -357,7 +357,7 @@ enum item_query {
     ITEMS_PRIORS_WITH,  /* the files with the version `number` */
     ITEMS_CHAIN_ROWS,   /* the old rows of the chain `number` */
     ITEMS_CHAIN_COPIES, /* the files of that chain */
-    ITEMS_TO_REVIEW,    /* up to the time `number`, the earliest first */
+    ITEMS_TO_REVIEW, /* the earliest up to the time `number`; the priors that were made due last */
 };
 
 struct item_search {

@@ -178,15 +178,18 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
     STATEMENT(ITEM_CHAIN_ROWS, OF_CHAIN " AND arrival > ?2 ORDER BY arrival")                      \
     STATEMENT(ITEM_CHAIN_COPIES, OF_CHAIN " AND arrival = 0")                                      \
     STATEMENT(ITEM_TO_REVIEW,                                                                      \
-        "SELECT packed FROM item WHERE review > 0 AND review <= ?1 ORDER BY review")               \
-    STATEMENT(ITEM_POSTPONE, "UPDATE item SET review = ?2 WHERE path = ?1 AND review > 0")         \
+        "SELECT * FROM (SELECT packed FROM item WHERE review > 1 AND review > 0"                   \
+        " AND review <= ?1 ORDER BY review LIMIT 1)"                                               \
+        " UNION ALL SELECT packed FROM item WHERE review > 0 AND review = 1")                      \
+    STATEMENT(ITEM_POSTPONE,                                                                       \
+        "UPDATE item SET review = ?2 WHERE path = ?1 AND review > 0 RETURNING version, arrival")   \
     STATEMENT(ITEM_REVIEW_VERSION,                                                                 \
         "UPDATE item INDEXED BY item_version SET review = 1"                                       \
         " WHERE version <> 0 AND version = ?1 AND arrival = 0")                                    \
     STATEMENT(ITEM_REVIEW_CHAIN,                                                                   \
         "UPDATE item INDEXED BY item_chain SET review = 1"                                         \
         " WHERE chain <> 0 AND chain = ?1 AND arrival = 0 AND review > 0")                         \
-    STATEMENT(ITEM_REVIEW_ALL, "UPDATE item SET review = 1 WHERE review > 0")                      \
+    STATEMENT(ITEM_REVIEW_ALL, "UPDATE item SET review = 2 WHERE review > 0")                      \
     STATEMENT(ITEM_VERSIONS,                                                                       \
         "SELECT packed FROM version_file v CROSS JOIN item USING (path)"                           \
         " WHERE v.path > ?1 AND v.path < ?2 ORDER BY v.path")                                      \
@@ -251,6 +254,8 @@ int catalog_open_unchanged(const char *file, sqlite3 **); /* changes no byte; se
 int catalog_header_read(sqlite3 *, struct catalog_header *); /* returns SQLite's result code */
 enum outcome catalog_header_check(const struct catalog_header *, const char *file, struct report *);
 
+enum { DUE_VERSION_SLOTS = 256 };
+
 struct catalog {
     char *file; /* for error messages */
     sqlite3 *db;
@@ -262,6 +267,7 @@ struct catalog {
         counter;          /* the highest position of a row; the last position that was handed out */
     uint64_t renamed_seq; /* of the newest rename */
     uint64_t swept;       /* catalog_forget_some() continues after this position */
+    uint64_t due_versions[DUE_VERSION_SLOTS]; /* see catalog_priors_make_due() */
     struct catalog_totals totals;
     uint64_t digest, digest_key; /* the id of its root key; 0: the digest is unknown */
     bool is_index, is_read_only;

@@ -41,11 +41,21 @@ catalog_items(struct catalog *self, const struct item_search *search, struct byt
     return count;
 }
 
+/* Call when a prior with this version gets a time of its own. */
+static void
+forget_due_version(struct catalog *self, uint64_t version)
+{
+    if (self->due_versions[version % DUE_VERSION_SLOTS] == version)
+        self->due_versions[version % DUE_VERSION_SLOTS] = 0;
+}
+
 void
 catalog_item_put(struct catalog *self, const struct catalog_item *item)
 {
     sqlite3_stmt *statement = catalog_begin(self, ITEM_PUT);
 
+    if (item->arrival == 0)
+        forget_due_version(self, item->version);
     catalog_bind_path(statement, 1, item->path);
     catalog_bind_number(statement, 2, item->content);
     catalog_bind_number(statement, 3, item->seq);
@@ -115,16 +125,33 @@ catalog_item_postpone(struct catalog *self, const char *path, uint64_t review_ns
 
     catalog_bind_path(statement, 1, path);
     catalog_bind_number(statement, 2, review_ns);
-    catalog_run_or_break(self, statement);
+    while (catalog_step(statement))
+        if (catalog_column_number(statement, 1) == 0)
+            forget_due_version(self, catalog_column_number(statement, 0));
+    catalog_end_or_break(self, statement);
 }
 
+/*
+ * A versioned bucket has a prior for each of N equal files, and each of their N rows makes all of them
+ * due when it goes. Two things keep that linear. Such priors get the time 1, which ITEMS_TO_REVIEW
+ * finds only after all due rows. And we remember that a version's many priors are due already.
+ *
+ * Test: an_expiry_takes_linear_time_with_equal_priors, in query_test.c.
+ */
 void
 catalog_priors_make_due(struct catalog *self, uint64_t version, uint64_t chain)
 {
-    sqlite3_stmt *statement = catalog_begin(self, ITEM_REVIEW_VERSION);
+    enum { MANY_PRIORS = 16 };
+    uint64_t *const due_version = &self->due_versions[version % DUE_VERSION_SLOTS];
+    sqlite3_stmt *statement;
 
-    catalog_bind_number(statement, 1, version);
-    catalog_run_or_break(self, statement);
+    if (*due_version != version) {
+        statement = catalog_begin(self, ITEM_REVIEW_VERSION);
+        catalog_bind_number(statement, 1, version);
+        catalog_run_or_break(self, statement);
+        if (sqlite3_changes(self->db) >= MANY_PRIORS)
+            *due_version = version;
+    }
     statement = catalog_begin(self, ITEM_REVIEW_CHAIN);
     catalog_bind_number(statement, 1, chain);
     catalog_run_or_break(self, statement);

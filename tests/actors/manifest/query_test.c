@@ -3,6 +3,7 @@
 #include "actors/past/past.h"
 
 #include "actors/manifest/prune_scope.h"
+#include "actors/manifest/thinning.h"
 #include "backends/place/place.h"
 #include "tests/actors/support/catalog_fixture.h"
 #include "tests/check.h"
@@ -358,6 +359,45 @@ a_prune_sees_a_row_that_ends_meanwhile(void)
     prune_cache_fini(&cache);
 }
 
+/* Review as expiry.c does: a due row goes, and a prior stays while any row is left. */
+static void
+review_until(uint64_t time, unsigned *rows, unsigned *priors)
+{
+    struct item due = { .path = NULL };
+
+    while (
+        manifest_first(&manifest, (struct item_search){ ITEMS_TO_REVIEW, .number = time }, &due)) {
+        if (due.copy.exists && *rows > 0) {
+            catalog_item_postpone(manifest.index, due.path, INT64_MAX);
+            continue;
+        }
+        if (!due.copy.exists)
+            manifest_review_priors(&manifest, &due.row);
+        --*(due.copy.exists ? priors : rows);
+        manifest_forget(&manifest, due.path);
+    }
+    item_fini(&due);
+}
+
+static int
+steps_of_expiry(unsigned files)
+{
+    unsigned rows = files, priors = files;
+
+    begin_with_equal_files(files);
+    review_until(HOUR_NS + 1000 + files / 2, &rows, &priors);
+    check(rows > 0 && rows < files && priors == files);
+    review_until(2 * HOUR_NS, &rows, &priors);
+    check(rows == 0 && priors == 0);
+    return catalog_steps(manifest.index);
+}
+
+static void
+an_expiry_takes_linear_time_with_equal_priors(void)
+{
+    check(steps_of_expiry(400) < 5 * steps_of_expiry(100));
+}
+
 static const struct test tests[] = {
     { "a late row with a new key hides no thinned version",
         a_late_row_with_a_new_key_hides_no_thinned_version },
@@ -376,6 +416,8 @@ static const struct test tests[] = {
         a_preview_of_a_prune_takes_linear_time_with_equal_files },
     { "a prune takes linear time with equal priors", a_prune_takes_linear_time_with_equal_priors },
     { "a prune sees a row that ends meanwhile", a_prune_sees_a_row_that_ends_meanwhile },
+    { "an expiry takes linear time with equal priors",
+        an_expiry_takes_linear_time_with_equal_priors },
 };
 
 TEST_MAIN(tests)
