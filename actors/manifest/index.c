@@ -88,6 +88,13 @@ count_version(struct manifest *self, const struct item *item)
             item->copy.stored.size);
 }
 
+/* For an unfinished item. */
+static bool
+is_failed_file(const struct message_item *row)
+{
+    return row->kind == PUT && !view_is(row->cause, cause_name(CAUSE_NONE));
+}
+
 void
 index_put(struct manifest *self, const struct item *item, struct view packed, uint64_t due_ms)
 {
@@ -108,6 +115,8 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
         entry.position = item->row.position;
         cause_find(cause, &entry.cause);
         free(cause);
+        if (is_failed_file(&item->row) && item->row.seq >= self->indexed.failures_below)
+            self->indexed.failures_below = 0;
     }
     if (item_is_history(item))
         describe_history(item, &entry);
@@ -280,4 +289,23 @@ item_pages_fini(struct item_pages *self)
 {
     item_fini(&self->item);
     bytes_free(&self->page);
+}
+
+/* Thousands of deferred rows may ask in turn, so remember a search that has found nothing. */
+bool
+manifest_has_failure_after(struct manifest *self, uint64_t seq)
+{
+    struct item_pages failed = { ITEMS_FAILED, .directory = "/" };
+    uint64_t newest = 0;
+
+    if (self->indexed.failures_below > 0 && self->indexed.failures_below - 1 <= seq)
+        return false;
+    while (newest <= seq && manifest_next_page(self, &failed))
+        while (item_pages_next(&failed))
+            if (is_failed_file(&failed.item.row) && failed.item.row.seq > newest)
+                newest = failed.item.row.seq;
+    item_pages_fini(&failed);
+    if (newest <= seq)
+        self->indexed.failures_below = newest + 1;
+    return newest > seq;
 }

@@ -68,6 +68,7 @@ struct manifest {
     struct index_progress {
         uint64_t saved, unsaved_bytes; /* the last committed segment; the later segments */
         uint64_t old_rows_put;         /* since the opening */
+        uint64_t failures_below; /* no file with this seq or a higher one has failed; 0: unknown */
     } indexed;
     uint64_t bytes, compacted_bytes; /* in all segments; in the last compaction */
     bool has_gap;                    /* items are lost, until the end of the next compaction */
@@ -117,6 +118,8 @@ void manifest_find(struct manifest *, const struct copy *wanted, uint64_t seq, s
 bool manifest_finds_after(const struct copy *, const struct message_item *row);
 /* True if an unfinished item at another path has a row that may have this hash. */
 bool manifest_wants(struct manifest *, struct view hash, const char *except);
+/* True if the row of a file with a higher seq has failed. Rows that are only deferred do not count. */
+bool manifest_has_failure_after(struct manifest *, uint64_t seq);
 bool manifest_has_below(struct manifest *, enum item_query, const char *path);
 /* Call when an old row gives up its content. The expiry then looks at the priors that have it. */
 void manifest_review_priors(struct manifest *, const struct message_item *old_row);

@@ -133,18 +133,12 @@ static bool
 may_lack_newer_files(const struct job *job)
 {
     struct backup *self = job->backup;
-    struct item_pages failed = { ITEMS_FAILED, .directory = "/" };
     bool may_lack = job->old.row.state != ITEM_FAILED;
 
     for (const struct job *other = self->jobs.all; other != job; other = other->newer)
         may_lack |= other->kind == ROW_JOB && other->state < JOB_ENDED &&
             other->old.row.state != ITEM_FAILED;
-    while (!may_lack && manifest_next_page(&self->manifest, &failed))
-        while (item_pages_next(&failed))
-            may_lack |= failed.item.row.kind == PUT && failed.item.row.seq > job->item.row.seq &&
-                !view_is(failed.item.row.cause, cause_name(CAUSE_NONE));
-    item_pages_fini(&failed);
-    return may_lack;
+    return may_lack || manifest_has_failure_after(&self->manifest, job->item.row.seq);
 }
 
 /* Keep the old copy as a prior, or else at its path. */

@@ -398,6 +398,44 @@ an_expiry_takes_linear_time_with_equal_priors(void)
     check(steps_of_expiry(400) < 5 * steps_of_expiry(100));
 }
 
+/* ---- failed rows ---- */
+
+static void
+put_failure(unsigned seq, enum change_kind kind, enum cause cause)
+{
+    char path[32];
+    struct item item = { .path = path };
+
+    snprintf(path, sizeof path, "/%u", seq);
+    item.row = row_of(path, seq);
+    item.row.kind = kind;
+    row_fail(&item.row, 1, 1, RETRY, &(struct report){ cause, "" });
+    manifest_put(&manifest, &item, 1);
+}
+
+/* Each deferred row asks about newer failures, as moved.c does for an archived file. */
+static int
+steps_of_deferred_rows(unsigned rows)
+{
+    begin();
+    put_failure(1, PUT, CAUSE_IO);
+    for (unsigned seq = 2; seq < rows; seq++)
+        put_failure(seq, seq % 2 ? PUT : REMOVE, CAUSE_NONE);
+    catalog_steps(manifest.index);
+    for (unsigned seq = 2; seq < rows; seq++)
+        check(!manifest_has_failure_after(&manifest, seq));
+    return catalog_steps(manifest.index);
+}
+
+static void
+deferred_rows_share_a_search_for_newer_failures(void)
+{
+    check(steps_of_deferred_rows(400) < 5 * steps_of_deferred_rows(100));
+    check(manifest_has_failure_after(&manifest, 0));
+    put_failure(7, PUT, CAUSE_IO);
+    check(manifest_has_failure_after(&manifest, 6) && !manifest_has_failure_after(&manifest, 7));
+}
+
 static const struct test tests[] = {
     { "a late row with a new key hides no thinned version",
         a_late_row_with_a_new_key_hides_no_thinned_version },
@@ -418,6 +456,8 @@ static const struct test tests[] = {
     { "a prune sees a row that ends meanwhile", a_prune_sees_a_row_that_ends_meanwhile },
     { "an expiry takes linear time with equal priors",
         an_expiry_takes_linear_time_with_equal_priors },
+    { "deferred rows share a search for newer failures",
+        deferred_rows_share_a_search_for_newer_failures },
 };
 
 TEST_MAIN(tests)
