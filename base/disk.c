@@ -654,3 +654,25 @@ disk_sync_parent(const char *path)
     free(copy);
     return is_synced;
 }
+
+/*
+ * Linux passes no syncfs on to FUSE, and many programs there ignore the sync of a directory. But
+ * the sync of a new file makes ext4 or XFS behind the mount commit all earlier changes of names.
+ */
+bool
+disk_sync_file_system(int dir)
+{
+    static const char name[] = ".knarr-tmp-sync";
+    bool is_synced;
+    int fd;
+
+    if (!disk->is_fuse || !disk->is_fuse(dir))
+        return disk->syncfs(dir) == 0;
+    if (disk->syncfs(dir) != 0 || (disk->sync(dir) != 0 && errno != EINVAL && errno != ENOTSUP))
+        return false;
+    disk->unlinkat(dir, name, 0); /* a crash may have left it */
+    fd = disk->openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    is_synced = fd >= 0 && disk->sync(fd) == 0;
+    close_keeping_errno(fd);
+    return is_synced && disk->unlinkat(dir, name, 0) == 0;
+}

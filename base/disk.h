@@ -154,6 +154,11 @@ char *disk_read_file(const char *path, size_t most_bytes, size_t *length);
 bool disk_replace_file(const char *path, const void *from, size_t bytes);
 /* Make the creation, rename or removal of `path` durable. */
 bool disk_sync_parent(const char *path);
+/*
+ * Sync the file system of an open directory. On FUSE, that covers only names, directories and
+ * links, so sync the content of each file yourself. Uses a temporary file in the directory there.
+ */
+bool disk_sync_file_system(int dir);
 
 /*
  * Set an extended attribute, also of a file without write permission. Returns 0, or the error of

@@ -12,6 +12,7 @@
 
 #include "backends/place/marker.h"
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
@@ -270,7 +271,7 @@ rescue_files(struct rescue *self)
                            "knarr backup rescue %s DIR" CMD_END,
             self->directory, strerror(errno), shell_word(self->backup).text);
     copy_files(self);
-    if (syncfs(self->top) != 0)
+    if (!disk_sync_file_system(self->top))
         return call_failed("cannot sync %s: %s", self->directory, strerror(errno));
     text_line(stdout,
         "Copied %" PRIu64 " of %" PRIu64 " file%s into %s. They are not backed up "

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from support import ROOT, LeftOut, backup, tree, until
+from support import ROOT, LeftOut, backup, content_of, replace, tree, until
 from support.image import Image, cut, reason_against_images
 
 FILES = {b"small": b"text", b"large": b"x" * 200000}  # the large one is in no log
@@ -63,3 +63,19 @@ def test_a_primary_on_fuse_has_its_changes_before_the_journal_forgets_them(site,
         site.knarr("mv", ROOT + "old", ROOT + "new")
         assert site.stop() == 0
     assert tree(site.path("behind/default/resources/new")) == FILES
+
+
+def test_a_rescue_onto_fuse_survives_a_power_cut(site, image):
+    """The link comes last, and has no sync of its own."""
+    os.makedirs(site.path("folder/z"))
+    replace(site.path("folder/file"), "text")
+    os.symlink("../file", site.path("folder/z/link"))
+    site.configure()
+    site.start()
+    site.knarr("put", "-r", site.path("folder"), ROOT + "folder", "--wait")
+    stored = site.path("b1/default/resources")
+    subprocess.run(["cp", "-a", stored + "/folder", stored + "/extra"], check=True)
+    site.run("verify", "--on", "b1")
+    with mounted(site, image, site.path("disk")):
+        site.knarr("backup", "rescue", "b1", site.path("disk/out"))
+    assert content_of(site.path("behind/out/default/resources/extra/z/link")) == b"text"
