@@ -1,6 +1,7 @@
 #include "cli/commands/openviking/move.h"
 
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/names/shell.h"
@@ -9,6 +10,7 @@
 #include "cli/output/text.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -229,6 +231,17 @@ recover(struct move *self, bool allows_new_index)
 }
 
 static bool
+sync_workspace(const char *workspace)
+{
+    const int fd = open(workspace, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool is_synced = fd >= 0 && disk_sync_file_system(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return is_synced;
+}
+
+static bool
 go_back(struct move *self)
 {
     const char *workspace = self->openviking->workspace;
@@ -240,7 +253,7 @@ go_back(struct move *self)
         return false;
     if (rename(place, aside) == 0)
         printf("The files from before the move are now in %s.\n", aside);
-    if (rename(stage, place) != 0 || syncfs(self->lock) != 0)
+    if (rename(stage, place) != 0 || !sync_workspace(workspace))
         return move_errno(self, "replace", place);
     if (!settings_switch_back(self))
         return false;

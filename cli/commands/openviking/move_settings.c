@@ -89,7 +89,9 @@ settings_write_file(struct move *self, const char *file, const char *text, mode_
     const int fd = open(stage, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     const bool is_written =
         fd >= 0 && fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
-    const bool is_saved = (is_written && rename(stage, file) == 0 && syncfs(fd) == 0) ||
+    /* On FUSE, only a sync of the file covers its new name. */
+    const bool is_saved =
+        (is_written && rename(stage, file) == 0 && syncfs(fd) == 0 && fsync(fd) == 0) ||
         move_errno(self, "write", file);
 
     if (fd >= 0)

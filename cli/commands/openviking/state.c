@@ -129,7 +129,7 @@ bool
 state_mark(const char *workspace, bool is_marked, struct report *report)
 {
     const int fd = open(workspace, O_RDONLY | O_CLOEXEC);
-    const bool is_changed = fd >= 0 && syncfs(fd) == 0 &&
+    const bool is_changed = fd >= 0 && disk_sync_file_system(fd) &&
         (is_marked ? mkdirat(fd, MARK, 0700) == 0
                    : unlinkat(fd, MARK, AT_REMOVEDIR) == 0 || errno == ENOENT);
     const bool is_done = (is_changed && fsync(fd) == 0) || fail(report, "change", MARK);
@@ -621,6 +621,8 @@ restore_file(struct knarr *knarr, const char *path, const json_t *file, struct r
         bytes_free(&piece);
         free(uri);
     }
+    if (is_ok && !disk_is_native(fd) && fsync(fd) != 0) /* elsewhere, state_mark() syncs it */
+        is_ok = fail(report, "write", path);
     if (fd >= 0)
         close(fd);
     return is_ok;
