@@ -5,6 +5,7 @@
 #include "tests/sim/runtime/waits.h"
 
 #include "base/memory.h"
+#include "base/system/parallel.h"
 #include "base/system/thread.h"
 #include "tests/sim/runtime/clock.h"
 
@@ -85,6 +86,14 @@ thread_join(struct thread **thread)
     sim_thread_free((*thread)->coroutine);
     free(*thread);
     *thread = NULL;
+}
+
+/* This replaces base/system/parallel.c, because an actor's ordinary turn cannot wait for threads. */
+void
+parallel_for_each(size_t count, void (*one)(void *context, size_t index), void *context)
+{
+    for (size_t index = 0; index < count; index++)
+        one(context, index);
 }
 
 /* Return a fixed number, so that a run is the same on every machine. */
