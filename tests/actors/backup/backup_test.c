@@ -118,7 +118,7 @@ static void
 fail_flushes_after_announcement(void)
 {
     stop_backup();
-    fault_plan("call=sync,syncfs site=sync_all after=point:row_begun do=EIO");
+    fault_plan("call=sync,syncfs site=sync_one after=point:row_begun do=EIO");
     start_backup();
 }
 
