@@ -624,6 +624,20 @@ assess_excludes(const struct folder_facts *folder, size_t index, struct health *
     }
 }
 
+/* Return the sentence for the undo of an earlier removal, on the heap; it may be empty. */
+static char *
+second_undo(const struct folder_facts *folder)
+{
+    char time[MOMENT_BYTES];
+
+    if (folder->earlier_loss_ns == 0)
+        return memory_print("%s", "");
+    return memory_print(". Then, if you also want the files that were removed earlier: " CMD
+                        "knarr restore %s --at %s" CMD_END,
+        shell_word(folder->directory).text,
+        shell_word(moment_print(folder->earlier_loss_ns, time)).text);
+}
+
 /* We see an undo only in the folder's copy, so one may have happened while the watcher is failing. */
 static char *
 remedy_for_loss(const struct folder_facts *folder)
@@ -634,15 +648,19 @@ remedy_for_loss(const struct folder_facts *folder)
           "primary's disk is full, enlarge it, or make room for them by removing files that are "
           "not knarr's"
         : "The problem then clears by itself";
-    char time[MOMENT_BYTES];
+    const bool has_two = folder->earlier_loss_ns > 0;
+    char time[MOMENT_BYTES], *second = second_undo(folder), *remedy;
 
-    return memory_print("to undo the loss%s%s: " CMD "knarr restore %s --at %s%s" CMD_END
-                        ". %s. If the loss is intended, give up these files: " CMD
-                        "knarr folder accept %s" CMD_END,
-        folder->is_external ? ", on the folder's machine" : "",
+    remedy = memory_print("to undo the %sloss%s%s: " CMD "knarr restore %s --at %s%s" CMD_END
+                          "%s. %s. If %s intended, give up these files: " CMD
+                          "knarr folder accept %s" CMD_END,
+        has_two ? "latest " : "", folder->is_external ? ", on the folder's machine" : "",
         is_failing ? ", unless you have already done so" : "", shell_word(folder->directory).text,
         shell_word(moment_print(folder->before_loss_ns, time)).text,
-        folder->has_overwrites ? " --overwrite" : "", end, shell_word(folder->uri).text);
+        folder->has_overwrites ? " --overwrite" : "", second, end,
+        has_two ? "both losses are" : "the loss is", shell_word(folder->uri).text);
+    free(second);
+    return remedy;
 }
 
 static void

@@ -90,15 +90,16 @@ struct folder_facts {
     const char *uri, *directory;
     char *const *excludes; /* as in base/names/patterns.h */
     bool is_external;
-    bool is_packaged;        /* the watcher is silent, and the server is the package's service */
-    const char *unit;        /* of systemd, for an external watcher; or "" */
-    bool is_silent;          /* the watcher does not report */
-    const char *trouble;     /* the last report; "": the folder is healthy */
-    enum health_code code;   /* of that report */
-    uint64_t lost;           /* files that were removed or overwritten in one large loss; or 0 */
-    const char *lost_in;     /* their directories, as part of a sentence */
-    uint64_t before_loss_ns; /* the time to restore, in order to undo that loss */
-    bool has_overwrites;     /* the undo of that loss must replace files */
+    bool is_packaged;         /* the watcher is silent, and the server is the package's service */
+    const char *unit;         /* of systemd, for an external watcher; or "" */
+    bool is_silent;           /* the watcher does not report */
+    const char *trouble;      /* the last report; "": the folder is healthy */
+    enum health_code code;    /* of that report */
+    uint64_t lost;            /* files that were removed or overwritten in one large loss; or 0 */
+    const char *lost_in;      /* their directories, as part of a sentence */
+    uint64_t before_loss_ns;  /* the time to restore, in order to undo that loss */
+    bool has_overwrites;      /* the undo of that loss must replace files */
+    uint64_t earlier_loss_ns; /* the time that then undoes an earlier removal; or 0 */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;
     const char *backup; /* that gets these files; or NULL */

@@ -7,6 +7,7 @@
 #include "base/names/patterns.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
@@ -45,32 +46,45 @@ alarm_begin(struct journal *journal, struct alarm *self)
         alarm_renew_snapshot(self, true);
 }
 
-bool
-alarm_review(struct journal *journal, struct alarm *self, bool has_settled)
+/* A watcher may send a move as a removal and an upload, and each half may have its own watcher. */
+static bool
+has_settled(struct journal *journal, struct alarm *self, struct idle_watchers idle)
 {
+    const bool may_have_moved = lost_hashes_count(&self->removed) > 0;
+    const bool is_idle = idle.own_seq > self->changed_seq &&
+        (!may_have_moved || idle.others_seq > self->changed_seq);
+
+    return (is_idle || clock_ms() >= self->large_ms + SETTLE_MS) &&
+        moves_are_followed(journal, self);
+}
+
+bool
+alarm_review(struct journal *journal, struct alarm *self, struct idle_watchers idle)
+{
+    const bool has_ended_later = alarm_count_loss(self).is_known && bursts_end_later(&self->bursts);
     const struct loss loss = alarm_count_loss(self);
     const uint64_t most_lost = alarm_lost_files(journal, self);
+    uint64_t lost = has_ended_later ? MAX(loss.lost, 1) : most_lost;
 
     if (!loss.is_large)
         self->large_ms = 0;
     else if (self->large_ms == 0)
         self->large_ms = clock_ms();
-    has_settled |= loss.is_large && clock_ms() >= self->large_ms + SETTLE_MS;
-    if (has_settled && loss.is_large && loss.lost > most_lost) {
+    if (loss.is_large && loss.lost > lost && has_settled(journal, self, idle)) {
         bursts_date(&self->bursts);
-        alarm_save_lost_files(journal, self, loss.lost);
-        if (most_lost == 0)
-            journal_commit_soon(journal);
-        return true;
-    }
-    if (most_lost > 0 && loss.is_known && !loss.is_large &&
+        lost = loss.lost;
+    } else if (lost > 0 && loss.is_known && !loss.is_large &&
         bursts_are_undone(&self->bursts, most_lost)) {
         bursts_end_alarm(&self->bursts);
-        alarm_save_lost_files(journal, self, 0);
-        journal_commit_soon(journal);
-        return true;
+        lost = 0;
     }
-    return false;
+    self->search.was_in_vain = false;
+    if (lost == most_lost)
+        return has_ended_later;
+    alarm_save_lost_files(journal, self, lost);
+    if (lost == 0 || most_lost == 0)
+        journal_commit_soon(journal);
+    return true;
 }
 
 void
@@ -98,6 +112,22 @@ bool
 alarm_has_young_losses(const struct alarm *self)
 {
     return alarm_count_loss(self).young > 0;
+}
+
+uint64_t
+folder_alarms_work(struct journal *journal)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    for (struct alarm *self = journal->alarms; self; self = self->next) {
+        if (self->scan.runs)
+            alarm_scan_slice(journal, self);
+        else if (self->search.runs)
+            moves_search_slice(journal, self);
+        if (self->scan.runs || self->search.runs)
+            due_ms = 0;
+    }
+    return due_ms;
 }
 
 struct bytes

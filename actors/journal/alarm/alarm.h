@@ -7,8 +7,8 @@
  * Once a day, we take a *snapshot* of the hashes in the folder's copy on the primary. A file in the
  * snapshot is *lost* while no present file of the folder has the same hash. So a move loses
  * nothing, a busy file counts once, files that came and went do not count, and a file that comes
- * back is no longer lost. A file that only grows takes its place in the snapshot along. Excluded
- * files count neither way.
+ * back is no longer lost. A file that only grows takes its place in the snapshot along, and so
+ * does one that moves to another watched folder. Excluded files count neither way.
  *
  * A loss is *large* if it is a quarter of the files and at least 20, or all of at least five. It
  * then raises the alarm, which lasts until the files are back or an operator accepts the loss.
@@ -20,9 +20,10 @@
  *
  *     damage.c       judges each change: a loss, a return, growth or ordinary work
  *     alarm.c        raises and ends the alarm, and says how to undo the loss
+ *     moves.c        follows files from one folder to another
  *     snapshot.c     takes the snapshot, and counts its lost files
  *     saved.c        keeps all this in the catalog
- *     overwritten.c  the contents of overwritten files that are younger than the snapshot
+ *     lost_hashes.c  the contents of lost files, with the time of their loss
  *     bursts.c       tells an accident from the day's work, and so finds its time
  *     hash_counts.c  the number of files with each hash
  */
@@ -48,12 +49,16 @@ void alarm_begin(struct journal *, struct alarm *);
  */
 void alarm_renew_snapshot(struct alarm *, bool is_provisional);
 
+/* The watchers had nothing left to send when the next change had this seq. 0: they are busy. */
+struct idle_watchers {
+    uint64_t own_seq, others_seq; /* that of this folder, and those of all other folders */
+};
+
 /*
- * Raise the alarm, raise its number of files, or end it; returns true if it has done one of these. A
- * watcher may send a move as a removal and an upload, so a loss counts only once the watcher's work
- * has settled, or after a minute.
+ * Raise the alarm, change its number of files, or end it; returns true if it has done one of these. A
+ * loss counts only once the watchers' work has settled, or after a minute.
  */
-bool alarm_review(struct journal *, struct alarm *, bool has_settled);
+bool alarm_review(struct journal *, struct alarm *, struct idle_watchers);
 /* End the alarm and drop the snapshot: the loss is accepted, or the folder is no longer watched. */
 void alarm_forget(struct journal *, struct alarm *);
 

@@ -22,6 +22,15 @@ size_of(const struct burst *burst)
     return burst->lost + burst->young;
 }
 
+/* A person may save a few files during an accident. */
+static bool
+has_only_removed(const struct burst *burst)
+{
+    const uint64_t replaced = burst->overwritten + burst->renamed;
+
+    return replaced <= EDITS_MAX && replaced < burst->removed;
+}
+
 bool
 burst_is_ordinary(const struct burst *burst)
 {
@@ -74,7 +83,7 @@ static bool
 latest_joins_worst(const struct bursts *self)
 {
     if (self->is_dated)
-        return size_of(&self->latest) >= BURST_LARGE_FILES;
+        return size_of(&self->latest) >= BURST_LARGE_FILES && !has_only_removed(&self->worst);
     return MIN(self->worst.lost, self->latest.lost) >= BURST_LARGE_FILES &&
         self->latest.start_ns <= self->worst.end_ns + same_attack_ns;
 }
@@ -93,6 +102,7 @@ add(struct burst *self, const struct burst *more)
     self->lost += more->lost;
     self->removed += more->removed;
     self->overwritten += more->overwritten;
+    self->renamed += more->renamed;
     self->young = MAX(self->young, more->young);
 }
 
@@ -110,29 +120,56 @@ extend_latest(struct bursts *self, const struct burst *more)
         self->worst = self->latest;
 }
 
+static bool
+follows_renames(const struct bursts *self, uint64_t at_ns)
+{
+    return at_ns >= self->renames.start_ns && at_ns <= self->renames.end_ns + pause_ns;
+}
+
+/* As in a burst, only older content keeps the run going, because an editor saves by renaming. */
+void
+bursts_note_rename(struct bursts *self, uint64_t at_ns, uint64_t written_ns)
+{
+    if (!follows_renames(self, at_ns))
+        self->renames = (struct burst){ .start_ns = at_ns, .end_ns = at_ns };
+    else if (written_ns < self->renames.start_ns)
+        self->renames.end_ns = at_ns;
+}
+
 /*
  * Only content from before a burst counts for it and keeps it going. Otherwise a file that is saved
  * twice a minute would make one burst of the whole day.
  *
- * Ransomware that renames a file and then overwrites it has in effect removed the file, and has done
- * so at the time of the rename.
+ * Ransomware that renames a file and then overwrites it has in effect removed the file, and has begun
+ * with its first rename. Otherwise:
+ *
+ *     1. It renames all photos to NAME.locked, which takes some minutes.
+ *     2. It overwrites them, and the undo goes back to before the first overwrite.
+ *     3. The good bytes come back as NAME.locked, and the user deletes them with the attacker's files.
+ *
+ * Test: the_undo_goes_back_before_a_long_run_of_renames, in alarm_story.py.
  */
 bool
 bursts_note_damage(struct bursts *self, struct damage damage)
 {
-    const bool was_renamed = damage.is_overwrite && damage.at_ns <= damage.renamed_ns + pause_ns;
-    const uint64_t start_ns = was_renamed ? damage.renamed_ns : damage.at_ns;
+    const bool is_after_renames = follows_renames(self, damage.at_ns);
+    const bool was_renamed =
+        damage.is_overwrite && is_after_renames && damage.renamed_ns >= self->renames.start_ns;
+    const uint64_t start_ns = was_renamed ? self->renames.start_ns : damage.at_ns;
     const bool overwrites = damage.is_overwrite && !was_renamed;
     const bool loses_young = damage.is_overwrite && damage.is_young;
 
-    if (!goes_on(self, damage.at_ns) || begins_after_work(self, &damage))
+    if (!goes_on(self, was_renamed ? MAX(start_ns, self->latest.start_ns) : start_ns) ||
+        begins_after_work(self, &damage))
         self->latest = (struct burst){ .start_ns = start_ns };
     else if (damage.written_ns >= self->latest.start_ns && !was_renamed)
         return false;
     self->created = self->has_grown = 0;
+    if (is_after_renames)
+        self->renames.end_ns = damage.at_ns;
     extend_latest(self,
         &(struct burst){ start_ns, damage.at_ns, .removed = !overwrites, .overwritten = overwrites,
-            .young = self->latest.young + loses_young,
+            .renamed = was_renamed, .young = self->latest.young + loses_young,
             .young_ns = MIN(start_ns, self->latest.start_ns) - 1 });
     return loses_young;
 }
@@ -158,17 +195,56 @@ bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
     if (lost < self->lost) {
         subtract(&self->latest.lost, self->lost - lost);
         subtract(&self->worst.lost, self->lost - lost);
-        subtract(&self->removed, self->lost - lost);
+        self->removed = MIN(self->removed, lost);
+        self->earlier.lost = MIN(self->earlier.lost, lost);
     } else if (lost > self->lost && latest->start_ns > 0) {
         extend_latest(self,
             &(struct burst){ latest->start_ns, latest->end_ns, .lost = lost - self->lost });
         self->removed += is_removal ? lost - self->lost : 0;
-        if (self->lost == 0)
+        if (self->lost == 0 || latest->start_ns <= self->before_loss_ns)
             self->before_loss_ns = latest->start_ns - 1;
     }
     if (lost == 0)
         self->before_loss_ns = 0;
     self->lost = lost;
+}
+
+/*
+ * The undo of an old alarm would take back all work since then:
+ *
+ *     1. The user clears out a large directory, and does not look at the status.
+ *     2. She writes her thesis. Weeks later, ransomware overwrites it.
+ *     3. The undo goes back to before she cleared out, so the thesis is the first draft again.
+ *
+ * We keep only two times. Ransomware that writes new files seems only to remove, and its second burst
+ * must not merge its first with the clearing out. So only overwrites get a time of their own again.
+ * Test: an_attack_gets_its_own_time_during_an_unanswered_alarm, in alarm_story.py.
+ */
+void
+bursts_note_large(struct bursts *self)
+{
+    struct burst *earlier = &self->earlier;
+    const struct burst *worst = &self->worst;
+
+    if (!self->is_dated || worst_includes_latest(self) || !has_only_removed(worst) ||
+        (earlier->start_ns > 0 && has_only_removed(&self->latest)))
+        return;
+    if (earlier->start_ns == 0)
+        earlier->start_ns = worst->start_ns;
+    earlier->lost += worst->lost - MIN(worst->lost, worst->overwritten);
+    earlier->removed += worst->removed;
+    self->worst = self->latest;
+}
+
+/* The user may run the two undos in either order, so we must know whose files these are. */
+void
+bursts_note_removed_back(struct bursts *self, uint64_t files, uint64_t removed_ns)
+{
+    subtract(&self->removed, files);
+    if (self->earlier.start_ns > 0 && removed_ns < self->worst.start_ns) {
+        subtract(&self->earlier.lost, files);
+        subtract(&self->lost, files);
+    }
 }
 
 void
@@ -203,7 +279,7 @@ bursts_begin_day(struct bursts *self, uint64_t now_ns)
     struct burst going = goes_on(self, now_ns) ? self->latest : (struct burst){ 0 };
 
     going.lost = 0;
-    *self = (struct bursts){ .latest = going, .worst = going };
+    *self = (struct bursts){ .latest = going, .worst = going, .renames = self->renames };
 }
 
 /* ---- the alarm ------------------------------------------------------------------------------- */
@@ -221,6 +297,24 @@ is_few(uint64_t files, uint64_t alarm)
     return files <= alarm / FEW_PART && files < BURST_LARGE_FILES;
 }
 
+static bool
+is_undone(const struct burst *burst)
+{
+    return is_few(size_of(burst), burst->removed + burst->overwritten);
+}
+
+/* The worst burst keeps its end, because the undo may still be replacing its files. */
+bool
+bursts_end_later(struct bursts *self)
+{
+    if (self->earlier.start_ns == 0 || !is_undone(&self->worst))
+        return false;
+    self->earlier.end_ns = MAX(self->worst.end_ns, self->latest.end_ns);
+    self->worst = self->earlier;
+    self->earlier = self->latest = (struct burst){ 0 };
+    return true;
+}
+
 /* Return the files of the snapshot that the alarm waits for. */
 static uint64_t
 awaited(const struct bursts *self)
@@ -231,7 +325,7 @@ awaited(const struct bursts *self)
 bool
 bursts_are_undone(const struct bursts *self, uint64_t alarm)
 {
-    return is_few(awaited(self) + self->worst.young, alarm);
+    return self->earlier.start_ns == 0 && is_few(awaited(self) + self->worst.young, alarm);
 }
 
 /*
@@ -247,18 +341,23 @@ bursts_undo(const struct bursts *self, uint64_t alarm)
     const bool is_burst = self->is_dated && !bursts_are_undone(self, alarm);
     const uint64_t overwritten =
         is_burst ? worst->overwritten : self->lost - MIN(self->lost, self->removed) + worst->young;
+    const uint64_t earlier_ns = is_undone(&self->earlier) ? 0 : self->earlier.start_ns - 1;
 
     if (is_burst && worst->young > 0 && is_few(awaited(self), alarm))
-        return (struct undo){ worst->young_ns, .overwrites = true };
+        return (struct undo){ worst->young_ns, .overwrites = true, .earlier_ns = earlier_ns };
     return (struct undo){ is_burst ? worst->start_ns - 1 : self->before_loss_ns,
-        .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm) };
+        .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm),
+        .earlier_ns = earlier_ns };
 }
 
 uint64_t
 bursts_earliest_undo_ns(const struct bursts *self, uint64_t undo_ns)
 {
-    const bool has_other_loss = self->lost >= self->worst.lost + BURST_LARGE_FILES;
+    const bool has_other_loss =
+        self->lost >= self->worst.lost + self->earlier.lost + BURST_LARGE_FILES;
 
+    if (self->earlier.start_ns > 0)
+        undo_ns = MIN(undo_ns, self->earlier.start_ns - 1);
     return has_other_loss && self->before_loss_ns > 0 ? MIN(undo_ns, self->before_loss_ns)
                                                       : undo_ns;
 }

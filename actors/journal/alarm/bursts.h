@@ -16,9 +16,16 @@
  * edits, and can bring back the imported files. If there is no such burst, the attack was slow, and
  * the undo goes back to before the day's first loss.
  *
+ * Ransomware may first rename all files, and only then overwrite them. So a burst that overwrites
+ * renamed files begins with that whole run of renames, unless a long pause lies in between.
+ *
+ * A user who clears out a directory on purpose may never answer the alarm. So if its burst has only
+ * removed files, a later burst that is a large loss by itself gets its own undo, which comes first.
+ * A burst that has overwritten files keeps all later ones, because they may be the same attack.
+ *
  * A file is *young* if the snapshot lacks its content. Removing it is no loss, because files come and
  * go all day. But the young files that a burst has overwritten count, until their content is back
- * (overwritten.h).
+ * (lost_hashes.h).
  *
  * All of this is a handful of numbers for each folder. No function here does any I/O.
  */
@@ -32,14 +39,17 @@ struct burst {
     uint64_t start_ns, end_ns;     /* its first and last change */
     uint64_t lost;                 /* files of the snapshot that are not back yet */
     uint64_t removed, overwritten; /* files, old or young */
+    uint64_t renamed;              /* of the removed ones: overwritten under another name */
     uint64_t young;                /* overwritten young files that are not back yet */
     uint64_t young_ns;             /* just before the first of its bursts that overwrites files */
 };
 
 struct bursts {
     struct burst latest;
-    struct burst worst; /* may include `latest`, and others that came soon after itself */
-    uint64_t is_dated;  /* an alarm has taken its time from `worst`, which therefore stays */
+    struct burst worst;   /* may include `latest`, and others that came soon after itself */
+    uint64_t is_dated;    /* an alarm has taken its time from `worst`, which therefore stays */
+    struct burst earlier; /* the removals that have raised the alarm before `worst` came */
+    struct burst renames; /* the times of the last run of renames, and of the damage that follows */
     uint64_t lost,
         removed; /* files of the snapshot: all that are lost, and those not by overwriting */
     uint64_t before_loss_ns; /* 0 while none is lost */
@@ -59,6 +69,7 @@ struct damage {
 struct undo {
     uint64_t at_ns; /* 0: the time of the snapshot */
     bool overwrites;
+    uint64_t earlier_ns; /* of a second undo, which follows this one and replaces no file; or 0 */
 };
 
 /* Return true for a small burst. One that was undone has no files left, whatever its size was. */
@@ -66,10 +77,15 @@ bool burst_is_ordinary(const struct burst *);
 
 /* Return true if the change counts as the loss of a young file. */
 bool bursts_note_damage(struct bursts *, struct damage);
+void bursts_note_rename(struct bursts *, uint64_t at_ns, uint64_t written_ns); /* as in a damage */
 /* `removed_ns`: when the path has lost an earlier file; or 0. */
 void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
 /* Take the snapshot's count of lost files, after the damage that has changed it. */
 void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
+/* The latest burst is a large loss by itself, so it may get its own undo. */
+void bursts_note_large(struct bursts *);
+/* Files of the snapshot that were removed at this time are back. Call this before bursts_count(). */
+void bursts_note_removed_back(struct bursts *, uint64_t files, uint64_t removed_ns);
 /* A write brings back a young file that the worst burst has overwritten. */
 void bursts_note_young_back(struct bursts *);
 /*
@@ -80,6 +96,8 @@ bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
 
 /* An alarm begins or grows. Date it from the worst burst, if that holds most of the loss. */
 void bursts_date(struct bursts *);
+/* Return true, and go back to the earlier removals, if the burst that came after them is undone. */
+bool bursts_end_later(struct bursts *);
 /* Here and below, `alarm` is the largest number of lost files since the alarm began. */
 bool bursts_are_undone(const struct bursts *, uint64_t alarm);
 struct undo bursts_undo(const struct bursts *, uint64_t alarm);

@@ -69,26 +69,62 @@ static bool
 has_room(const struct alarm *self)
 {
     return !self->present ||
-        overwritten_count(&self->overwritten) < OVERWRITTEN_PER_FILE * self->present_files;
+        lost_hashes_count(&self->overwritten) < OVERWRITTEN_PER_FILE * self->present_files;
 }
 
-/* Note that a change removes or overwrites a file. */
+/* Return true if this is the last file with a content of the snapshot. */
+static bool
+is_last_copy(const struct alarm *self, const struct catalog_row *row)
+{
+    const struct hash_count *taken = hash_counts_find(&self->taken, digest_of(row->hash));
+
+    return taken && alarm_present_files(self, taken) <= 1;
+}
+
+/* Return since when a file has had its content; or 0 if that may be long. */
+static uint64_t
+written_ns_of(const struct alarm *self, const struct catalog_row *row)
+{
+    return is_last_copy(self, row) || row->kind == CHMOD ? 0 : row->changed_ns;
+}
+
+/*
+ * Note that a change removes or overwrites a file. An editor that saves twice by renaming replaces a
+ * renamed file, too, but one that the snapshot lacks.
+ */
 static void
 note_damage(const struct change_walk *walk, const struct catalog_row *row, bool is_overwrite)
 {
     struct alarm *self = walk->alarm;
-    const struct hash_count *taken = hash_counts_find(&self->taken, digest_of(row->hash));
-    const bool is_last_copy = taken && alarm_present_files(self, taken) <= 1;
-    const struct damage damage = { walk->at_ns,
-        is_last_copy || row->kind == CHMOD ? 0 : row->changed_ns,
-        .renamed_ns = row->kind == RENAME && walk->op->kind == PUT ? row->changed_ns : 0,
-        .is_overwrite = is_overwrite, .is_young = !taken && (!is_overwrite || has_room(self)) };
+    const uint64_t digest = digest_of(row->hash);
+    const bool is_taken = hash_counts_find(&self->taken, digest), is_last = is_last_copy(self, row);
+    const bool may_be_renamed = row->kind == RENAME && (walk->op->kind == PUT || is_taken);
+    const struct damage damage = { walk->at_ns, written_ns_of(self, row),
+        .renamed_ns = may_be_renamed ? row->changed_ns : 0, .is_overwrite = is_overwrite,
+        .is_young = !is_taken && (!is_overwrite || has_room(self)) };
 
     if (self->head.taken_ns == 0 || !alarm_counted_part(self, row->path) ||
-        (row->size == 0 && !is_last_copy))
+        (row->size == 0 && !is_last))
         return;
     if (bursts_note_damage(&self->bursts, damage))
-        overwritten_add(&self->overwritten, digest_of(row->hash), walk->at_ns);
+        lost_hashes_add(&self->overwritten, digest, walk->at_ns);
+    if (is_last && !is_overwrite && lost_hashes_time(&self->removed, digest) == 0) {
+        lost_hashes_add(&self->removed, digest, walk->at_ns);
+        self->has_unsearched_removals = true;
+    }
+}
+
+/* Return true, and count the file, if the worst burst has overwritten this young content. */
+static bool
+takes_young_back(struct alarm *self, uint64_t digest)
+{
+    const uint64_t lost_ns = lost_hashes_time(&self->overwritten, digest);
+
+    if (lost_ns == 0 || !bursts_worst_covers(&self->bursts, lost_ns))
+        return false;
+    lost_hashes_take(&self->overwritten, digest);
+    bursts_note_young_back(&self->bursts);
+    return true;
 }
 
 /*
@@ -120,14 +156,14 @@ note_replaced(const struct change_walk *walk, const struct catalog_row *row, uin
 {
     struct alarm *self = walk->alarm;
     const bool has_new_content = new_digest != digest_of(row->hash);
+    bool is_back;
 
     if (!row_is_file(row) || !alarm_counted_part(self, row->path))
         return;
-    if (has_new_content && overwritten_take(&self->overwritten, new_digest, &self->bursts))
-        bursts_note_young_back(&self->bursts);
-    else if (walk->op->has_grown)
+    is_back = has_new_content && takes_young_back(self, new_digest);
+    if (!is_back && walk->op->has_grown)
         alarm_count_growth(self, digest_of(row->hash), new_digest);
-    else if (has_new_content && !puts_back(walk, row, new_digest))
+    else if (!is_back && has_new_content && !puts_back(walk, row, new_digest))
         note_damage(walk, row, true);
     alarm_count_file(self, row->path, row->hash, -1);
 }
@@ -144,6 +180,8 @@ note_departure(void *context, const struct catalog_row *row)
         return;
     if (!walk->op->to)
         note_damage(walk, row, false);
+    else if (alarm_counted_part(self, row->path))
+        bursts_note_rename(&self->bursts, walk->at_ns, written_ns_of(self, row));
     alarm_count_file(self, row->path, row->hash, -1);
     if (!walk->op->to)
         return;
@@ -157,9 +195,7 @@ note_new_file(const struct change_walk *walk, const struct catalog_row *tombston
 {
     struct alarm *self = walk->alarm;
 
-    if (overwritten_take(&self->overwritten, digest_of(walk->op->hash), &self->bursts))
-        bursts_note_young_back(&self->bursts);
-    else if (!seems_to_undo(walk, NULL))
+    if (!takes_young_back(self, digest_of(walk->op->hash)) && !seems_to_undo(walk, NULL))
         bursts_note_new_file(&self->bursts, walk->at_ns, tombstone->changed_ns);
 }
 
@@ -184,7 +220,7 @@ note_arrival(const struct change_walk *walk)
 }
 
 /*
- * We do not know whether a grown file's new content had a young copy already. If that copy goes, the
+ * We do not know whether a grown or moved file had a young copy already. If that copy goes, the
  * content seems lost, so count again before a loss becomes an alarm.
  */
 static void
@@ -198,9 +234,7 @@ follow(struct change_walk *walk)
         note_arrival(walk);
     if (op->kind != PUT)
         catalog_rows(walk->journal->catalog, op->path, "", SIZE_MAX, note_departure, walk);
-    if (self->present)
-        bursts_count(&self->bursts, alarm_lost_from_snapshot(self),
-            op->kind != PUT && op->kind != RENAME);
+    alarm_update_bursts(self, op->kind != PUT && op->kind != RENAME);
     self->scan.runs |=
         self->may_miss_copies && self->lost > lost && alarm_count_loss(self).is_large;
 }
@@ -232,5 +266,8 @@ folder_alarms_follow(struct journal *journal, const struct op *op)
             follow(&walk);
         else
             follow_without_snapshot(&walk);
+        if (op->kind == PUT)
+            moves_note_upload(journal, self, op);
+        self->changed_seq = op->seq;
     }
 }

@@ -28,6 +28,8 @@ struct hash_count *hash_counts_at(const struct hash_counts *);
 size_t hash_counts_length(const struct hash_counts *);
 void hash_counts_fini(struct hash_counts *);
 
+/* Return the offset of a name in `directories`, and add the name if it is not there. */
+uint32_t hash_counts_directory(struct hash_counts *, struct view name);
 /* Add a file, whose path in the folder is `below`. Files at the top count for the directory ".". */
 void hash_counts_add(struct hash_counts *, struct hash_count, const char *below);
 /* Sort, add up the counts of each content, and drop those without a file. */

@@ -18,6 +18,7 @@
  */
 #define SAVED "census:"
 #define OVERWRITTEN "census-overwritten:"
+#define REMOVED "census-removed:"
 #define TAKEN "folder:census:"
 
 static const struct {
@@ -34,17 +35,25 @@ static const struct {
     { "folder:latest-lost:", offsetof(struct bursts, latest.lost) },
     { "folder:latest-removed:", offsetof(struct bursts, latest.removed) },
     { "folder:latest-overwritten:", offsetof(struct bursts, latest.overwritten) },
+    { "folder:latest-renamed:", offsetof(struct bursts, latest.renamed) },
     { "folder:latest-young:", offsetof(struct bursts, latest.young) },
     { "folder:latest-young-at:", offsetof(struct bursts, latest.young_ns) },
     { "folder:worst-start:", offsetof(struct bursts, worst.start_ns) },
     { "folder:worst-end:", offsetof(struct bursts, worst.end_ns) },
     { "folder:worst-lost:", offsetof(struct bursts, worst.lost) },
+    { "folder:worst-removed:", offsetof(struct bursts, worst.removed) },
     { "folder:worst-overwritten:", offsetof(struct bursts, worst.overwritten) },
+    { "folder:worst-renamed:", offsetof(struct bursts, worst.renamed) },
     { "folder:worst-young:", offsetof(struct bursts, worst.young) },
     { "folder:worst-young-at:", offsetof(struct bursts, worst.young_ns) },
+    { "folder:earlier-start:", offsetof(struct bursts, earlier.start_ns) },
+    { "folder:earlier-lost:", offsetof(struct bursts, earlier.lost) },
+    { "folder:earlier-removed:", offsetof(struct bursts, earlier.removed) },
+    { "folder:renames-start:", offsetof(struct bursts, renames.start_ns) },
+    { "folder:renames-end:", offsetof(struct bursts, renames.end_ns) },
 };
 
-enum { UNSAVED_PART = 100 }; /* of the files may have grown before we write the snapshot again */
+enum { UNSAVED_PART = 100 }; /* of the files may grow or move before we write the snapshot again */
 
 static uint64_t
 number_of(struct journal *journal, const struct alarm *self, const char *prefix)
@@ -90,10 +99,11 @@ number_in(struct bursts *bursts, size_t index)
 }
 
 static void
-save_overwritten(struct journal *journal, struct alarm *self)
+save_hashes(struct journal *journal, const struct alarm *self, const char *prefix,
+    struct lost_hashes *hashes)
 {
-    char *name = memory_print(OVERWRITTEN "%s", self->path);
-    struct bytes saved = overwritten_save(&self->overwritten, &self->bursts);
+    char *name = memory_print("%s%s", prefix, self->path);
+    struct bytes saved = lost_hashes_save(hashes);
 
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     bytes_free(&saved);
@@ -101,12 +111,13 @@ save_overwritten(struct journal *journal, struct alarm *self)
 }
 
 static void
-load_overwritten(struct journal *journal, struct alarm *self)
+load_hashes(struct journal *journal, const struct alarm *self, const char *prefix,
+    struct lost_hashes *hashes)
 {
-    char *name = memory_print(OVERWRITTEN "%s", self->path);
+    char *name = memory_print("%s%s", prefix, self->path);
     struct bytes saved = catalog_secret(journal->catalog, name);
 
-    overwritten_load(&self->overwritten, bytes_view(&saved));
+    lost_hashes_load(hashes, bytes_view(&saved));
     bytes_free(&saved);
     free(name);
 }
@@ -118,8 +129,12 @@ save_bursts(struct journal *journal, struct alarm *self)
         if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
             note_number(journal, self, saved_numbers[i].prefix, *number_in(&self->bursts, i));
     self->saved_bursts = self->bursts;
-    if (self->overwritten.is_unsaved)
-        save_overwritten(journal, self);
+    if (self->overwritten.is_unsaved) {
+        lost_hashes_keep_bursts(&self->overwritten, &self->bursts);
+        save_hashes(journal, self, OVERWRITTEN, &self->overwritten);
+    }
+    if (self->removed.is_unsaved)
+        save_hashes(journal, self, REMOVED, &self->removed);
 }
 
 void
@@ -134,6 +149,9 @@ alarm_load_bursts(struct journal *journal, struct alarm *self)
     if (bursts->lost == 0 && bursts->worst.start_ns == 0 &&
         (bursts->before_loss_ns > 0 || alarm_lost_files(journal, self) > 0))
         bursts->lost = UINT32_MAX;
+    /* Version 1.1 did not save this number. */
+    if (bursts->worst.removed == 0 && bursts->worst.lost > bursts->worst.overwritten)
+        bursts->worst.removed = bursts->worst.lost - bursts->worst.overwritten;
 }
 
 void
@@ -142,7 +160,7 @@ alarm_save(struct journal *journal, struct alarm *self)
     char *name = memory_print(SAVED "%s", self->path);
     struct bytes saved = { NULL, 0, 0 };
 
-    self->unsaved_growths = 0;
+    self->unsaved_changes = 0;
     self->head.count = hash_counts_length(&self->taken);
     if (self->head.taken_ns > 0)
         bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
@@ -150,18 +168,18 @@ alarm_save(struct journal *journal, struct alarm *self)
     bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     note_number(journal, self, TAKEN, self->head.taken_ns);
-    save_overwritten(journal, self);
+    self->overwritten.is_unsaved = self->removed.is_unsaved = true;
     save_bursts(journal, self);
     bytes_free(&saved);
     free(name);
 }
 
-/* After a crash, the few files whose growth was not saved count as lost. That is far from an alarm. */
+/* After a crash, the few files whose growth or move was not saved count as lost. That is far from an alarm. */
 void
 folder_alarms_save(struct journal *journal, bool is_last)
 {
     for (struct alarm *self = journal->alarms; self; self = self->next)
-        if (self->unsaved_growths > (is_last ? 0 : hash_counts_length(&self->taken) / UNSAVED_PART))
+        if (self->unsaved_changes > (is_last ? 0 : hash_counts_length(&self->taken) / UNSAVED_PART))
             alarm_save(journal, self);
         else
             save_bursts(journal, self);
@@ -191,7 +209,9 @@ load(struct journal *journal, struct alarm *self)
 
     parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
     alarm_load_bursts(journal, self);
-    load_overwritten(journal, self);
+    load_hashes(journal, self, OVERWRITTEN, &self->overwritten);
+    load_hashes(journal, self, REMOVED, &self->removed);
+    self->has_unsearched_removals = true;
     self->is_loaded = true;
     bytes_free(&saved);
     free(name);

@@ -17,19 +17,19 @@
 #include <sys/param.h>
 
 enum { LARGE_FROM_PART = 4, ALL_FROM_FILES = 5 };
-enum { SLICE_ROWS = 512 };
-static const uint64_t day_ns = UINT64_C(86400) * 1000000000;
 
 void
 alarm_clear(struct alarm *self)
 {
     hash_counts_fini(&self->taken);
     hash_counts_fini(&self->scan.found);
-    overwritten_fini(&self->overwritten);
+    lost_hashes_clear(&self->overwritten);
+    lost_hashes_clear(&self->removed);
     free(self->present);
     *self = (struct alarm){ self->next, self->path, .excludes = self->excludes,
         .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
-        .large_ms = self->large_ms, .saved_bursts = self->saved_bursts };
+        .large_ms = self->large_ms, .changed_seq = self->changed_seq,
+        .saved_bursts = self->saved_bursts };
 }
 
 bool
@@ -61,6 +61,15 @@ is_large_part(uint64_t lost, uint64_t files)
     return lost >= BURST_LARGE_FILES && lost * LARGE_FROM_PART >= files;
 }
 
+/* `lost` of the snapshot's `files` are gone, and so are `young` other files. */
+static bool
+is_large(const struct alarm *self, uint64_t lost, uint64_t young, uint64_t files)
+{
+    return is_large_part(lost, files) ||
+        is_large_part(lost + young, MAX(files, self->present_files)) ||
+        (lost >= ALL_FROM_FILES && lost == files);
+}
+
 struct loss
 alarm_count_loss(const struct alarm *self)
 {
@@ -68,9 +77,20 @@ alarm_count_loss(const struct alarm *self)
                    young = self->present ? self->bursts.worst.young : 0;
 
     return (struct loss){ self->present || self->head.taken_ns == 0, lost + young, young,
-        .is_large = is_large_part(lost, self->files) ||
-            is_large_part(lost + young, MAX(self->files, self->present_files)) ||
-            (lost >= ALL_FROM_FILES && lost == self->files) };
+        is_large(self, lost, young, self->files) };
+}
+
+void
+alarm_update_bursts(struct alarm *self, bool is_removal)
+{
+    const struct burst *latest = &self->bursts.latest;
+    const uint64_t lost = alarm_lost_from_snapshot(self);
+
+    if (!self->present)
+        return;
+    bursts_count(&self->bursts, lost, is_removal);
+    if (is_large(self, latest->lost, latest->young, self->files - lost + latest->lost))
+        bursts_note_large(&self->bursts);
 }
 
 void
@@ -100,7 +120,7 @@ void
 alarm_renew_snapshot(struct alarm *self, bool is_provisional)
 {
     const bool is_fresh = alarm_has_snapshot(self) && !self->head.is_provisional &&
-        clock_wall_ns() - self->head.taken_ns < day_ns;
+        clock_wall_ns() - self->head.taken_ns < ALARM_DAY_NS;
 
     if (self->head.taken_ns > 0 && !alarm_has_snapshot(self))
         alarm_clear(self);
@@ -159,36 +179,27 @@ end_scan(struct journal *journal, struct alarm *self)
             hash_counts_length(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
-        if (overwritten_count(&self->overwritten) == 0) /* an earlier leader has counted them */
+        if (lost_hashes_count(&self->overwritten) == 0) /* an earlier leader has counted them */
             self->bursts.latest.young = 0;
+        lost_hashes_clear(&self->removed);
         bursts_begin_day(&self->bursts, self->head.taken_ns);
         alarm_save(journal, self);
         journal_commit_soon(journal);
     } else {
         hash_counts_fini(&scan->found);
-        bursts_count(&self->bursts, alarm_lost_from_snapshot(self), false);
+        alarm_update_bursts(self, false);
     }
     *scan = (struct snapshot_scan){ .runs = false };
 }
 
-uint64_t
-folder_alarms_work(struct journal *journal)
+void
+alarm_scan_slice(struct journal *journal, struct alarm *self)
 {
-    uint64_t due_ms = UINT64_MAX;
+    char after[PATH_BYTES_MAX + 1];
 
-    for (struct alarm *self = journal->alarms; self; self = self->next) {
-        char after[PATH_BYTES_MAX + 1];
-
-        if (!self->scan.runs)
-            continue;
-        strcpy(after, self->scan.after);
-        if (catalog_rows(journal->catalog, self->path, after, SLICE_ROWS, scan_row, self) <
-            SLICE_ROWS)
-            end_scan(journal, self);
-        else
-            due_ms = 0;
-    }
-    return due_ms;
+    strcpy(after, self->scan.after);
+    if (catalog_rows(journal->catalog, self->path, after, SLICE_ROWS, scan_row, self) < SLICE_ROWS)
+        end_scan(journal, self);
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -211,6 +222,18 @@ adjust(struct alarm *self, struct hash_count *taken, int32_t files, int32_t pres
     self->lost += alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
 }
 
+/* Note that a content of the snapshot is back, or has turned up in another folder. */
+static void
+end_removal(struct alarm *self, const struct hash_count *taken)
+{
+    const uint64_t removed_ns = lost_hashes_time(&self->removed, taken->digest);
+
+    if (removed_ns > 0) {
+        lost_hashes_take(&self->removed, taken->digest);
+        bursts_note_removed_back(&self->bursts, (uint64_t) taken->files, removed_ns);
+    }
+}
+
 void
 alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int32_t change)
 {
@@ -222,29 +245,37 @@ alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int3
             below);
     if (below && (change > 0 || self->present_files > 0))
         self->present_files += (uint64_t) change;
+    if (taken && change > 0)
+        end_removal(self, taken);
     if (taken)
         adjust(self, taken, 0, change);
 }
 
-/* Add a count without files, in its place. */
-static struct hash_count *
-insert_count(struct alarm *self, uint64_t digest, uint32_t directory)
+/* Insert sorted counts that the snapshot lacks, each with all its files present. */
+static void
+insert_counts(struct alarm *self, const struct hash_count *more, size_t count)
 {
-    const struct hash_count entry = { digest, 0, directory };
-    const size_t count = hash_counts_length(&self->taken),
-                 at = hash_counts_index_of(&self->taken, digest);
+    size_t end = hash_counts_length(&self->taken);
     struct hash_count *all;
 
-    bytes_add(&self->taken.all, (struct view){ (const char *) &entry, sizeof entry });
+    bytes_add(&self->taken.all, (struct view){ (const char *) more, count * sizeof *more });
     all = hash_counts_at(&self->taken);
-    memmove(all + at + 1, all + at, (count - at) * sizeof *all);
-    all[at] = entry;
-    if (self->present) {
-        self->present = memory_resize(self->present, (count + 1) * sizeof *self->present);
-        memmove(self->present + at + 1, self->present + at, (count - at) * sizeof *self->present);
-        self->present[at] = 0;
+    if (self->present)
+        self->present = memory_resize(self->present, (end + count) * sizeof *self->present);
+    for (size_t left = count; left > 0; left--) {
+        const struct hash_counts old = { .all = { self->taken.all.at, end * sizeof *all, 0 } };
+        const size_t at = hash_counts_index_of(&old, more[left - 1].digest);
+
+        memmove(all + at + left, all + at, (end - at) * sizeof *all);
+        all[at + left - 1] = more[left - 1];
+        if (self->present) {
+            memmove(self->present + at + left, self->present + at,
+                (end - at) * sizeof *self->present);
+            self->present[at + left - 1] = more[left - 1].files;
+        }
+        end = at;
     }
-    return &all[at];
+    self->may_miss_copies = true;
 }
 
 static void
@@ -262,7 +293,7 @@ remove_count(struct alarm *self, struct hash_count *entry)
 void
 alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
 {
-    struct hash_count *old = hash_counts_find(&self->taken, old_digest), *grown;
+    struct hash_count *old = hash_counts_find(&self->taken, old_digest);
     uint32_t directory;
 
     if (!old || alarm_present_files(self, old) > old->files)
@@ -271,9 +302,49 @@ alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
     adjust(self, old, -1, 0);
     if (old->files == 0)
         remove_count(self, old);
-    grown = hash_counts_find(&self->taken, new_digest);
-    adjust(self, grown ? grown : insert_count(self, new_digest, directory), +1, 0);
-    self->unsaved_growths++;
-    self->may_miss_copies = true;
+    if (!hash_counts_find(&self->taken, new_digest))
+        insert_counts(self, &(struct hash_count){ new_digest, 0, directory }, 1);
+    adjust(self, hash_counts_find(&self->taken, new_digest), +1, 0);
+    self->unsaved_changes++;
     self->bursts.has_grown = true;
+}
+
+/* The count stays without files, because closing the gap for each moved file would take long. */
+void
+alarm_count_move(struct alarm *self, uint64_t digest)
+{
+    struct hash_count *taken = hash_counts_find(&self->taken, digest);
+
+    if (!taken)
+        return;
+    end_removal(self, taken);
+    self->files -= MIN(self->files, (uint64_t) taken->files);
+    adjust(self, taken, -taken->files, 0);
+    self->unsaved_changes++;
+}
+
+void
+alarm_count_arrivals(struct alarm *self, struct hash_counts *arrivals)
+{
+    struct hash_count *at = hash_counts_at(arrivals);
+    size_t count = 0;
+
+    if (self->head.taken_ns == 0) /* the first snapshot will have them */
+        return;
+    hash_counts_merge(arrivals);
+    for (size_t i = 0; i < hash_counts_length(arrivals); i++) {
+        struct hash_count *taken = hash_counts_find(&self->taken, at[i].digest);
+        const char *name = arrivals->directories.at + at[i].directory;
+
+        if (taken && taken->files > 0)
+            continue;
+        if (taken)
+            adjust(self, taken, +1, 0);
+        else
+            at[count++] = (struct hash_count){ at[i].digest, 1,
+                hash_counts_directory(&self->taken, view_of(name)) };
+        self->files++;
+        self->unsaved_changes++;
+    }
+    insert_counts(self, at, count);
 }

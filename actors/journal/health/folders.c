@@ -65,6 +65,7 @@ struct watched_folder {
 
     /* From the last report. */
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
+    uint64_t idle_seq; /* as in struct idle_watchers */
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
@@ -178,12 +179,31 @@ follow_excludes(struct journal *self, struct watched_folder *folder)
 
 /* ---- the alarm --------------------------------------------------------------------------------- */
 
-static void
-review_alarm(struct journal *self, struct watched_folder *folder, bool has_settled)
+static enum watcher_state
+watcher_state_of(const struct journal *self, const struct watched_folder *folder)
 {
+    if (journal_listening_ms(self) < folder->alive_until_ms)
+        return WATCHER_ALIVE;
+    return journal_listening_ms(self) < folder->expected_ms ? WATCHER_STARTING : WATCHER_SILENT;
+}
+
+static void
+review_alarm(struct journal *self, struct watched_folder *folder)
+{
+    struct idle_watchers idle = { .others_seq = UINT64_MAX };
+
     if (self->conf->cluster.role == AS_STANDBY)
         return;
-    if (alarm_review(self, folder->alarm, has_settled))
+    for (const struct watched_folder *each = self->health->folders; each; each = each->next) {
+        const uint64_t seq =
+            watcher_state_of(self, each) == WATCHER_SILENT ? UINT64_MAX : each->idle_seq;
+
+        if (each == folder)
+            idle.own_seq = seq;
+        else
+            idle.others_seq = MIN(idle.others_seq, seq);
+    }
+    if (alarm_review(self, folder->alarm, idle))
         findings_mark_unsaved(self);
     limits_follow_alarms(self);
 }
@@ -321,14 +341,6 @@ folders_close(struct journal *self)
 
 /* ---- the state of a folder --------------------------------------------------------------------- */
 
-static enum watcher_state
-watcher_state_of(const struct journal *self, const struct watched_folder *folder)
-{
-    if (journal_listening_ms(self) < folder->alive_until_ms)
-        return WATCHER_ALIVE;
-    return journal_listening_ms(self) < folder->expected_ms ? WATCHER_STARTING : WATCHER_SILENT;
-}
-
 uint64_t
 folders_lag_ns(const struct journal *self)
 {
@@ -411,7 +423,8 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .keeps_holes = conf_keeps_holes(&self->conf->primary),
                 .is_new = extra.is_new,
                 .machine = extra.machine,
-                .before_loss_ns = extra.before_loss_ns } },
+                .before_loss_ns = extra.before_loss_ns,
+                .earlier_loss_ns = extra.earlier_loss_ns } },
         packed);
     bytes_free(&excludes);
 }
@@ -512,6 +525,7 @@ static void
 follow_alarm(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
+    folder->idle_seq = !is_new && (m->is_idle || m->ends) ? self->newest_seq + 1 : 0;
     if (is_new) {
         set_known(self, folder, true);
         alarm_begin(self, folder->alarm);
@@ -520,7 +534,7 @@ follow_alarm(struct journal *self, struct watched_folder *folder,
     if (m->has_compared && m->accepted == folder->accepts &&
         alarm_lost_files(self, folder->alarm) == 0)
         alarm_renew_snapshot(folder->alarm, false);
-    review_alarm(self, folder, m->is_idle || m->ends);
+    review_alarm(self, folder);
 }
 
 /* The first report of a watcher to this server may be about the files of another server. */
@@ -605,11 +619,13 @@ static void
 pack_for_operator(struct journal *self, const struct watched_folder *folder, struct bytes *packed)
 {
     const bool has_alarm = alarm_lost_files(self, folder->alarm) > 0;
+    const struct undo undo = has_alarm ? alarm_undo(self, folder->alarm) : (struct undo){ 0 };
     const struct message_folder extra = {
         .baseline = view_of(""),
         .missing = view_of(""),
         .machine = catalog_number(self->catalog, folder->machine_key),
-        .before_loss_ns = has_alarm ? alarm_undo(self, folder->alarm).at_ns : 0,
+        .before_loss_ns = undo.at_ns,
+        .earlier_loss_ns = undo.earlier_ns,
     };
 
     pack_folder(self, folder, extra, packed);
@@ -716,13 +732,14 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 
-    review_alarm(self, folder, facts.is_silent);
+    review_alarm(self, folder);
     facts.lost = alarm_lost_files(self, folder->alarm);
     if (facts.lost > 0) {
         const struct undo undo = alarm_undo(self, folder->alarm);
 
         facts.lost_in = describe_loss(folder);
         facts.before_loss_ns = undo.at_ns;
+        facts.earlier_loss_ns = undo.earlier_ns;
         facts.has_overwrites = undo.overwrites;
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);

@@ -70,11 +70,18 @@ is_needed(const struct promote *self, const char *path, uint64_t before_ns)
 }
 
 static bool
+is_needed_for_undo(const struct promote *self, const char *path, const struct message_folder *state)
+{
+    return is_needed(self, path, state->before_loss_ns) ||
+        (state->earlier_loss_ns > 0 && is_needed(self, path, state->earlier_loss_ns));
+}
+
+static bool
 folder_allows(const struct promote *self, const struct folder *folder)
 {
     for (size_t i = 0; i < self->conf->folder_count && folder->state.lost > 0; i++)
         if (strcmp(self->conf->folders[i].uri, folder->uri) == 0 &&
-            is_needed(self, self->conf->folders[i].target, folder->state.before_loss_ns)) {
+            is_needed_for_undo(self, self->conf->folders[i].target, &folder->state)) {
             call_failed(
                 "%s has lost many files, and no other connected backup has all the versions "
                 "from before that. '%s' would lose them as the primary. First undo the loss, "

@@ -438,8 +438,8 @@ def test_a_second_accident_during_the_alarm_gets_its_own_undo(site):
     encrypt_in_place(site, NEW)
     first = printed(site)
     site.run(*first)
-    until(lambda: printed(site) != first, "the command for the second accident")
-    undo(site, {**NOTES, **OLD, **NEW}, overwrites=True)
+    until(lambda: printed(site) != first, "the command for the first accident")
+    undo(site, {**NOTES, **OLD, **NEW}, overwrites=False)
 
 
 @pytest.mark.slow
@@ -487,6 +487,240 @@ def test_the_alarm_outlives_a_failover_and_ends_after_the_undo(rig):
     rig.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", remedy)[1]))
     assert files(site) == OLD
     ends_ok(rig)
+
+
+# ---- attacks that rename
+
+
+def rename_slowly(site, names, seconds_ago):
+    """Rename eight files every 30 seconds. Returns the time at the end."""
+    for first in range(0, len(names), 8):
+        seconds_ago -= 30
+        clocks.set_clock(site, "-%d" % seconds_ago)
+        for name in names[first:first + 8]:
+            rename(site, name, name + ".locked")
+        site.in_sync()
+    return seconds_ago
+
+
+def encrypt_by_rename(site, names):
+    make(site, {name + "~": b"pay for " + name.encode() for name in names})
+    site.in_sync()
+    for name in names:
+        rename(site, name + "~", name)
+    site.in_sync()
+
+
+@pytest.mark.parametrize("encrypt_files, has_crash", [(encrypt_in_place, False), pytest.param(encrypt_in_place, True, marks=pytest.mark.slow),
+                                                      pytest.param(encrypt_by_rename, False, marks=pytest.mark.slow)])
+def test_the_undo_goes_back_before_a_long_run_of_renames(site, encrypt_files, has_crash):
+    morning(site)
+    rename_slowly(site, list(OLD), 1000)
+    if has_crash:
+        restart(site, signal.SIGKILL)
+        site.in_sync()
+    encrypt_files(site, [name + ".locked" for name in reversed(OLD)])
+    undo(site, {**NOTES, **OLD}, overwrites=False)
+
+
+@pytest.mark.slow
+def test_an_attack_that_renames_and_encrypts_in_turns_is_one_burst(site):
+    before = working_day(site)
+    seconds_ago = 5000
+    for victims in list(NEW), list(OLD)[:24], list(OLD)[24:]:
+        seconds_ago = rename_slowly(site, victims, seconds_ago)
+        encrypt_in_place(site, [name + ".locked" for name in victims])
+    undo(site, before, overwrites=False)
+
+
+@pytest.mark.slow
+def test_renames_before_a_pause_are_the_users_work(site):
+    morning(site)
+    rename_slowly(site, list(OLD), 1000)
+    before = files(site)
+    at(site, 0)
+    encrypt_in_place(site, before)
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_editor_that_saves_by_renaming_does_not_make_the_day_one_run_of_renames(site):
+    morning(site)
+    for step in range(12, 0, -1):
+        clocks.set_clock(site, "-%d" % (25 * step))
+        edit(site, "draft~", "day/%d" % step)
+        rename(site, "draft~", "draft")
+        site.in_sync()
+    before = {name: content for name, content in files(site).items() if name not in ("draft", "day/1", "day/2", "day/3")}
+    at(site, 0)
+    encrypt_in_place(site, ["draft", *before])
+    undo(site, before, overwrites=True)
+
+
+# ---- an alarm that nobody answers
+
+JUNK = {"junk/%d" % number: b"junk %d" % number for number in range(60)}
+
+
+def undos(site):
+    site.in_sync()
+    await_finding(site, "were removed or replaced")
+    return [shlex.split(line) for line in re.findall(r"knarr (restore .*?) ; ", check(site))]
+
+
+def clear_out_and_work(site):
+    """Returns the undo of the clearing out, and the files after the later work."""
+    make(site, JUNK)
+    morning(site)
+    at(site, 500)
+    remove(site, "junk")
+    old = printed(site)
+    for step, name in enumerate(["notes/0", "old/0.jpg", "notes/1", "notes/2", "notes/3", "thesis"]):
+        at(site, 400 - 10 * step)
+        edit(site, name)
+    assert undos(site) == [old]
+    at(site, 100)
+    return old, files(site)
+
+
+def has_files(site, expected):
+    return files(site).items() >= expected.items()
+
+
+@pytest.mark.parametrize("attack, overwrites", [
+    (encrypt_in_place, True),
+    *(pytest.param(*row, marks=pytest.mark.slow) for row in
+      [(encrypt_beside, False), (rename_and_encrypt, False), (encrypt_and_rename, True), (remove_and_create, True)])])
+def test_an_attack_gets_its_own_time_during_an_unanswered_alarm(site, attack, overwrites):
+    old, before = clear_out_and_work(site)
+    attack(site, before)
+    first, second = undos(site)
+    assert second == old and "--overwrite" not in old and ("--overwrite" in first) == overwrites, first
+    refusal = site.refused("backup", "prune", "b1", "--versions-before", "300min", "--yes")
+    has(refusal, "holds these versions")
+    site.knarr(*first)
+    assert has_files(site, before) and not os.path.exists(site.path("source/junk"))
+    assert undos(site) == [old]
+    undo(site, {**before, **JUNK}, overwrites=False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_and_rename])
+def test_the_undo_of_the_attack_stays_if_the_removed_files_come_back_first(site, attack):
+    old, before = clear_out_and_work(site)
+    restart(site)
+    site.in_sync()
+    attack(site, OLD)
+    restart(site, signal.SIGKILL)
+    first, _ = undos(site)
+    site.knarr(old[0], site.path("source/junk"), *old[2:])
+    assert undos(site) == [first]
+    undo(site, {**before, **JUNK}, overwrites=True)
+
+
+@pytest.mark.slow
+def test_after_an_attack_no_later_burst_gets_a_time(site):
+    _, before = clear_out_and_work(site)
+    encrypt_in_place(site, list(OLD)[:20])
+    commands = undos(site)
+    at(site, 0)
+    edit(site, *before)
+    assert undos(site) == commands
+    site.knarr(*commands[0])
+    assert has_files(site, before)
+
+
+@pytest.mark.slow
+def test_many_edits_that_are_no_large_loss_do_not_date_a_later_attack(site):
+    others = {"other/%d" % number: b"other %d" % number for number in range(60)}
+    make(site, others)
+    old, _ = clear_out_and_work(site)
+    edit(site, *list(others)[:21])
+    assert undos(site) == [old]
+    before = files(site)
+    at(site, 0)
+    encrypt_in_place(site, before)
+    site.knarr(*printed(site))
+    assert files(site) == before
+
+
+@pytest.mark.slow
+def test_an_attack_gets_its_own_time_after_two_clearings_out(site):
+    old, _ = clear_out_and_work(site)
+    remove(site, "old")
+    at(site, 50)
+    make(site, NEW)
+    at(site, 0)
+    before = files(site)
+    encrypt_in_place(site, before)
+    first, second = undos(site)
+    site.knarr(*first)
+    assert second == old and files(site) == before
+    site.knarr("folder", "accept", "source", "--yes")
+    stays_ok(site)
+
+
+# ---- moves between two folders
+
+PICTURES = {"2025/%d.jpg" % number: b"picture %d" % number for number in range(10)}
+
+
+def two_folders(site):
+    if AT_WORKERS or not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime, and a backup in the server")
+    make(site, {**NOTES, **OLD})
+    make(site, PICTURES, "album")
+    folders = folder(site)["folders"] + [{"path": site.path("album"), "uri": URI + "-album"}]
+    site.configure([keeping(site)], knarr={"folders": folders})
+    clocks.start(site, "-2000m")
+    stays_ok(site)
+
+
+def move_at_once(site):
+    os.rename(site.path("source/old"), site.path("album/old"))
+
+
+def copy_first(site):
+    make(site, OLD, "album")
+    site.in_sync()
+    restart(site, signal.SIGKILL)
+    at(site, 1900)
+    stays_ok(site)
+    remove(site, "old")
+
+
+def copy_last(site):
+    remove(site, "old")
+    printed(site)
+    restart(site, signal.SIGKILL)
+    at(site, 1900)
+    make(site, OLD, "album")
+
+
+@pytest.mark.parametrize("move", [move_at_once, copy_first, pytest.param(copy_last, marks=pytest.mark.slow)])
+def test_a_move_to_another_folder_is_no_loss_until_that_folder_loses_the_files(site, move):
+    two_folders(site)
+    move(site)
+    stays_ok(site)
+    restart(site)
+    stays_ok(site)
+    at(site, 1800)
+    shutil.rmtree(site.path("album/old"))
+    words = printed(site)
+    assert words[1] == site.path("album") and problems(site) == ["folder_lost_files"], words
+    site.knarr(*words)
+    assert content_of(site.path("album/old/0.jpg")) == OLD["old/0.jpg"]
+    stays_ok(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("minutes_ago, accident", [(1900, encrypt_in_place), (0, lambda site, names: remove(site, *names))])
+def test_a_copy_in_another_folder_excuses_no_overwrite_and_no_removal_on_another_day(site, minutes_ago, accident):
+    two_folders(site)
+    make(site, OLD, "album")
+    at(site, minutes_ago)
+    accident(site, OLD)
+    undo(site, OLD, overwrites=accident is encrypt_in_place)
 
 
 # ---- files that grow

@@ -20,6 +20,8 @@ SIZES = [20, 300, 5000, 70000]
 PAUSE_MINUTES = [2, 5, 30, 90]
 SLOW_FILES = 8  # between two pauses of a slow attack
 LOCKED = ".locked"
+ARCHIVE = HOME + "/archive"
+RENAMES_MINUTES = 0.25  # for SLOW_FILES renames
 
 
 class Day:
@@ -67,6 +69,11 @@ class Day:
         for directory, count in OLD_FILES.items():
             for _ in range(count - len(self.paths(directory))):
                 self.write(self.new_path(directory))
+
+    def add_archive(self):
+        """Its removal alone is enough for an alarm."""
+        for _ in range(len(self.files())):
+            self.write(self.new_path(ARCHIVE), self.chance.randbytes(20))
 
     def work(self, sessions):
         """Each session is a few changes, and then a pause."""
@@ -183,18 +190,33 @@ def rename_then_lock(day, path):
     day.write(path + LOCKED)
 
 
-ACCIDENTS = {accident.__name__: accident
-             for accident in [remove_tree, truncate, overwrite, overwrite_unseen, lock_beside, lock_then_rename, rename_then_lock]}
+def lock_after_all_renames(day, path):
+    day.write(path + LOCKED)
 
 
-def strike(day, accident, first, is_slow):
+ACCIDENTS = {accident.__name__: accident for accident in
+             [remove_tree, truncate, overwrite, overwrite_unseen, lock_beside, lock_then_rename, rename_then_lock, lock_after_all_renames]}
+
+
+def rename_all(day, victims, is_watched):
+    """This takes minutes, but has no pause."""
+    for number, path in enumerate(victims, 1):
+        day.rename(path, path + LOCKED)
+        if is_watched and number % SLOW_FILES == 0:
+            folder.settle(day.life)
+            day.life.real.pass_time(RENAMES_MINUTES)
+
+
+def strike(day, accident, first, twist):
     """An attack takes the pictures, or all files. It begins with the "old" ones, or with the "young" ones."""
     top = PICTURES if accident == "remove_tree" else day.chance.choice([PICTURES, HOME])
     victims = sorted(day.paths(top), key=lambda path: os.stat(day.local(path)).st_mtime_ns, reverse=first == "young")
     day.life.transcript.append("    %s: %d files in %s" % (accident, len(victims), top))
+    if accident == "lock_after_all_renames":
+        rename_all(day, victims, twist != "unwatched")
     for number, path in enumerate(victims, 1):
         ACCIDENTS[accident](day, path)
-        if is_slow and number % SLOW_FILES == 0:
+        if twist == "slow" and number % SLOW_FILES == 0:
             day.pause()
     if accident == "remove_tree":
         shutil.rmtree(day.local(top))

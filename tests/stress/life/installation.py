@@ -195,7 +195,7 @@ class Installation:
     # ---- the clock -------------------------------------------------------------------------
 
     def now_ns(self):
-        return time.time_ns() + self.minutes_ahead * 60 * 10**9
+        return time.time_ns() + int(self.minutes_ahead * 60) * 10**9
 
     def now(self):
         """Returns the time for --at."""
@@ -204,7 +204,7 @@ class Installation:
 
     def pass_time(self, minutes):
         self.minutes_ahead += minutes
-        clocks.set_clock(self.site, "+%dm" % self.minutes_ahead)
+        clocks.set_clock(self.site, "+%d" % (self.minutes_ahead * 60))
 
     def pass_night(self):
         """The machines are off for 24 hours. From then on, all programs run on a false clock."""

@@ -19,7 +19,7 @@ import healing
 import past
 import user
 from checks import BUSY_STATES
-from day import HOME, LOGS
+from day import ARCHIVE, HOME, LOGS
 from installation import files_below, poll
 from model import ROOT, is_within
 from support import TIMEOUT_SECONDS, content_of
@@ -39,6 +39,7 @@ class Rescue:
         self.damaged, self.damaged_at = {}, None  # the files just before the undo
         self.outputs = []  # of the commands
         self.may_overwrite = False
+        self.old_undo = None  # of an alarm that the user has not answered
 
     # ---- before the undo -------------------------------------------------------------------
 
@@ -49,9 +50,22 @@ class Rescue:
         self.states = self.day.states[0 if self.twist == "slow" else self.caught_up:]
         self.before = self.states[-1]
 
-    def alarm(self):
+    def any_alarm(self):
         """Returns the advice for the folder's problem, or None."""
         return next((user.advice_of(problem) for problem in user.problems(self.life) if problem["code"] in ALARMS), None)
+
+    def alarm(self):
+        """The same, but None if only the unanswered alarm is left."""
+        advice = self.any_alarm()
+        return advice if advice and advice[0].words != self.old_undo else None
+
+    def clear_out(self):
+        """The user deletes her archive on purpose, and does not look at the status."""
+        folder.await_watcher(self.life)
+        shutil.rmtree(self.day.local(ARCHIVE))
+        self.day.settle()
+        self.old_undo = poll(self.alarm, "the alarm")[0].words
+        self.day.pause()
 
     def expect_no_alarm(self):
         if self.alarm():
@@ -128,6 +142,9 @@ class Rescue:
             self.day.settle()
             self.real.site.in_sync()
             advice = self.alarm()
+            if not advice and self.old_undo:
+                self.real.knarr(*self.any_alarm()[-1].words, "--yes")
+                self.life.removed += len(self.victims)
             if not advice:
                 return
             self.run(advice[0].words)

@@ -38,7 +38,7 @@ TOUR = """
     take_over w settled; exclude a tmp; redirect zip ab; write work/5.tmp 10; new_key; apply_plan; recover files settled;
     recover_consistent settled; lose_in_outage a all; encrypt
 """
-TOUR_OF_A_DAY = "begin a plain images hasty; bad_day overwrite young full calm 29; clear_out"
+TOUR_OF_A_DAY = "begin a plain images hasty; bad_day overwrite young full calm 29; clear_out; bad_day lock_after_all_renames old connected unanswered 3"
 TOUR_OF_DISKS = """
     begin az plain images s3; write mail/1.txt 300; begin_upload work/3.zip broken; overwrite; pull a; fill z 3; write mail/2.txt 70000;
     cut_power racing; attach a; free z; finish_upload work/3.zip; fill_primary 10 cut; recover_consistent racing; recover all racing;
@@ -144,7 +144,7 @@ def draw_values(chance, backups, files, saved):
         "accident": chance.choice(list(ACCIDENTS)),
         "first": chance.choice(["old", "young"]),
         "outage": chance.choice(["connected", "connected", "one_away", "paused", "behind", "away"]),
-        "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched"]),
+        "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched", "unanswered", "unanswered"]),
         "change": chance.choice(["write", "append", "remove"]),
         "trouble": chance.choice(["cut_power", "cut_power racing", "kill_server", "kill_worker", "write %s 300" % file]),
         "kill_at": chance.choice(["never", chance.randint(1, RECOVERY_STEPS), chance.randint(1, RECOVERY_STEPS)]),

@@ -302,13 +302,15 @@ def delete(life, path):
 # ---- a bad day -------------------------------------------------------------------------------
 
 
-def begin_day(life, seed):
+def begin_day(life, seed, has_archive=False):
     """Services that check the time of a request would refuse the false clock."""
     require(clocks.LIBRARIES and not life.real.service and "s3_api" not in life.real.conf())
     heal(life)
     watch(life)
     today = day.Day(life, random.Random("%s %d" % (seed, len(life.done))))
     today.add_old_files()
+    if has_archive:
+        today.add_archive()
     today.settle()
     heal(life)
     life.real.pass_night()
@@ -327,9 +329,12 @@ def begin_outage(life, backups):
 
 def bad_day(life, accident, first, backups, twist, seed):
     """An ordinary day with an outage from noon on, an accident, perhaps more work, and the undo that the status prints.
-    The accident may be "slow" or "unwatched", and the undo may meet "restore_killed" or "server_killed"."""
-    today = begin_day(life, seed)
+    The accident may be "slow" or "unwatched", and the undo may meet "restore_killed" or "server_killed".
+    Or the day begins with an "unanswered" alarm."""
+    today = begin_day(life, seed, has_archive=twist == "unanswered")
     rescue = Rescue(today, twist)
+    if twist == "unanswered":
+        rescue.clear_out()
     today.work(today.chance.randint(1, 3))
     rescue.note_backups()
     begin_outage(life, backups)
@@ -340,7 +345,7 @@ def bad_day(life, accident, first, backups, twist, seed):
         fill(life, name, today.chance.choice(BLOCKS_FOR_AN_ATTACK))
     if twist == "unwatched":
         life.real.kill()
-    rescue.victims = day.strike(today, accident, first, twist == "slow")
+    rescue.victims = day.strike(today, accident, first, twist)
     if twist == "unwatched":
         life.real.start()
     else:
