@@ -265,6 +265,12 @@ bursts_note_any_back(struct bursts *self)
 }
 
 bool
+bursts_need_no_overwrite(const struct bursts *self)
+{
+    return self->is_dated && self->worst.overwritten <= EDITS_MAX;
+}
+
+bool
 bursts_worst_covers(const struct bursts *self, uint64_t at_ns)
 {
     const uint64_t slack_ns = 1000000000; /* a row gets its time just after we hear of the change */

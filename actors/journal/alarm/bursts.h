@@ -92,6 +92,8 @@ void bursts_note_young_back(struct bursts *);
  * A write brings back any file of the loss. Use this if there is no snapshot that could tell which.
  */
 void bursts_note_any_back(struct bursts *);
+/* Return true if the alarm is about a burst whose undo replaces no file. */
+bool bursts_need_no_overwrite(const struct bursts *);
 bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
 
 /* An alarm begins or grows. Date it from the worst burst, if that holds most of the loss. */

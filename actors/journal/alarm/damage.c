@@ -37,7 +37,8 @@ is_lost(const struct alarm *self, uint64_t digest)
  * the path has no file.
  *
  * Ransomware may keep a file's time, and so does its undo. Such a write undoes only a large burst.
- * Otherwise an attack on the files of the day's ordinary edits would count as no damage.
+ * Otherwise an attack on the files of the day's ordinary edits would count as no damage. Nor is
+ * there anything to replace after a removal, however long its alarm has been raised.
  *
  * A slow attack may have hit a file at any time of the day, whatever time the alarm names just now.
  * But a file that has not changed all day has nothing to undo. Otherwise we would add the further steps
@@ -57,7 +58,8 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
 
     if (!row)
         return is_raised && walk->op->mtime_ns < since_ns;
-    if (!is_raised && walk->op->mtime_ns == row->mtime_ns && burst_is_ordinary(&bursts->worst))
+    if (is_raised ? bursts_need_no_overwrite(bursts)
+                  : walk->op->mtime_ns == row->mtime_ns && burst_is_ordinary(&bursts->worst))
         return false;
     return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
         (is_raised ? row->changed_ns >= first_hit_ns

@@ -619,6 +619,20 @@ def test_the_undo_of_the_attack_stays_if_the_removed_files_come_back_first(site,
 
 
 @pytest.mark.slow
+def test_an_attack_that_renames_and_keeps_the_times_is_no_undo_of_the_old_alarm(site):
+    old, _ = clear_out_and_work(site)
+    edit(site, "thesis")
+    before = files(site)
+    at(site, 0)
+    for name in before:
+        rename(site, name, name + ".locked")
+    site.in_sync()
+    write_with_time(site, {name + ".locked": b"pay for " + name.encode() for name in before}, 1e9)
+    site.knarr(*printed(site))
+    assert has_files(site, before) and undos(site) == [old]
+
+
+@pytest.mark.slow
 def test_after_an_attack_no_later_burst_gets_a_time(site):
     _, before = clear_out_and_work(site)
     encrypt_in_place(site, list(OLD)[:20])
