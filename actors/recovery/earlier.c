@@ -264,7 +264,7 @@ conclude(struct earlier *self, struct report *report)
     for (size_t i = 0; i < self->count; i++)
         if (self->backups[i].has_rows && catalog_is_broken(self->backups[i].manifest.index, report))
             return RETRY;
-    moment_print(query.at_ns, time);
+    moment_print_second(query.at_ns, time);
     for (size_t i = 0; i < self->count && (self->row_count == 0 || lacks_versions(self)); i++)
         if (self->backups[i].has_forged_past)
             return refuse_forged(self, &self->backups[i], report);
@@ -280,7 +280,7 @@ conclude(struct earlier *self, struct report *report)
         run->point = self->pages[base].span.point;
         if (!past_is_covered(self->pages, self->count, &query))
             summary_warn(run, "no backup reaches %s. Changes after %s may be missing", time,
-                moment_print(run->point.since_ns, since));
+                moment_print_second(run->point.since_ns, since));
     }
     run->summary.recovery_ns = query.is_consistent ? run->point.since_ns : 0;
     run->summary.moment_ns = query.is_consistent ? run->point.since_ns : query.at_ns;

@@ -304,7 +304,7 @@ note_folder_lag(struct recovery_run *self, uint64_t folder_ns)
     char time[MOMENT_BYTES];
     char *text = memory_print("the watcher has lagged since %s",
         folder_ns == FOLDER_NEVER_CURRENT ? "the server's last start, or earlier"
-                                          : moment_print(folder_ns, time));
+                                          : moment_print_second(folder_ns, time));
 
     summary_note(self, NOTE_FOLDER, NULL, text);
     free(text);

@@ -211,3 +211,13 @@ moment_print(uint64_t at_ns, char text[MOMENT_BYTES])
     strftime(text + length, MOMENT_BYTES - length, "%z", &parts);
     return text;
 }
+
+const char *
+moment_print_second(uint64_t at_ns, char text[MOMENT_BYTES])
+{
+    struct tm parts;
+
+    strftime(text, MOMENT_BYTES, "%Y-%m-%dT%H:%M:%S%z",
+        clock_local((time_t) (at_ns / NS_PER_S), &parts));
+    return text;
+}

@@ -51,5 +51,10 @@ enum { MOMENT_BYTES = 48 };
 
 /* "2026-05-12T10:02:03.250000000+0200": the exact time, for moment_parse(). Returns `text`. */
 const char *moment_print(uint64_t at_ns, char text[MOMENT_BYTES]);
+/*
+ * "2026-05-12T10:02:03+0200": for a sentence, while a command gets the exact time. The offset is for
+ * a reader in another time zone; the command line itself uses text_time().
+ */
+const char *moment_print_second(uint64_t at_ns, char text[MOMENT_BYTES]);
 
 #endif

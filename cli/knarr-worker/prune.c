@@ -187,7 +187,7 @@ take_refusal(const char *refusal)
         stderr);
     if (since_ns > 0)
         fprintf(stderr, "Until then, the latest time that the alarm allows is %s\n",
-            moment_print(since_ns - 1, time));
+            moment_print_second(since_ns - 1, time));
     fputs("If the alarm is false, or you give up the lost files, add --give-up\n", stderr);
     return true;
 }

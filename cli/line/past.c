@@ -108,7 +108,7 @@ check_backups(struct knarr *knarr)
     struct earlier_listing listing = { past.time, "/", SCOPE_PATH, skip_entry, note_backup,
         .context = &found };
     struct knarr_result result;
-    char time[MOMENT_BYTES];
+    char time[TEXT_FIELD_BYTES];
 
     earlier_list(knarr, &listing, &result);
     if (call_end(&result) != EXIT_DONE)
@@ -123,8 +123,7 @@ check_backups(struct knarr *knarr)
     }
     if (past.time.is_consistent) {
         past.time.at_ns = found.point_ns;
-        moment_print(found.point_ns, time);
-        call_notice("the recovery point is from %s", time);
+        call_notice("the recovery point is from %s", text_time(found.point_ns, time));
     }
     return true;
 }
@@ -183,7 +182,7 @@ choose_time(struct knarr *knarr, const char *path, struct period period)
     struct earlier_listing listing = { { period.last_ns, .backup = options.from }, path, SCOPE_PATH,
         note_modified, .context = &found, .rows = ROWS_ALL };
     struct knarr_result result;
-    char time[MOMENT_BYTES];
+    char time[TEXT_FIELD_BYTES];
 
     if (!*path || options.consistent || options.has_several ||
         period.last_ns - period.first_ns >= MTIME_SECOND)
@@ -193,7 +192,7 @@ choose_time(struct knarr *knarr, const char *path, struct period period)
     if (found.since_ns <= period.last_ns)
         return period.last_ns;
     call_notice("the file was modified at that time; knarr has had this version since %s",
-        moment_print(found.since_ns, time));
+        text_time(found.since_ns, time));
     return found.since_ns;
 }
 
@@ -374,7 +373,7 @@ refuse_absent(const char *uri, struct knarr_result *result)
     struct report report;
 
     report_set(&report, REFUSED, CAUSE_NOT_FOUND, "no backup has %.300s as of %s", uri,
-        text_moment(past.time.at_ns, time));
+        text_time(past.time.at_ns, time));
     return refuse(result, &report);
 }
 

@@ -79,9 +79,9 @@ print_result(const struct recovered *self, const json_t *result)
                                      : "a recovery would bring",
         json_object_get(result, "found"));
     printf("as of %s",
-        moment_ns ? text_moment(recovery_ns ? recovery_ns : moment_ns, text) : "an unknown time");
+        moment_ns ? text_time(recovery_ns ? recovery_ns : moment_ns, text) : "an unknown time");
     if (recovery_ns > 0 && recovery_ns < moment_ns)
-        printf(", with some later writes up to %s", text_moment(moment_ns, text));
+        printf(", with some later writes up to %s", text_time(moment_ns, text));
     else if (recovery_ns > 0 && self->is_ok && !may_differ_from_point)
         printf(", a recovery point");
     putchar('\n');

@@ -42,7 +42,7 @@ const char *text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES]);
  * daylight saving time ends.
  */
 const char *text_time(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
-/* The same with the fraction that --at needs to arrive at exactly this time. */
+/* The same with the fraction that --at needs to arrive at exactly this time; not for sentences. */
 const char *text_moment(uint64_t wall_ns, char into[TEXT_FIELD_BYTES]);
 
 /*

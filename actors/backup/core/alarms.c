@@ -51,7 +51,7 @@ alarm_refuse(const struct message_alarm *alarm, bool has_time, struct report *re
     if (has_time && alarm->since_ns > 0)
         report_set(report, REFUSED, CAUSE_CONFLICT,
             HOLDS_VERSIONS ". Until then, the latest time that the alarm allows is %s", folder,
-            moment_print(alarm->since_ns - 1, time));
+            moment_print_second(alarm->since_ns - 1, time));
     else
         report_set(report, REFUSED, CAUSE_CONFLICT, HOLDS_VERSIONS, folder);
     free(path);

@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import signal
+import time
 
 import pytest
 
@@ -142,13 +143,15 @@ def test_the_refusal_prints_the_latest_time_and_other_versions_can_go(site, how)
     prune = begin(site, how)
     for content in "older", "old":
         site.write("notes", content, "--wait")
+    written = int(time.time())
+    until(lambda: time.time() > written + 1, "the next second, since the refusal rounds its time down")
     attack(site)
     site.write("notes", "new")
     site.in_sync()
     site.stop(signal.SIGKILL)
     site.start()
     site.in_sync()
-    latest = re.search(r"latest time that the alarm allows is (\S+)", run(site, prune + "0s --yes", code=1))[1]
+    latest = re.search(r"latest time that the alarm allows is ([-\d]+T[:\d]+[-+]\d+)", run(site, prune + "0s --yes", code=1))[1]
     has(run(site, prune + "0s --yes %s/1.jpg" % URI, code=1), HELD)
     has(site.refused("backup", "prune", "far", "--versions-before", "0s"), HELD, URI, latest)
     has(run(site, prune + latest + " --yes"), "removed up to 5 ")

@@ -4,6 +4,7 @@ import glob
 import hashlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -407,7 +408,7 @@ def test_a_backup_that_was_away_says_so_and_another_backup_fills_the_gap(site):
     assert site.knarr("ls", "d", "--at", first, "--from", "b") == "old\n"
     has(site.refused("ls", "d", "--at", second, "--from", "b"), "d/changed may have had", "d/removed may have had")
     whole = site.run("ls", "d", "--at", second, "--from", "b", "--consistent", check=True)
-    assert (whole.stdout, b"the recovery point is from" in whole.stderr) == (b"old\n", True)
+    assert whole.stdout == b"old\n" and re.search(rb"the recovery point is from [-\d]+ [:\d]+\n", whole.stderr)
     site.knarr("restore", "--all", "--at", second, "--overwrite")
     assert files(site) == {"d/old": b"old", "d/changed": b"d/changed", "d/removed": b"d/removed"}
 
