@@ -73,26 +73,69 @@ point_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES]
     return status->recovery_point_ms == UINT64_MAX ? "none" : text;
 }
 
+/* The columns depend on all backups, so keep each row for print_backups(). */
 bool
 status_backup(void *context, const struct knarr_backup_status *status)
 {
     struct status *self = context;
+    struct knarr_backup_status *row;
+
+    self->rows = memory_resize(self->rows, (self->row_count + 1) * sizeof *self->rows);
+    row = &self->rows[self->row_count++];
+    *row = *status;
+    row->backup = view_dup(view_of(status->backup));
+    row->kind = view_dup(view_of(status->kind));
+    row->state = view_dup(view_of(status->state));
+    row->oldest_uri = view_dup(view_of(status->oldest_uri));
+    row->reason = view_dup(view_of(status->reason));
+    self->has_quarantined |= status->quarantined > 0;
+    self->has_refused |= status->refused > 0;
+    return true;
+}
+
+static void
+free_row(const struct knarr_backup_status *row)
+{
+    const char *const texts[] = { row->backup, row->kind, row->state, row->oldest_uri,
+        row->reason };
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        free((void *) (uintptr_t) texts[i]);
+}
+
+static void
+print_row(const struct status *self, const struct knarr_backup_status *row)
+{
     char bytes[TEXT_FIELD_BYTES], point[TEXT_FIELD_BYTES];
 
-    if (!self->has_begun)
-        puts("STATE       PENDING        BYTES        LAG  QUARANTINED  REFUSED  RECOVERY POINT  "
-             "BACKUP");
+    colour_print(stdout, row->state, 8);
+    printf(" %10" PRIu64 " %12s %8.1f s", row->pending, size_text(row->pending_bytes, bytes),
+        (double) row->lag_ms / 1000);
+    if (self->has_quarantined)
+        printf(" %12" PRIu64, row->quarantined);
+    if (self->has_refused)
+        printf(" %8" PRIu64, row->refused);
+    text_line(stdout, " %15s  %s (%s)", point_text(row, point), row->backup, row->kind);
+    print_oldest(row);
+    print_older(row);
+    print_reads(row);
+    print_versions(row, health_has(&self->health, HEALTH_FOLDER_LOST_FILES));
+}
+
+/* Print the rows that are kept, and forget them. */
+static void
+print_backups(struct status *self)
+{
+    if (self->row_count == 0)
+        return;
+    printf("STATE       PENDING        BYTES        LAG%s%s  RECOVERY POINT  BACKUP\n",
+        self->has_quarantined ? "  QUARANTINED" : "", self->has_refused ? "  REFUSED" : "");
+    for (size_t i = 0; i < self->row_count; i++) {
+        print_row(self, &self->rows[i]);
+        free_row(&self->rows[i]);
+    }
+    self->row_count = 0;
     self->has_begun = true;
-    colour_print(stdout, status->state, 8);
-    text_line(stdout, " %10" PRIu64 " %12s %8.1f s %12" PRIu64 " %8" PRIu64 " %15s  %s (%s)",
-        status->pending, size_text(status->pending_bytes, bytes), (double) status->lag_ms / 1000,
-        status->quarantined, status->refused, point_text(status, point), status->backup,
-        status->kind);
-    print_oldest(status);
-    print_older(status);
-    print_reads(status);
-    print_versions(status, health_has(&self->health, HEALTH_FOLDER_LOST_FILES));
-    return true;
 }
 
 static void
@@ -100,6 +143,7 @@ begin_path(struct status *self, const struct knarr_path_status *path_status)
 {
     if (self->current && strcmp(self->current, path_status->uri) == 0)
         return;
+    print_backups(self);
     if (!self->has_targets)
         putchar('\n');
     self->has_targets = true;
@@ -138,6 +182,7 @@ status_path(void *context, const struct knarr_path_status *path_status)
 void
 status_end(struct status *self, bool is_done)
 {
+    print_backups(self);
     if (is_done && self->has_begun)
         putchar('\n');
     if (is_done && self->folders.count > 0) {
@@ -146,5 +191,6 @@ status_end(struct status *self, bool is_done)
     }
     if (is_done)
         health_print_list(&self->health);
+    free(self->rows);
     free(self->current);
 }

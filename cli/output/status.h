@@ -31,6 +31,9 @@ struct status {
     struct excluded *excluded;
     size_t excluded_count;
     uint64_t paths, pending;
+    struct knarr_backup_status *rows; /* of the table for people, until it is printed */
+    size_t row_count;
+    bool has_quarantined, has_refused; /* a column appears only if some row needs it */
     struct health health;
     struct folders folders;
 };

@@ -85,6 +85,7 @@ def test_a_clock_that_jumps_makes_no_retry_storm(site):
     site.steer("control", "change fail retry io path=bad")
     site.write("viking://resources/bad", "bad")
     until(lambda: site.status()["quarantined"] == 1, "one path in quarantine")
+    has(site.knarr("status"), "LAG  QUARANTINED  RECOVERY POINT")
     time.sleep(1)  # until the waits have grown to 400 ms
     with JumpingClock(site):
         failures, seconds = failures_in(site, 2)
