@@ -167,3 +167,17 @@ service_set_reader(enum audience audience, const char *config, const char *works
     remedy_reader.sudo_config = strcmp(file, SERVICE_CONF) == 0 ? NULL : word.text;
     free(absolute);
 }
+
+const char *
+service_sudo(void)
+{
+    return remedy_reader.rights < RIGHTS_OWNER ? "sudo " : "";
+}
+
+/* The reader may be on another machine, so only the place of the file tells us. */
+char *
+service_worker_command(const char *config)
+{
+    return memory_print("%sknarr-worker --config %s",
+        view_begins(view_of(config), "/etc/knarr/") ? "sudo " : "", shell_word(config).text);
+}

@@ -35,4 +35,13 @@ enum audience {
  */
 void service_set_reader(enum audience, const char *config, const char *workspace);
 
+/*
+ * Return "sudo " if the reader needs it to manage the server, or else "". This is for a command that
+ * must not get --config, such as one in an answer to a stranger.
+ */
+const char *service_sudo(void);
+
+/* Return "knarr-worker --config FILE", with sudo for a system service. The caller frees it. */
+char *service_worker_command(const char *config);
+
 #endif

@@ -10,6 +10,7 @@
 #include "base/system/log_budget.h"
 #include "base/system/rights.h"
 #include "conf/authorized_keys.h"
+#include "conf/service.h"
 #include "transport/peer.h"
 
 #include <fcntl.h>
@@ -32,8 +33,8 @@ check_secret_file(const char *directory, struct report *report)
     if (fd < 0 && errno == ENOENT)
         outcome = report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "no key for encrypted connections at %.200s; " ADVICE "to make one: " CMD
-            "knarr access keygen %s/server" CMD_END,
-            path, shell_word(directory).text);
+            "%sknarr access keygen %s/server" CMD_END,
+            path, service_sudo(), shell_word(directory).text);
     else if (fd < 0 || disk->stat(fd, &found) != 0)
         outcome = report_errno_at(report, errno, path, "cannot read the key %.200s", path);
     else if (rights_expose_secret(&found))

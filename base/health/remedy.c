@@ -17,6 +17,7 @@ static const struct command {
 } commands[] = {
     { "knarr --account", RIGHTS_CLIENT, true },
     { "knarr backup --help", RIGHTS_NONE, false },
+    { "knarr backup list --workers", RIGHTS_OWNER, false },
     { "knarr backup list", RIGHTS_CLIENT, false },
     { "knarr backup limit", RIGHTS_CLIENT, true },
     { "knarr backup pause", RIGHTS_CLIENT, true },
@@ -50,6 +51,7 @@ static const struct command {
     { "knarr recover", RIGHTS_OWNER, false },
     { "knarr restore --help", RIGHTS_NONE, false },
     { "knarr cp", RIGHTS_CLIENT, true },
+    { "knarr drill --key", RIGHTS_OWNER, true }, /* a copy that root has made is private */
     { "knarr drill", RIGHTS_CLIENT, true },
     { "knarr get", RIGHTS_CLIENT, true },
     { "knarr ls", RIGHTS_CLIENT, true },

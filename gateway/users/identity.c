@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/names/base64.h"
+#include "conf/service.h"
 #include "gateway/request/answer.h"
 #include "gateway/request/exchange.h"
 #include "gateway/users/credential.h"
@@ -261,7 +262,8 @@ check_role(struct request *request, enum role min_role)
         !is_for_root(request->path))
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "The root key administers the server. For single files, use the key that "
-            "'knarr access add USER' prints");
+            "'%sknarr access add USER' prints",
+            service_sudo());
 }
 
 /* Find the user for a public route, if possible.  Refuse no request. */

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/names/percent.h"
+#include "conf/service.h"
 #include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 #include "gateway/users/credential.h"
@@ -94,7 +95,8 @@ fs_share(struct request *request)
         return;
     if (request->gateway->conf->http.auth != AUTH_KEY)
         answer_error(request, CAUSE_UNSUPPORTED, NULL,
-            "links need server.root_api_key, and the key of a user: knarr access add NAME");
+            "links need server.root_api_key, and the key of a user: %sknarr access add NAME",
+            service_sudo());
     else if (seconds < 1 || seconds > LIFETIME_SECONDS_MAX)
         answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "a link lasts from 1 second to 7 days");
     else

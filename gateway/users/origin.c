@@ -1,6 +1,7 @@
 #include "gateway/users/origin.h"
 
 #include "base/names/host.h"
+#include "conf/service.h"
 #include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 
@@ -8,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define ADD_KEY "On the server, run 'knarr access add NAME', and use the key that it prints"
+#define ADD_KEY "On the server, run '%sknarr access add NAME', and use the key that it prints"
 
 static bool
 is_same(struct view name, struct view other)
@@ -88,14 +89,18 @@ origin_is_allowed(struct request *request)
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "this request has come through a proxy (%.100s), but a server without keys is only for "
             "its own machine. " ADD_KEY,
-            mark);
+            mark, service_sudo());
         return false;
     }
     if (host && *host && !is_ours(conf, host)) {
-        answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
-            "%.200s is not the name of this server%s", host,
-            conf->auth == AUTH_DEV ? ", and without keys it is only for its own machine. " ADD_KEY
-                                   : "; set server.public_base_url if it is");
+        if (conf->auth == AUTH_DEV)
+            answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+                "%.200s is not the name of this server, and without keys it is only for its own "
+                "machine. " ADD_KEY,
+                host, service_sudo());
+        else
+            answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
+                "%.200s is not the name of this server; set server.public_base_url if it is", host);
         return false;
     }
     if (!origin || is_own_page(origin, host) || is_listed(conf, origin))

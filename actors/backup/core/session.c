@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
+#include "conf/service.h"
 
 enum { DOUBLINGS_MAX = 20, JITTER_PARTS = 8 };
 
@@ -51,8 +52,7 @@ backup_advise_prune(const struct backup *self, struct report *report)
         return;
     }
     command = self->args.relay
-        ? memory_print("knarr-worker --config %s",
-              shell_word(self->args.config ? self->args.config : "FILE").text)
+        ? service_worker_command(self->args.config ? self->args.config : "FILE")
         : memory_print("knarr backup prune %s", self->args.backend.name);
     report_set(report, RETRY, full.cause,
         "%.240s. " ADVICE "%s. Or give up old versions; to see what that would free, run%s: " CMD

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "base/names/moment.h"
 #include "base/names/shell.h"
+#include "conf/service.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -155,9 +156,8 @@ describe_plain_versions(struct journal *self, unsigned place, struct report *adv
 
     if (asked->plain_versions == 0)
         return;
-    command = has_worker
-        ? memory_print("knarr-worker --config %s", *file == '/' ? shell_word(file).text : "FILE")
-        : memory_print("knarr backup prune %s", place_name(self, place));
+    command = has_worker ? service_worker_command(*file == '/' ? file : "FILE")
+                         : memory_print("knarr backup prune %s", place_name(self, place));
     report_set(advice, REFUSED, CAUSE_NONE,
         "%" PRIu64 " kept version%s not encrypted. To give up all versions from before the "
         "encryption, first see what that would free%s: " CMD "%s --versions-before %s" CMD_END,

@@ -10,6 +10,7 @@
 #include "cli/line/options.h"
 #include "cli/setup/admin.h"
 #include "client/backups/operate.h"
+#include "conf/service.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -235,8 +236,8 @@ print_backup(const struct backup_preview *backup)
 {
     printf("%-8s  backup '%s'", change_names[backup->change], conf_of(backup)->name);
     if (backup->change == RENAMED)
-        printf(", until now '%s': run `knarr backup rename %s %s`", backup->was->name,
-            backup->was->name, backup->is->name);
+        printf(", until now '%s': run `%sknarr backup rename %s %s`", backup->was->name,
+            service_sudo(), backup->was->name, backup->is->name);
     if (backup->change == REMOVED)
         printf("  its files stay there");
     print_amount("copy", &backup->copy);

@@ -228,7 +228,7 @@ warn_of_backup(struct catalog *catalog, const struct conf_backend *backup)
     if (extras > 0)
         text_advice(stderr,
             "warning: '%s' has %" PRIu64 " file%s that the primary does not have. OpenViking 0.5.1 "
-            "or later can delete such files. `knarr backup prune %s` lists them.",
+            "or later can delete such files. `" CMD "knarr backup prune %s" CMD_END "` lists them.",
             backup->name, extras, extras == 1 ? "" : "s", backup->name);
     if (!backup->receives)
         fprintf(stderr,

@@ -3,6 +3,7 @@
 #include "base/bucket/xml.h"
 #include "base/disk.h"
 #include "base/names/object.h"
+#include "conf/service.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 
@@ -70,8 +71,8 @@ bucket_root_init(struct call *self, struct bucket_root *bucket, struct view name
             "'%.70s' is not the name of a bucket: a name %s.", bucket->name, flaw);
     if (!conf_s3_key_allows(self->access, bucket->name))
         return refuse(&self->refusal, S3_ACCESS_DENIED,
-            "The key '%s' may not use the bucket '%s'. See: knarr access list",
-            self->access->access_key, bucket->name);
+            "The key '%s' may not use the bucket '%s'. See: %sknarr access list",
+            self->access->access_key, bucket->name, service_sudo());
     mapping = conf_s3_mapping(&self->service->gateway->conf->s3, bucket->name);
     bucket->is_mapped = mapping;
     bucket->uri = mapping ? view_dup(view_of(mapping)) : memory_print(URI_S3 "%s", bucket->name);

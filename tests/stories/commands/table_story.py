@@ -65,7 +65,7 @@ def test_remedies_know_the_commands_of_the_table_and_which_of_them_take_endpoint
     names = command_names()
     assert len(rows) > 20, rows
     for words, _, _ in rows:
-        assert any((name + " ").startswith(re.sub(" (--help|primary)$", "", words) + " ") for name in names), words
+        assert any((name + " ").startswith(re.sub(" (--[a-z]+|primary)$", "", words) + " ") for name in names), words
     for name in names:
         row = next((row for row in rows if (name + " ").startswith(row[0] + " ")), None)
         if row and row[1] != "NONE":
