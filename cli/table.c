@@ -10,9 +10,9 @@
 #endif
 
 enum {
-    TAKES_PATHS = CONNECTS | HAS_ACCOUNT | HAS_SHORT_PATHS,
-    READS_FILES = TAKES_PATHS | HAS_LOCAL_PATHS,
-    WRITES_FILES = TAKES_PATHS | HAS_NEW_PATHS,
+    TAKES_PATHS = CONNECTS | HAS_ACCOUNT | HAS_PATHS,
+    CHANGES_FILES = TAKES_PATHS | CHANGES_PATHS,
+    WRITES_FILES = TAKES_PATHS | CREATES_PATHS | ESCAPES_PATHS,
 };
 
 static const struct command setup_commands[] = {
@@ -93,13 +93,14 @@ static const struct command setup_commands[] = {
     { "backup check", "NAME [forced|lost]", "Check a backup of the configuration on standard input",
         "knarr backup check usb <next.conf", IS_INTERNAL, 1, 2,
         WITH_SERVER(run_backup_check, NULL) },
-    { "folder add", "DIR [PATH]", "Keep a copy of a local folder, or change its excludes",
+    { "folder add", "DIR [PATH|DIR]", "Keep a copy of a local folder, or change its excludes",
         "knarr folder add ~/Photos\n"
         "knarr folder add ~/src code --exclude '*.o'",
-        HAS_SHORT_PATHS, 1, 2, .run = run_folder_add, .options = folder_add_options,
+        HAS_PATHS | CREATES_PATHS, 1, 2, .run = run_folder_add, .options = folder_add_options,
         .details =
             "knarr watches the folder, and copies each change to the server and its backups.\n"
-            "The copy is at PATH, or else under the folder's own name." },
+            "The copy is at PATH, or else under the folder's own name. If a folder has moved,\n"
+            "give its new directory, and then the absolute path of the old one." },
     { "folder list", "", "List the watched folders and their state", "knarr folder list", CONNECTS,
         0, 0, .run = run_folder_list, .options = json_option },
     { "folder remove", "DIR", "Stop watching a folder, without deleting any file",
@@ -192,7 +193,7 @@ static const struct command setup_commands[] = {
 static const struct command check_commands[] = {
     { "status", "[PATH]", "Show the state of the backups, and any problems",
         "knarr status\n"
-        "knarr status photos/a.jpg",
+        "knarr status ~/Pictures/1.jpg",
         TAKES_PATHS, 0, 1, .run = run_status, .options = status_options,
         .details = "With a PATH, it also shows which backups have each file there." },
     { "wait", "[SEQ|PATH|DIR]", "Wait until the backups have all changes",
@@ -228,7 +229,7 @@ static const struct command rescue_commands[] = {
     { "versions", "PATH", "List the earlier versions of a file, with their times",
         "knarr versions notes/todo.txt\n"
         "knarr versions -r notes --since yesterday",
-        READS_FILES, 1, 1, .run = run_versions, .options = versions_options,
+        TAKES_PATHS, 1, 1, .run = run_versions, .options = versions_options,
         .details =
             "To find a deleted file, use 'knarr ls --deleted'. To get a version back, give its\n"
             "time to 'knarr restore --at'. To look at it first, use 'knarr cat --at'." },
@@ -238,7 +239,7 @@ static const struct command rescue_commands[] = {
         "knarr restore notes/todo.txt --at yesterday --overwrite\n"
         "knarr restore photos --at 2h --dry-run\n"
         "knarr restore --all --at '2026-05-12 10:00' --overwrite",
-        READS_FILES, 0, 1, .run = run_restore, .options = restore_options,
+        TAKES_PATHS, 0, 1, .run = run_restore, .options = restore_options,
         .details =
             "\n"
             "A deleted file or directory needs no time. For a directory that still exists, you\n"
@@ -306,18 +307,18 @@ static const struct command file_commands[] = {
     { "get", "PATH... FILE|-", "Download files or directories, also as they were earlier",
         "knarr get photos/a.jpg .\n"
         "knarr get -r documents ~/old-documents --at yesterday",
-        READS_FILES, 2, MANY, .run = run_get, .options = get_options },
+        TAKES_PATHS, 2, MANY, .run = run_get, .options = get_options },
     { "ls", "[PATH...]", "List directories, or with --deleted what they have lost",
         "knarr ls -lh photos\n"
         "knarr ls --deleted -r photos",
-        READS_FILES, 0, MANY, .run = run_ls, .options = ls_options },
-    { "cat", "PATH...", "Print files", "knarr cat notes/todo.txt", READS_FILES, 1, MANY,
+        TAKES_PATHS, 0, MANY, .run = run_ls, .options = ls_options },
+    { "cat", "PATH...", "Print files", "knarr cat notes/todo.txt", TAKES_PATHS, 1, MANY,
         .run = run_read, .options = read_command_options },
     { "write", "PATH --content TEXT | --from-file FILE | -", "Create or change a file",
         "knarr write notes/todo.txt --content \"buy milk\" --wait\n"
         "date | knarr write log.txt --append -",
         WRITES_FILES, 1, 2, .run = run_write, .options = write_command_options },
-    { "rm", "PATH...", "Remove files or directories", "knarr rm -r photos/blurry", TAKES_PATHS, 1,
+    { "rm", "PATH...", "Remove files or directories", "knarr rm -r photos/blurry", CHANGES_FILES, 1,
         MANY, .run = run_rm, .options = rm_options, .details = "A missing file is no error." },
     { "share", "PATH", "Print a link with which anybody can download a file",
         "knarr share photos/a.jpg --for 12h", TAKES_PATHS, 1, 1, .run = run_share,
@@ -326,21 +327,22 @@ static const struct command file_commands[] = {
         TAKES_PATHS | IS_MINOR, 2, MANY, .run = run_cp, .options = cp_options,
         .details = "For local files, use 'knarr put' and 'knarr get'." },
     { "mv", "PATH... NEW-PATH", "Rename or move files or directories",
-        "knarr mv a.jpg b.jpg photos/", WRITES_FILES | IS_MINOR, 2, MANY, .run = run_mv,
-        .options = change_options },
+        "knarr mv a.jpg b.jpg photos/", CHANGES_FILES | ESCAPES_PATHS | IS_MINOR, 2, MANY,
+        .run = run_mv, .options = change_options },
     { "mkdir", "PATH...", "Create directories, with their parents", "knarr mkdir photos/2026",
-        TAKES_PATHS | IS_MINOR, 1, MANY, .run = run_mkdir, .options = mkdir_options },
+        TAKES_PATHS | CREATES_PATHS | IS_MINOR, 1, MANY, .run = run_mkdir,
+        .options = mkdir_options },
     { "tree", "[PATH]", "Print a directory with its subdirectories", "knarr tree photos -L 2",
-        READS_FILES | IS_MINOR, 0, 1, .run = run_tree, .options = tree_options },
+        TAKES_PATHS | IS_MINOR, 0, 1, .run = run_tree, .options = tree_options },
     { "stat", "PATH...", "Print the attributes of files or directories", "knarr stat photos/a.jpg",
-        READS_FILES | IS_MINOR, 1, MANY, .run = run_stat, .options = json_option },
+        TAKES_PATHS | IS_MINOR, 1, MANY, .run = run_stat, .options = json_option },
     { "du", "[PATH...]", "Add up the sizes of the files below a directory",
-        "knarr du -h -d 1 photos", READS_FILES | IS_MINOR, 0, MANY, .run = run_du,
+        "knarr du -h -d 1 photos", TAKES_PATHS | IS_MINOR, 0, MANY, .run = run_du,
         .options = du_options },
     { "changes", "[PATH]", "Print what has changed below a directory, or in a bucket",
         "knarr changes photos --cursor now --follow\n"
         "knarr changes s3://photos --json",
-        READS_FILES | IS_MINOR, 0, 1, .run = run_changes, .options = changes_options,
+        TAKES_PATHS | IS_MINOR, 0, 1, .run = run_changes, .options = changes_options,
         .details =
             "The last line has a cursor. Give it to --cursor to get only the later changes." },
     { "glob", "PATTERN [-u PATH]", "Find files by name", "knarr glob '**/*.md' -u notes",
@@ -350,14 +352,14 @@ static const struct command file_commands[] = {
         "knarr grep -i 'milk|bread' -u notes", TAKES_PATHS | IS_MINOR, 1, 1, .run = run_grep,
         .options = grep_options },
     { "read", "PATH", "Print a file, or a part of it",
-        "knarr read log.txt --offset 1024 --limit 80", READS_FILES | IS_MINOR, 1, 1,
+        "knarr read log.txt --offset 1024 --limit 80", TAKES_PATHS | IS_MINOR, 1, 1,
         .run = run_read, .options = read_command_options },
     { "chmod", "MODE PATH...", "Change the permissions of files or directories",
-        "knarr chmod 600 notes/private.txt", TAKES_PATHS | IS_MINOR, 2, MANY, .run = run_chmod,
+        "knarr chmod 600 notes/private.txt", CHANGES_FILES | IS_MINOR, 2, MANY, .run = run_chmod,
         .options = change_options },
     { "truncate", "PATH SIZE", "Shorten a file, or extend it with zeros",
-        "knarr truncate log.txt 0", WRITES_FILES | IS_MINOR, 1, 2, .run = run_truncate,
-        .options = truncate_options },
+        "knarr truncate log.txt 0", CHANGES_FILES | ESCAPES_PATHS | IS_MINOR, 1, 2,
+        .run = run_truncate, .options = truncate_options },
     { .name = NULL },
 };
 

@@ -24,15 +24,16 @@ enum trait {
     HAS_ACCOUNT = 1 << 1,   /* --account and --user */
     HAS_NO_CONFIG = 1 << 2, /* not even --config */
 
-    /* What a PATH may be, beside a URI. */
-    HAS_SHORT_PATHS = 1 << 3, /* below viking://resources */
-    HAS_LOCAL_PATHS = 1 << 4, /* in a watched folder */
-    HAS_NEW_PATHS = 1 << 5,   /* a new name, in which # and ? need an escape */
+    /* What happens to a PATH. See cli/line/watched_path.h. */
+    HAS_PATHS = 1 << 3,     /* a short path, or one in a watched folder, becomes a URI */
+    CHANGES_PATHS = 1 << 4, /* the command changes or removes the file */
+    CREATES_PATHS = 1 << 5, /* the command may create it, as with each NEW-PATH */
+    ESCAPES_PATHS = 1 << 6, /* # and ? need an escape, as in every write */
 
     /* Where the command is shown. */
-    IS_MINOR = 1 << 6,    /* `knarr --help` gives only its name */
-    IS_UNLISTED = 1 << 7, /* only in the manual: OpenViking's scripts type it */
-    IS_INTERNAL = 1 << 8, /* nowhere: only knarr runs it */
+    IS_MINOR = 1 << 7,    /* `knarr --help` gives only its name */
+    IS_UNLISTED = 1 << 8, /* only in the manual: OpenViking's scripts type it */
+    IS_INTERNAL = 1 << 9, /* nowhere: only knarr runs it */
 };
 
 struct command {

@@ -7,6 +7,7 @@
 #include "cli/line/call.h"
 #include "cli/line/options.h"
 #include "cli/line/several.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/entry.h"
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
@@ -114,7 +115,8 @@ copy_source(struct copying *self, struct call *call)
 
     self->target = goes_into ? several_join(target, source->uri) : memory_print("%s", target);
     if (source->is_directory && !options.recursive)
-        return call_failed("%s is a directory; copy it with -r", source->uri);
+        return call_failed("%s is a directory; copy it with -r",
+            watched_path_name(source->uri).text);
     if (is_within(self->target, source->uri))
         return call_failed("%s cannot be copied to or into itself", source->uri);
     if (several_lacks_bucket(call, self->target))

@@ -6,6 +6,7 @@
 #include "cli/line/past.h"
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
 #include "client/mirror/local.h"
@@ -165,7 +166,7 @@ get_found(struct call *call, const struct knarr_entry *found,
     if (!found->is_directory)
         return get_file(call, found, file, read_options);
     if (!options.recursive)
-        return call_failed("%s is a directory; get it with -r", found->uri);
+        return call_failed("%s is a directory; get it with -r", watched_path_name(found->uri).text);
     if (options.receipt)
         return call_usage(call, "--receipt is only for single files, and not for a directory");
     if (options.has_several && local_is_alias(file))

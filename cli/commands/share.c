@@ -15,6 +15,7 @@
 #include "cli/commands/access.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/json.h"
 #include "conf/conf.h"
 
@@ -196,7 +197,8 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
         return call_failed("%s is in no bucket. Make its directory a bucket, which every key for "
                            "all buckets can use: " CMD
                            "knarr config set s3_api.buckets.shared-%zu %s" CMD_END,
-            uri, self->conf->s3.bucket_count + 1, shell_word(directory).text);
+            watched_path_name(uri).text, self->conf->s3.bucket_count + 1,
+            shell_word(directory).text);
     if (!self->key)
         return call_failed("there is no key%s%s of the account '%s' for the bucket of %s; run: " CMD
                            "knarr access add %s --bucket %s --read-only" CMD_END,
@@ -248,7 +250,8 @@ share(struct call *call, const struct conf *conf, uint64_t seconds)
     if (knarr_stat(call->knarr, call->arguments[0], copy_file_uri, &uri, &result) != KNARR_DONE)
         code = call_refused(&result);
     else if (!uri || !find_path(&self, uri, self.path))
-        code = call_failed("%s is a directory; a link leads to one file", call->arguments[0]);
+        code = call_failed("%s is a directory; a link leads to one file",
+            watched_path_name(call->arguments[0]).text);
     else
         code = find_listed(&self, call) ? share_file(&self, uri, seconds) : EXIT_FAILED;
     conf_free(&self.conf);

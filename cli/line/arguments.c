@@ -55,7 +55,7 @@ char *
 arguments_uri(const char *word)
 {
     const bool may_be_mapped =
-        view_begins(view_of(word), URI_S3) && (options.config || !options.endpoint);
+        view_begins(view_of(word), URI_S3) && (options.config || !call_is_given(options.endpoint));
     struct conf *conf = may_be_mapped ? call_conf(false) : NULL;
     char *uri = conf_s3_expand_uri(conf ? &conf->s3 : NULL, word);
 
@@ -63,10 +63,7 @@ arguments_uri(const char *word)
     return uri;
 }
 
-/*
- * Return the URI of the watched folder that the word names, on the heap; or NULL. An absolute path may
- * also lie in that folder. A relative path in the folder could be a short URI.
- */
+/* Return the URI of the watched folder whose directory the word names, on the heap; or NULL. */
 static char *
 resolve_folder(const char *word)
 {
@@ -76,8 +73,7 @@ resolve_folder(const char *word)
 
     for (size_t i = 0; path && !uri && i < conf->folder_count; i++)
         if (strcmp(path, conf->folders[i].path) == 0 ||
-            (real && strcmp(real, conf->folders[i].path) == 0) ||
-            (*word == '/' && path_is_under(view_of(path), view_of(conf->folders[i].path))))
+            (real && strcmp(real, conf->folders[i].path) == 0))
             uri = memory_print("%s", conf->folders[i].uri);
     free(real);
     free(path);
@@ -92,25 +88,49 @@ is_digits(const char *word)
 }
 
 /*
- * Return the word on the heap, with a short path expanded.  "wait 12x" is a mistyped number.
- * A wait for the path "12x" would succeed at once.
+ * Return true for the number of a change. "wait 12x" is a mistyped number, unless there is such a
+ * local file, because a wait for the path "12x" would succeed at once.
  */
-static char *
-expand(const char *placeholder, const char *word)
+static bool
+is_number(const char *placeholder, const char *word)
 {
-    const bool is_number =
-        strstr(placeholder, "SEQ") && isdigit((unsigned char) *word) && !strchr(word, '/');
-    char *folder =
-        strstr(placeholder, "PATH|DIR") && !is_digits(word) ? resolve_folder(word) : NULL;
-
-    if (folder)
-        return folder;
-    return usage_role(placeholder) == ROLE_URI && !is_number ? arguments_uri(word)
-                                                             : memory_print("%s", word);
+    return strstr(placeholder, "SEQ") && isdigit((unsigned char) *word) && !strchr(word, '/') &&
+        (is_digits(word) || !places_exists(word));
 }
 
-static void
-expand_options(const struct usage *usage)
+static enum path_use
+use_of(const struct command *command, const char *placeholder)
+{
+    if (command->traits & CREATES_PATHS || strcmp(placeholder, "NEW-PATH") == 0)
+        return PATH_IS_CREATED;
+    return command->traits & CHANGES_PATHS ? PATH_IS_CHANGED : PATH_IS_READ;
+}
+
+/* Return the word as the command gets it, on the heap. NULL: the mistake is printed. */
+static char *
+prepare(struct call *call, const char *placeholder, const char *given)
+{
+    const unsigned traits = call->command->traits;
+    const enum path_use use = use_of(call->command, placeholder);
+    char *uri = NULL, *escaped;
+
+    if (!(traits & HAS_PATHS) || usage_role(placeholder) != ROLE_URI ||
+        is_number(placeholder, given))
+        return memory_print("%s", given);
+    if (strstr(placeholder, "PATH|DIR") && (use == PATH_IS_READ || *given == '/'))
+        uri = resolve_folder(given);
+    if (!uri)
+        uri = watched_path_uri(call, given, use);
+    if (!uri || !(traits & ESCAPES_PATHS) || strcmp(uri, given) == 0)
+        return uri;
+    escaped = arguments_writable(uri);
+    free(uri);
+    return escaped;
+}
+
+/* Do the same for the options that take a PATH. False: the mistake is printed. */
+static bool
+prepare_options(struct call *call, const struct usage *usage)
 {
     for (int i = 0; i < usage->option_count; i++) {
         const struct poptOption *row = usage->options[i].row;
@@ -120,9 +140,12 @@ expand_options(const struct usage *usage)
             !*value)
             continue;
         given = *value;
-        *value = arguments_uri(given);
+        *value = prepare(call, usage->options[i].value, given);
         free(given);
+        if (!*value)
+            return false;
     }
+    return true;
 }
 
 static void
@@ -194,32 +217,14 @@ put_mode_first(const struct usage *usage, const char **words, int count)
     words[1] = first;
 }
 
-/* Return the word as the command gets it, on the heap. NULL: the mistake is printed. */
-static char *
-prepare(struct call *call, const char *placeholder, const char *given)
-{
-    const unsigned traits = call->command->traits;
-    char *word, *escaped;
-
-    if (!(traits & HAS_SHORT_PATHS))
-        return memory_print("%s", given);
-    if ((traits & HAS_LOCAL_PATHS) && usage_role(placeholder) == ROLE_URI)
-        return watched_path_uri(call, given);
-    word = expand(placeholder, given);
-    if (!(traits & HAS_NEW_PATHS) || strcmp(word, given) == 0)
-        return word;
-    escaped = arguments_writable(word);
-    free(word);
-    return escaped;
-}
-
 enum exit_code
 arguments_run(struct call *call)
 {
     const char **given = call->arguments;
     const int count = call->count;
     struct usage usage;
-    enum exit_code code = EXIT_DONE;
+    enum exit_code code;
+    bool is_prepared;
     char **words;
 
     usage_read(&usage, call->command);
@@ -228,16 +233,20 @@ arguments_run(struct call *call)
     if (count > call->command->most)
         return call_usage(call, "unexpected argument '%s'", given[call->command->most]);
     put_mode_first(&usage, given, count);
-    expand_options(&usage);
+    is_prepared = prepare_options(call, &usage);
     words = memory_new(((size_t) count + 1) * sizeof *words);
-    for (int i = 0; i < count && code == EXIT_DONE; i++) {
+    for (int i = 0; i < count && is_prepared; i++) {
         words[i] = prepare(call, usage_slot(&usage, i, count), given[i]);
-        if (!words[i])
-            code = call->status == EXIT_DONE ? EXIT_FAILED : call->status;
+        is_prepared = words[i];
     }
+    /* If a path has needed the server, connect anew, because only the command knows what it awaits. */
+    knarr_close(&call->knarr);
+    delay_end();
     call->arguments = (const char **) words;
-    if (code == EXIT_DONE)
+    if (is_prepared)
         code = several_run(call, &usage);
+    else
+        code = call->status == EXIT_DONE ? EXIT_FAILED : call->status;
     if (code == EXIT_FAILED && count > 0)
         hint(usage.slots[0], given[0]);
     if (code == EXIT_FAILED && options.on)

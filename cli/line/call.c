@@ -8,6 +8,7 @@
 #include "cli/line/arguments.h"
 #include "cli/line/client_keys.h"
 #include "cli/line/options.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/text.h"
 #include "cli/table.h"
 #include "client/result.h"
@@ -119,7 +120,8 @@ call_notice_if_missing(struct call *call, const char *uri)
 
     knarr_stat(call->knarr, uri, call_copy_entry, &(struct knarr_entry){ .size = 0 }, &result);
     if (strcmp(result.cause, cause_name(CAUSE_NOT_FOUND)) == 0)
-        call_notice("note that there is no file or directory %s", uri);
+        call_notice("note that there is no file or directory %s on the server",
+            watched_path_name(uri).text);
     knarr_result_clear(&result);
 }
 

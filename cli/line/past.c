@@ -316,7 +316,8 @@ past_may_replace(struct knarr *knarr, const char *uri, const char *local_path,
         "%s stays, because no backup is sure of its version at that time. To take the newest one "
         "that is known, and keep the present one: " CMD
         "knarr restore %s --at %s --overwrite" CMD_END,
-        local_path, shell_word(uri).text, moment_print(past.time.at_ns, time));
+        local_path, shell_word(watched_path_name(uri).text).text,
+        moment_print(past.time.at_ns, time));
     refuse(result, &report);
     return false;
 }
@@ -335,7 +336,7 @@ note_gap_and_visit(void *context, const struct earlier_entry *found)
     if (!*uri)
         return true;
     if (found->has_gap)
-        past_note_gap(uri);
+        past_note_gap(watched_path_name(uri).text);
     return !found->exists || self->visit(self->context, found);
 }
 
@@ -372,8 +373,8 @@ refuse_absent(const char *uri, struct knarr_result *result)
     char time[TEXT_FIELD_BYTES];
     struct report report;
 
-    report_set(&report, REFUSED, CAUSE_NOT_FOUND, "no backup has %.300s as of %s", uri,
-        text_time(past.time.at_ns, time));
+    report_set(&report, REFUSED, CAUSE_NOT_FOUND, "no backup has %.300s as of %s",
+        watched_path_name(uri).text, text_time(past.time.at_ns, time));
     return refuse(result, &report);
 }
 

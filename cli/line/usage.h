@@ -14,8 +14,8 @@
  *
  * The placeholder tells the role of an argument, or of an option's value:
  *
- *     contains PATH                  a file or a directory on the server
- *     contains PATH|DIR              the same, or the directory of a watched folder
+ *     contains PATH                  a file or a directory on the server, or in a watched folder
+ *     contains PATH|DIR              the same, or a watched folder itself, even for a write
  *     NAME, BACKUP, OLD              the name of a backup
  *     FILE, DIR, KEY, *.conf         a local file or directory
  *     TEXT                           any text; no other value of an option may be empty

@@ -19,6 +19,7 @@ static struct {
     struct {
         char *directory, *uri;
         bool is_trusted;
+        bool is_typed; /* the user has given a local path in it */
     } at[FOLDERS_MAX];
     size_t count;
     size_t found; /* the index of the folder of the last local path */
@@ -73,10 +74,29 @@ watched_path_is_trusted(const struct folder *folder)
 {
     read_folders();
     for (size_t i = 0; i < folders.count; i++)
-        if (folders.at[i].is_trusted && strcmp(folders.at[i].directory, folder->directory) == 0 &&
+        if ((folders.at[i].is_trusted || folders.at[i].is_typed) &&
+            strcmp(folders.at[i].directory, folder->directory) == 0 &&
             strcmp(folders.at[i].uri, folder->uri) == 0)
             return true;
     return false;
+}
+
+struct path_name
+watched_path_name(const char *uri)
+{
+    char path[PATH_BYTES_MAX + 1], top[PATH_BYTES_MAX + 1];
+    struct path_name name;
+
+    snprintf(name.text, sizeof name.text, "%s", uri);
+    call_path_or_empty(uri, path);
+    for (size_t i = 0; i < folders.count && *path; i++) {
+        call_path_or_empty(folders.at[i].uri, top);
+        if (folders.at[i].is_typed &&
+            (strcmp(path, top) == 0 || path_is_under(view_of(path), view_of(top))))
+            snprintf(name.text, sizeof name.text, "%s%s", folders.at[i].directory,
+                path + strlen(top));
+    }
+    return name;
 }
 
 /* ---- from a local path to a URI -------------------------------------------------------------- */
@@ -204,11 +224,13 @@ means_copy(struct call *call, const char *word, const char *short_uri, const cha
 {
     if (strcmp(short_uri, copy) == 0)
         return true;
-    if (!call_has_server() || !call_connect(call) || !is_known(call->knarr, copy))
+    if (!call_has_server() || !call_connect(call))
+        return false;
+    if (!places_exists(word) && !is_known(call->knarr, copy))
         return false;
     if (!is_known(call->knarr, short_uri))
         return true;
-    call_notice("%s means %s. For %s in the watched folder, write ./%s", word, short_uri, copy,
+    call_notice("%s means %s. For the file in the watched folder, write ./%s", word, short_uri,
         word);
     return false;
 }
@@ -234,23 +256,69 @@ is_only_local(const char *word)
     return !has_scope;
 }
 
-char *
-watched_path_uri(struct call *call, const char *word)
+static bool
+is_plain(const char *word)
 {
-    const bool is_plain = *word != '/' && !has_first_part(word, ".") && !has_first_part(word, "..");
+    return *word != '/' && !has_first_part(word, ".") && !has_first_part(word, "..");
+}
+
+/* Return true if the word is a short path or a URI, even in a watched folder. */
+static bool
+is_never_local(const char *word, enum path_use use)
+{
+    if (use == PATH_IS_READ || is_only_local(word))
+        return false;
+    return use == PATH_IS_CREATED || !has_first_part(word, ".");
+}
+
+/* Tell a user who may have meant the watched folder where a write goes instead. */
+static void
+note_short_path(const char *word, const char *short_uri, enum path_use use)
+{
+    const bool looks_local =
+        use == PATH_IS_CREATED ? has_first_part(word, ".") : is_plain(word) && places_exists(word);
+    char *copy = looks_local && read_folders() ? find_copy(word) : NULL;
+
+    if (copy && strcmp(copy, short_uri) != 0)
+        call_notice("%s means %s here, and not the path in the watched folder", word, short_uri);
+    free(copy);
+}
+
+/* Return the copy that the user has named; or NULL, with an error, if the command would change it. */
+static char *
+use_copy(const char *word, char *take_copy, enum path_use use)
+{
+    folders.at[folders.found].is_typed = true;
+    if (use == PATH_IS_READ)
+        return take_copy;
+    call_failed(
+        "%s belongs to the watched folder %s. Make the change in that folder, and knarr will "
+        "copy it",
+        word, folders.at[folders.found].directory);
+    free(take_copy);
+    return NULL;
+}
+
+char *
+watched_path_uri(struct call *call, const char *word, enum path_use use)
+{
     char *uri = arguments_uri(word), *copy;
 
     if (!*word || strstr(word, ":/"))
         return uri;
-    if (!read_folders() && !is_plain && !(call_connect(call) && ask_for_folders(call->knarr))) {
+    if (is_never_local(word, use)) {
+        note_short_path(word, uri, use);
+        return uri;
+    }
+    if (!read_folders() && !is_plain(word) &&
+        !(call_connect(call) && ask_for_folders(call->knarr))) {
         free(uri);
         return NULL;
     }
     copy = find_copy(word);
-    if (copy && (!is_plain || means_copy(call, word, uri, copy))) {
-        folders.at[folders.found].is_trusted = true;
+    if (copy && (!is_plain(word) || means_copy(call, word, uri, copy))) {
         free(uri);
-        return copy;
+        return use_copy(word, copy, use);
     }
     free(copy);
     if (!is_only_local(word))

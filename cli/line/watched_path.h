@@ -2,24 +2,44 @@
 #define CLI_LINE_WATCHED_PATH_H
 
 /*
- * watched_path - lets the commands that read files take a local path in a watched folder.
+ * watched_path - lets every command that takes a path on the server take a local path in a watched
+ * folder.
  *
- *     the word              in a watched folder                    elsewhere
- *     ------------------    -----------------------------------    ----------------------------
- *     /home/ann/a  ../a     the copy of that file                  an error; but /resources/a
- *     ./a  .                the copy of that file                  a short path
- *     a                     a short path if knarr has ever had     a short path
- *                           that file; else the copy
+ *                          in a watched folder, for a command that
+ *     the word             reads             changes         creates         elsewhere
+ *     -----------------    --------------    ------------    ------------    ------------------
+ *     /home/ann/a  ../a    the copy          an error        an error        an error
+ *     ./a  .               the copy          an error        a short path    a short path
+ *     a                    either of them    a short path    a short path    a short path
  *
- * A short path is one below viking://resources (arguments.h). The local file need not exist any
- * more.
+ * A short path is one below viking://resources (arguments.h), and /resources/a is a URI. "Either"
+ * is the short path if knarr has ever had that file, or if the folder has not. The local file need
+ * not exist any more.
+ *
+ * Only the watcher may change a copy, so the error says to change the folder instead. A write never
+ * guesses, and `knarr put a.jpg .` works in every directory. But `knarr rm ./a` must not remove
+ * another file than the one that `knarr ls ./a` has shown.
  */
 
 #include "cli/line/call.h"
 #include "client/folder.h"
 
-/* Return the URI for a word of the user, on the heap. NULL: the mistake is printed. */
-char *watched_path_uri(struct call *, const char *word);
+enum path_use { PATH_IS_READ, PATH_IS_CHANGED, PATH_IS_CREATED };
+
+/*
+ * Return the URI for a word of the user, on the heap. This may connect. NULL: the mistake is printed.
+ */
+char *watched_path_uri(struct call *, const char *word, enum path_use);
+
+struct path_name {
+    char text[2 * PATH_BYTES_MAX];
+};
+
+/*
+ * Return the name of a file for a message: its local path if the user has typed one in that folder,
+ * and otherwise the URI itself.
+ */
+struct path_name watched_path_name(const char *uri);
 
 bool watched_path_is_in_folder(struct knarr *, const char *local_path);
 /*

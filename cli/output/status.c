@@ -2,6 +2,7 @@
 
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "cli/line/watched_path.h"
 #include "cli/output/folders.h"
 #include "cli/output/health.h"
 #include "cli/output/text.h"
@@ -14,7 +15,7 @@ static void
 print_oldest(const struct knarr_backup_status *status)
 {
     if (*status->oldest_uri && strcmp(status->oldest_uri, "/") != 0) /* "/": the whole first copy */
-        text_line(stdout, "    oldest pending: %s", status->oldest_uri);
+        text_line(stdout, "    oldest pending: %s", watched_path_name(status->oldest_uri).text);
     if (*status->reason)
         text_advice(stdout, "    reason: %s", status->reason);
     if (status->probe_ms > 0)
@@ -149,8 +150,8 @@ begin_path(struct status *self, const struct knarr_path_status *path_status)
     self->has_targets = true;
     free(self->current);
     self->current = memory_copy(path_status->uri, strlen(path_status->uri));
-    text_line(stdout, "%s  %s, seq %" PRIu64, path_status->uri, path_status->op,
-        path_status->latest_seq);
+    text_line(stdout, "%s  %s, seq %" PRIu64, watched_path_name(path_status->uri).text,
+        path_status->op, path_status->latest_seq);
 }
 
 static const char *

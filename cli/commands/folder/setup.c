@@ -469,7 +469,7 @@ find_moved(const struct conf *conf, const char *uri)
 
 /*
  * Give a folder its new directory. It keeps its copy, its history and its excludes. The user must name
- * the URI, because an equal name proves nothing: the old directory may be on an unmounted disk.
+ * the old one, because an equal name proves nothing: the old directory may be on an unmounted disk.
  */
 static void
 add_moved(struct revision *revision, const struct conf *old, const struct conf_folder *before,

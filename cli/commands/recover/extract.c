@@ -295,6 +295,22 @@ fill_directory(struct recovery *self, struct outdir *outdir, struct extraction *
 
 /* ---- the command --------------------------------------------------------------------------- */
 
+/* Return ./a or ../a as an absolute path if it is in a watched folder; otherwise the word itself. */
+static const char *
+absolute_if_watched(const char *word, const struct conf *old, char into[PATH_MAX])
+{
+    const struct view first = { word, strcspn(word, "/") };
+    char *path = view_is(first, ".") || view_is(first, "..") ? places_absolute(word) : NULL;
+
+    snprintf(into, PATH_MAX, "%s", path ? path : "");
+    free(path);
+    for (size_t i = 0; old && *into && i < old->folder_count; i++)
+        if (strcmp(into, old->folders[i].path) == 0 ||
+            path_is_under(view_of(into), view_of(old->folders[i].path)))
+            return into;
+    return word;
+}
+
 /*
  * Find the PATH in the backup. Apart from a URI, it may be a path of a watched folder on the old
  * machine, or /ACCOUNT/... as in the backup itself.
@@ -302,7 +318,8 @@ fill_directory(struct recovery *self, struct outdir *outdir, struct extraction *
 static enum outcome
 resolve_path(struct recovery *self, const struct conf *old, char path[PATH_BYTES_MAX + 1])
 {
-    struct view word = view_of(self->only ? self->only : "/");
+    char local[PATH_MAX];
+    struct view word = view_of(self->only ? absolute_if_watched(self->only, old, local) : "/");
     const char *top = "";
     enum outcome outcome = REFUSED;
 

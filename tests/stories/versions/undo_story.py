@@ -116,7 +116,7 @@ def test_the_commands_that_read_take_the_local_path_of_a_watched_folder(site):
 
     content, notice = said(site, "cat", "twin", cwd=top)
     assert content == "short path"
-    has(notice, URI + "/twin", "./twin")
+    has(notice, ROOT + "twin", "./twin")
     assert site.knarr("cat", "./twin", "/resources/twin") == "short path" * 2
     for word in site.path("b1"), top + "2/a.jpg", "../a.jpg":
         has(site.refused("versions", word), "is not in a watched folder")
