@@ -537,6 +537,12 @@ assess_place(const struct place_facts *place, struct health *health)
             "a backup's manifest or recovery kit is unusable: %s", place->manifest_refusal);
 }
 
+static bool
+begins_with_path(const char *text, const char *path)
+{
+    return view_begins(view_of(text), path) && text[strlen(path)] == ' ';
+}
+
 /* Add a problem of a folder. Without `take_remedy`, it gets the remedy of its code. */
 __attribute__((format(printf, 5, 6))) static void
 add_for_folder(struct health *health, const struct folder_facts *folder, enum health_code code,
@@ -545,15 +551,18 @@ add_for_folder(struct health *health, const struct folder_facts *folder, enum he
     const struct health_kind *kind = &health_kinds[code];
     char *remedy =
         take_remedy ? take_remedy : health_folder_remedy(code, folder->uri, folder->directory);
-    char text[TEXT_BYTES];
+    char cause[TEXT_BYTES], *text;
     va_list arguments;
 
-    snprintf(text, sizeof text, "folder %.400s: ", folder->uri);
     va_start(arguments, format);
-    remedy_vformat(text + strlen(text), sizeof text - strlen(text), format, arguments);
+    remedy_vformat(cause, sizeof cause, format, arguments);
     va_end(arguments);
+    text = begins_with_path(cause, folder->directory)
+        ? memory_print("folder %s", cause)
+        : memory_print("folder %.400s: %s", folder->directory, cause);
     add_item(health, code,
         (struct health_item){ kind->is_problem, kind->code, folder->uri, text, "", remedy, NULL });
+    free(text);
     free(remedy);
 }
 

@@ -89,10 +89,10 @@ connect_again(struct report *report)
 }
 
 static void
-print_state(const char *uri, const char *state, bool is_healthy)
+print_state(const char *folder, const char *state, bool is_healthy)
 {
-    text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN), uri,
-        state);
+    text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN),
+        folder, state);
 }
 
 static enum exit_code
@@ -294,8 +294,8 @@ print_losses(const struct folder *folder)
 
         text_line(stdout,
             "These paths are missing, excluded or different in %s. If you accept that, they are "
-            "removed or replaced in %s:",
-            folder->directory, folder->uri);
+            "removed or replaced in its copy:",
+            folder->directory);
         named = print_lines(folder->held_paths);
         if (named < state->held)
             printf("    and %" PRIu64 " more\n", state->held - named);
@@ -340,8 +340,25 @@ print_losses_json(const struct folder *folder)
     json_end(&json);
 }
 
+#define GIVE_UP ". To give these files up: " CMD "knarr folder accept %s --yes" CMD_END
+
 static enum exit_code
-accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirmed)
+refuse_unconfirmed(const struct folder *folder, const char *word)
+{
+    const struct shell_word directory = shell_word(folder->directory);
+
+    if (folder->state.held == 0) /* the server has followed the loss, so it has nothing to save */
+        return call_failed("nothing was accepted. The status shows how to undo the loss: " CMD
+                           "knarr status" CMD_END GIVE_UP,
+            shell_word(word).text);
+    return call_failed("nothing was accepted. To bring missing files back: " CMD
+                       "knarr restore %s" CMD_END ". To save the server's files elsewhere: " CMD
+                       "knarr get -r %s NEW_DIRECTORY" CMD_END GIVE_UP,
+        directory.text, directory.text, shell_word(word).text);
+}
+
+static enum exit_code
+accept_losses(const struct call *call, const struct folder *folder, bool is_confirmed)
 {
     void (*const print)(const struct folder *) = options.json ? print_losses_json : print_losses;
     FILE *notes = options.json ? stderr : stdout;
@@ -357,18 +374,9 @@ accept_losses(struct knarr *knarr, const struct folder *folder, bool is_confirme
     if (!is_confirmed) {
         print(folder);
         fflush(stdout);
-        if (folder->state.held ==
-            0) /* the server has followed the loss, so it has nothing to save */
-            return call_failed("nothing was accepted. The status shows how to undo the loss: " CMD
-                               "knarr status" CMD_END ". To give these files up: " CMD
-                               "knarr folder accept %s --yes" CMD_END,
-                folder->uri);
-        return call_failed("nothing was accepted. To save the server's files first: " CMD
-                           "knarr get -r %s NEW_DIRECTORY" CMD_END ". To give these files up: " CMD
-                           "knarr folder accept %s --yes" CMD_END,
-            folder->uri, folder->uri);
+        return refuse_unconfirmed(folder, call->arguments[0]);
     }
-    if (folders_ask(knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
+    if (folders_ask(call->knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
         accepted.count > 0) {
         print(accepted.at);
         text_line(notes,
@@ -401,7 +409,7 @@ run_folder_accept(struct call *call)
     code = call_end(&result);
     if (code == EXIT_DONE)
         code = folder
-            ? accept_losses(call->knarr, folder, options.yes)
+            ? accept_losses(call, folder, options.yes)
             : call_failed("'%s' is not a watched folder; see " CMD "knarr folder list" CMD_END,
                   call->arguments[0]);
     folders_fini(&folders);

@@ -42,8 +42,8 @@ list_leaving(void *context, const struct copy_item *stored)
         self->is_in_excluded = was_in_excluded;
     } else if (!stored->is_directory && leaves) {
         if (self->files++ == 0)
-            text_line(stdout, "These files are excluded, and %s the copy at %s:",
-                options.yes ? "leave" : "would leave", self->folder->uri);
+            text_line(stdout, "These files are excluded, and %s the copy of %s:",
+                options.yes ? "leave" : "would leave", self->folder->path);
         text_line(stdout, "    %s", stored->path);
     }
 }
@@ -135,7 +135,7 @@ watch_apply(struct revision *revision, const struct conf *old, const char *named
         if (needs_confirmation && !has_server && before)
             call_notice("excluded files stay in the copy until you run: " CMD
                         "knarr folder accept %s" CMD_END,
-                folder->uri);
+                shell_word(folder->path).text);
         if (before)
             report_dropped(revision->conf, before, folder);
     }

@@ -481,8 +481,8 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
 
     if (is_external && !before->is_external)
         revision->code = call_failed("%s has no external watcher. To change that, first run " CMD
-                                     "knarr folder remove" CMD_END,
-            before->uri);
+                                     "knarr folder remove %s" CMD_END,
+            before->path, shell_word(before->path).text);
     else if (!stat_top(directory, &top))
         revision->code = EXIT_FAILED;
     if (revision->code != EXIT_DONE)
@@ -491,7 +491,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
     revision_set(revision, key, json_string(directory));
     if (!revision_apply(revision))
         return;
-    text_line(stdout, "The folder %s is now in %s.", before->uri, directory);
+    text_line(stdout, "The folder %s is now in %s.", before->path, directory);
     if (has_unit &&
         (unit_disable(before->path) != EXIT_DONE ||
             unit_enable(directory, top.st_uid) != EXIT_DONE))
@@ -570,7 +570,7 @@ check_loss(struct knarr *knarr, const struct conf_folder *folder)
         ? call_failed(
               "%s has lost many files, whose versions would expire. To list them first: " CMD
               "knarr folder accept %s" CMD_END,
-              folder->path, shell_word(folder->uri).text)
+              folder->path, shell_word(folder->path).text)
         : EXIT_DONE;
 }
 

@@ -88,7 +88,7 @@ folder_allows(const struct promote *self, const struct folder *folder)
                 "as the status shows: " CMD "knarr status" CMD_END
                 ". If the loss is intended, give up these files: " CMD
                 "knarr folder accept %s" CMD_END,
-                folder->directory, self->name, shell_word(folder->uri).text);
+                folder->directory, self->name, shell_word(folder->directory).text);
             return false;
         }
     return true;

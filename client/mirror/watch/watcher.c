@@ -50,7 +50,7 @@ report_top(struct watcher *self, int error)
     if (renamed)
         copy_fail(&self->plan,
             "%s was renamed. " ADVICE "To follow it: " CMD "knarr folder add %s %s" CMD_END,
-            self->top, shell_word(renamed).text, shell_word(self->plan.uri).text);
+            self->top, shell_word(renamed).text, shell_word(self->top).text);
     else if (error == ELOOP || (real && strcmp(real, self->top) != 0))
         copy_fail(&self->plan,
             "%s leads through a symbolic link, and a watcher follows none "
@@ -276,7 +276,7 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
         state =
             is_healthy ? memory_print("watching") : memory_print("%s; remedy: %s", trouble, remedy);
     if (!self->last_logged || strcmp(state, self->last_logged) != 0)
-        self->args->on_state(self->plan.uri, state, is_healthy);
+        self->args->on_state(self->top ? self->top : self->plan.uri, state, is_healthy);
     free(self->last_logged);
     self->last_logged = state;
     free(remedy);

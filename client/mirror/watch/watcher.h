@@ -121,7 +121,7 @@ struct watch_args {
     /* Opens another connection, in the thread of a lane. NULL: see the report. */
     struct knarr *(*connect)(struct report *);
     /* The state of the folder has changed: "watching", or a problem with its remedy. */
-    void (*on_state)(const char *uri, const char *state, bool is_healthy);
+    void (*on_state)(const char *folder, const char *state, bool is_healthy);
 };
 
 struct watcher {

@@ -868,7 +868,7 @@ def test_a_promotion_spares_the_last_versions_from_before_the_loss(site):
     words = printed(site)
     site.knarr("backup", "add", "late", site.path("late"), "--keep-days", "30")
     site.in_sync()
-    has(site.refused("promote", "b1", "--yes"), "'b1' would lose them", "knarr status", "knarr folder accept " + URI)
+    has(site.refused("promote", "b1", "--yes"), "'b1' would lose them", "knarr status", "knarr folder accept " + site.path("source"))
     has(site.refused("promote", "plain"), "add --yes")
     site.knarr("promote", "late", "--yes")
     assert printed(site) == words

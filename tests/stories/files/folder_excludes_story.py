@@ -77,7 +77,7 @@ def test_after_an_edit_by_hand_excluded_files_are_held_until_accept(site):
         site.configure([keeping(site)], knarr=folder(site, exclude=["d?/"]))
     make(site, {"new": b"n"})
     has(site.refused("wait"), "4 excluded paths are still in the copy")
-    has(check(site), "undo the change of the excludes", "knarr folder accept " + URI)
+    has(check(site), "undo the change of the excludes", "knarr folder accept " + site.path("source"))
     has(site.run("folder", "accept", "source").stdout.decode(), "excluded", "d0", "d3")
     assert all(os.path.exists(on(site, "primary", name)) for name in [*MANY, "new"])
     site.knarr("folder", "accept", "source", "--yes")

@@ -315,14 +315,14 @@ def test_an_empty_folder_removes_nothing_also_after_a_restart(site):
     os.rename(site.path("source"), site.path("away"))
     os.mkdir(site.path("source"))
     site.start()
-    await_finding(site, "4 paths that the folder lacks", "knarr get -r " + URI)
+    await_finding(site, "4 paths that the folder lacks", "knarr restore " + site.path("source"))
     site.stop()
     make(site, {"lock": b"the folder is not empty any more"})
     site.start()
     arrives(site, "lock", b"the folder is not empty any more")
     await_finding(site, "4 paths that the folder lacks")
     has(site.refused("wait"), "is not complete")
-    site.knarr("get", "-r", URI, "source", "--ignore-existing")
+    site.knarr("restore", site.path("source"))
     await_ok(site)
     assert {name: content_of(on(site, "b1", name)) for name in MANY} == MANY
 
@@ -382,7 +382,7 @@ def test_a_held_path_outlives_a_pipe_a_rename_and_the_removal_of_its_parent(site
     has(site.knarr("folder", "accept", URI, code=1), "pipe", "moved/e/f")
     shutil.rmtree(site.path("source/moved"))
     stays(site, "moved/e/f")
-    site.knarr("get", "-r", URI, "source", "--ignore-existing")
+    site.knarr("restore", site.path("source"))
     await_ok(site)
 
 
@@ -689,8 +689,8 @@ def test_accept_also_names_an_unreadable_directory(site):
 @pytest.mark.slow
 def test_the_remedy_for_a_difference_overwrites_no_edit(site):
     guarded(site, {"thesis": b"monday", "only": b"o"}, {"thesis": b"friday"})
-    await_finding(site, "knarr get -r %s %s --ignore-existing" % (URI, site.path("source")))
-    site.knarr("get", "-r", URI, "source", "--ignore-existing")
+    await_finding(site, "knarr restore " + site.path("source"))
+    site.knarr("restore", site.path("source"))
     assert tree(site.path("source")) == {b"thesis": b"friday", b"only": b"o"}
     await_finding(site, "1 path that the folder lacks", "such as 'thesis'")
 
@@ -768,7 +768,7 @@ def test_a_loss_while_no_watcher_runs_is_a_problem_too(site):
     make(site, dict.fromkeys((*MANY, *("d%d/.sync_log.json" % number for number in range(4))), b"scrambled"))
     site.start()
     await_finding(site, "40 files were removed or replaced")  # although each batch has a refused name
-    has(site.refused("folder", "remove", "source"), "knarr folder accept " + URI)
+    has(site.refused("folder", "remove", "source"), "knarr folder accept " + site.path("source"))
     for number in range(4):
         os.remove(site.path("source/d%d/.sync_log.json" % number))
     mirrored(site)

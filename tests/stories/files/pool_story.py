@@ -106,7 +106,7 @@ def test_the_hold_begins_at_a_start_and_outlasts_one_until_the_advice_has_fetche
         with stopped(site):
             pass
         pool.is_held()
-        site.knarr(*shlex.split(re.search(r"knarr (get -r .* --ignore-existing)", check(site))[1]))
+        site.knarr(*shlex.split(re.search(r"knarr (restore \S+)", check(site))[1]))
         await_ok(site)
         assert set(SMALL.values()) <= set(tree(site.path("source")).values())
         with stopped(site):

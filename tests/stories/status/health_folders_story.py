@@ -22,7 +22,7 @@ def test_a_refused_name_a_missing_folder_a_new_exclude_and_lost_files_are_proble
     site.knarr("config", "set", "backup.b1.keep_days", "30")
     ends_ok(site)
     make(site, {".sync_log.json": b"a reserved name"})
-    has(expect(site, "folder_failing", URI, ".sync_log.json"), "fix the cause")
+    has(expect(site, "folder_failing", URI, "folder %s: " % site.path("source"), ".sync_log.json"), "fix the cause")
     os.remove(site.path("source/.sync_log.json"))
     ends_ok(site)
     os.renames(site.path("source"), site.path("disk/unmounted"))
@@ -33,7 +33,7 @@ def test_a_refused_name_a_missing_folder_a_new_exclude_and_lost_files_are_proble
     site.in_sync()
     site.configure([keeping(site)], knarr=folder(site, exclude=["*.tmp"]))
     site.knarr("config", "reload")
-    follow(site, expect(site, "folder_excludes_changed", URI, "a.tmp"), "knarr folder accept " + URI, "--yes")
+    follow(site, expect(site, "folder_excludes_changed", URI, "a.tmp"), "knarr folder accept " + site.path("source"), "--yes")
     ends_ok(site)
     for name in "d0", "d1", "d2":
         shutil.rmtree(site.path("source", name))
@@ -41,8 +41,11 @@ def test_a_refused_name_a_missing_folder_a_new_exclude_and_lost_files_are_proble
     ends_ok(site)
     os.rename(site.path("source"), site.path("unmounted"))
     os.mkdir(site.path("source"))
-    has(expect(site, "folder_differs", URI, "d3"), "knarr get -r " + URI, "knarr folder accept " + URI)
-    site.knarr("get", "-r", URI, "source")
+    remedy = expect(site, "folder_differs", URI, "folder %s is new" % site.path("source"), "d3")
+    assert URI not in site.knarr("status", "--check", code=1)
+    has(remedy, "knarr folder accept " + site.path("source"))
+    has(site.refused("folder", "accept", site.path("source")), "knarr restore " + site.path("source"))
+    follow(site, remedy, "knarr restore " + site.path("source"))
     ends_ok(site)
 
 
