@@ -667,7 +667,7 @@ remedy_for_loss(const struct folder_facts *folder)
         is_failing ? ", unless you have already done so" : "", shell_word(folder->directory).text,
         shell_word(moment_print(folder->before_loss_ns, time)).text,
         folder->has_overwrites ? " --overwrite" : "", second, end,
-        has_two ? "both losses are" : "the loss is", shell_word(folder->uri).text);
+        has_two ? "both losses are" : "the loss is", shell_word(folder->directory).text);
     free(second);
     return remedy;
 }
