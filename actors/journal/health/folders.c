@@ -18,7 +18,6 @@
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
-#include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 #include "base/disk.h"
@@ -46,9 +45,8 @@
 /* This node's own text: the watcher, `flushes` and `accepts` at the last stop, if all was well. */
 #define AT_STOP "folder-at-stop:"
 
-enum { RESTART_MS = 8000 };   /* a watcher ends and starts again after a change of its settings */
-enum { LAG_MS = 60000 };      /* a shorter lag is ordinary work, and changes no manifest */
-enum { MISSING_ROWS = 1024 }; /* examined for one report */
+enum { RESTART_MS = 8000 }; /* a watcher ends and starts again after a change of its settings */
+enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no manifest */
 
 struct watched_folder {
     struct watched_folder *next;
@@ -439,75 +437,6 @@ send_page(struct journal *self, struct message_page_response page, struct bytes 
         &(struct message){ .tag = PAGE_RESPONSE, .page_response = page }, &body);
 }
 
-/* ---- files whose content is lost --------------------------------------------------------------- */
-
-struct missing_search {
-    struct journal *journal;
-    struct watched_folder *folder;
-    struct bytes *paths;
-};
-
-/* Add a path to the list, if it lies in the folder and the list has space. */
-static void
-add_missing(const struct missing_search *search, const char *path)
-{
-    const char *top = search->folder->path;
-
-    if (search->paths->length < FOLDER_LIST_BYTES && path_is_under(view_of(path), view_of(top)))
-        collect_path(search->paths, path + strlen(top) + 1);
-}
-
-static void
-add_if_unreachable(void *context, const struct catalog_redirected *file)
-{
-    const struct missing_search *search = context;
-    const bool is_unreachable = file->is_released && file->holders.length > 0 &&
-        !journal_set_of_ids(search->journal, file->holders);
-
-    if (search->paths->length < FOLDER_LIST_BYTES)
-        search->folder->missing_after = file->content_id;
-    if (is_unreachable)
-        add_missing(search, file->path);
-}
-
-/* Add the files that a place lacks or has damaged: any on the primary, and redirected ones elsewhere. */
-static void
-add_findings(const struct missing_search *search, unsigned place)
-{
-    struct catalog *catalog = search->journal->catalog;
-    const uint32_t id = place > 0 ? search->journal->ids[place - 1] : 0;
-    struct catalog_finding finding = { .path = "" };
-    struct catalog_redirected file;
-    char owner[PATH_BYTES_MAX + 1];
-
-    if (catalog_finding_count(catalog, id, FINDING_MISSING) == 0 &&
-        catalog_finding_count(catalog, id, FINDING_DAMAGED) == 0)
-        return;
-    if (place == 0)
-        strcpy(finding.path, search->folder->path);
-    for (size_t i = 0; i < MISSING_ROWS && catalog_finding_next(catalog, id, &finding); i++)
-        if ((finding.kind == FINDING_MISSING || finding.kind == FINDING_DAMAGED) &&
-            finding_owner(search->journal, place, finding.path, owner) &&
-            (place == 0 || (catalog_redirected_get(catalog, owner, &file) && file.is_released)))
-            add_missing(search, owner);
-}
-
-/* List some of the folder's files whose content is lost. Later reports get the others. */
-static void
-list_missing(struct journal *self, struct watched_folder *folder, struct bytes *paths)
-{
-    struct missing_search search = { self, folder, paths };
-    struct unreachable first;
-
-    if (redirected_find_unreachable(self, &first) &&
-        catalog_redirected_files(self->catalog, ALL_REDIRECTED, folder->missing_after, MISSING_ROWS,
-            add_if_unreachable, &search) < MISSING_ROWS &&
-        paths->length < FOLDER_LIST_BYTES)
-        folder->missing_after = 0;
-    for (unsigned place = 0; place <= self->backup_count; place++)
-        add_findings(&search, place);
-}
-
 /* ---- reports ----------------------------------------------------------------------------------- */
 
 /* Find the code of a trouble. A client can report only the problems of a folder. */
@@ -578,7 +507,7 @@ pack_for_watcher(struct journal *self, struct watched_folder *folder,
     if (is_new)
         visit_baseline(self, folder, &baseline);
     else if (m->is_idle)
-        list_missing(self, folder, &missing);
+        folder_list_missing(self, folder->path, &folder->missing_after, &missing);
     pack_folder(self, folder,
         (struct message_folder){ .baseline = bytes_view(&baseline),
             .missing = bytes_view(&missing),

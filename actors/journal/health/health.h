@@ -12,6 +12,7 @@
  *     writable.c         does the primary take writes?
  *     folders.c          watched folders: reports, orders and problems
  *     folder_versions.c  finds their files of which no backup keeps versions
+ *     folder_missing.c   finds their files whose content is lost
  *     snapshots.c        the snapshots of OpenViking's index
  *
  * All work follows a client's request. So the verdict costs an idle server no write.

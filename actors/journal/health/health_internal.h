@@ -53,6 +53,12 @@ void writable_add_facts(struct journal *, struct health_facts *facts);
 size_t folders_facts(struct journal *, struct folder_facts[FOLDERS_MAX]); /* returns their number */
 void folders_close(struct journal *);
 
+/*
+ * folder_missing.c: list some lost files below `top`, each with a NUL at its end. The next call goes
+ * on at the content id `after`.
+ */
+void folder_list_missing(struct journal *, const char *top, uint64_t *after, struct bytes *paths);
+
 /* folder_versions.c. Zero the struct at first, and after each change of the configuration. */
 struct version_gap {
     bool is_sampled, needs_search;

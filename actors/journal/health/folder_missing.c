@@ -1,0 +1,82 @@
+/*
+ * folder_missing - finds the files of a watched folder whose content the server has lost, so that
+ * the watcher can send them again.
+ */
+
+#include "actors/journal/health/health_internal.h"
+
+#include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/findings.h"
+#include "transport/folder.h"
+
+#include <string.h>
+
+enum { MISSING_ROWS = 1024 }; /* examined for one report */
+
+struct missing_search {
+    struct journal *journal;
+    const char *top;
+    uint64_t *after;
+    struct bytes *paths;
+};
+
+/* Add a path to the list, if it lies in the folder and the list has space. */
+static void
+add_missing(const struct missing_search *search, const char *path)
+{
+    const char *top = search->top;
+
+    if (search->paths->length < FOLDER_LIST_BYTES && path_is_under(view_of(path), view_of(top)))
+        bytes_add(search->paths,
+            (struct view){ path + strlen(top) + 1, strlen(path) - strlen(top) });
+}
+
+static void
+add_if_unreachable(void *context, const struct catalog_redirected *file)
+{
+    const struct missing_search *search = context;
+    const bool is_unreachable = file->is_released && file->holders.length > 0 &&
+        !journal_set_of_ids(search->journal, file->holders);
+
+    if (search->paths->length < FOLDER_LIST_BYTES)
+        *search->after = file->content_id;
+    if (is_unreachable)
+        add_missing(search, file->path);
+}
+
+/* Add the files that a place lacks or has damaged: any on the primary, and redirected ones elsewhere. */
+static void
+add_findings(const struct missing_search *search, unsigned place)
+{
+    struct catalog *catalog = search->journal->catalog;
+    const uint32_t id = place > 0 ? search->journal->ids[place - 1] : 0;
+    struct catalog_finding finding = { .path = "" };
+    struct catalog_redirected file;
+    char owner[PATH_BYTES_MAX + 1];
+
+    if (catalog_finding_count(catalog, id, FINDING_MISSING) == 0 &&
+        catalog_finding_count(catalog, id, FINDING_DAMAGED) == 0)
+        return;
+    if (place == 0)
+        strcpy(finding.path, search->top);
+    for (size_t i = 0; i < MISSING_ROWS && catalog_finding_next(catalog, id, &finding); i++)
+        if ((finding.kind == FINDING_MISSING || finding.kind == FINDING_DAMAGED) &&
+            finding_owner(search->journal, place, finding.path, owner) &&
+            (place == 0 || (catalog_redirected_get(catalog, owner, &file) && file.is_released)))
+            add_missing(search, owner);
+}
+
+void
+folder_list_missing(struct journal *self, const char *top, uint64_t *after, struct bytes *paths)
+{
+    struct missing_search search = { self, top, after, paths };
+    struct unreachable first;
+
+    if (redirected_find_unreachable(self, &first) &&
+        catalog_redirected_files(self->catalog, ALL_REDIRECTED, *after, MISSING_ROWS,
+            add_if_unreachable, &search) < MISSING_ROWS &&
+        paths->length < FOLDER_LIST_BYTES)
+        *after = 0;
+    for (unsigned place = 0; place <= self->backup_count; place++)
+        add_findings(&search, place);
+}
