@@ -20,6 +20,16 @@
  * NAME and NAME-* are one group, like a database and its journal: an old database beside a newer
  * -wal is corrupt. The files of a group wait and go together, removals too. If a file changes while
  * its group is being sent, the group goes once more without a wait.
+ *
+ * Each copy of an unfinished download would be uploaded in full, and be of no use to anybody. So
+ * these files wait for their end, or for a flush:
+ *
+ *     the file                                      waits                              at most
+ *     -------------------------------------------   --------------------------------   -------
+ *     has a suffix such as .part                    until it has rested for a minute   a day
+ *                                                   or, if it is closed, for 10 s
+ *     stays open, grows fast, and is neither text   until it is closed, or slows down  an hour
+ *     nor named *.log, nor a part of a database
  */
 
 #include "base/clock.h"
@@ -30,18 +40,23 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 enum { OPEN_MS = 3000, READ_BYTES_PER_MS = 10000 };
 enum { BYTES_PER_MS = (1 << 20) / 1000, WAIT_MIN_MS = 100, WAIT_MAX_MS = 3600000, REST_PART = 4 };
 enum {
     SENDING_MS = 250
 }; /* an event this soon after a copy may be older than the end of that copy */
+enum { PARTIAL_OPEN_MS = 60000, PARTIAL_CLOSED_MS = 10000, PARTIAL_MAX_MS = 86400000 };
+enum { DOWNLOAD_BYTES_PER_MS = 16, DOWNLOAD_LOOK_MS = 10000 };
 
 struct file_group {
     UT_hash_handle hh;
     struct watch_job *waiting;
     uint64_t open_due_ms, changed_ms; /* of the waiting files; the first is 0 for closed files */
     uint64_t opened_ms;               /* the first write since the last close; or 0 */
+    uint64_t unsent_ms;               /* the first change of the waiting files */
+    uint64_t size, size_ms;           /* of an open file at our last look; and that time */
     uint64_t sent_ms, wait_ms, least_wait_ms;
     uint64_t stamp;      /* of the waiting files, after a spoiled attempt; else 0 */
     bool has_companions; /* a file NAME-* */
@@ -111,12 +126,68 @@ is_being_sent(const struct watcher *self, const struct file_group *group)
     return clock_ms() < group->sent_ms + SENDING_MS;
 }
 
+/* ---- downloads ------------------------------------------------------------------------------- */
+
+/* Return true if the name is one that browsers and other programs give to an unfinished file. */
+static bool
+is_partial(const char *path)
+{
+    static const char *const suffixes[] = { ".part", ".partial", ".filepart", ".crdownload",
+        ".opdownload", ".download", ".!qB", ".!ut" };
+    const char *suffix = strrchr(path, '.');
+
+    for (size_t i = 0; suffix && i < sizeof suffixes / sizeof *suffixes; i++)
+        if (strcmp(suffix, suffixes[i]) == 0)
+            return true;
+    return false;
+}
+
+/* Return true if the file is named like a log, or begins with text. */
+static bool
+may_be_log(const struct watcher *self, const char *path)
+{
+    unsigned char start[4096];
+    const int fd = nofollow_open_file(self->plan.top_fd, path);
+    const ssize_t length = fd >= 0 ? read(fd, start, sizeof start) : 0;
+    bool is_text = true;
+
+    if (fd >= 0)
+        close(fd);
+    for (ssize_t i = 0; i < length; i++)
+        is_text &= start[i] >= '\a';
+    return is_text || strstr(local_name(path), ".log");
+}
+
+/* Return true if an open file has grown like a download since our last look, and plan the next. */
+static bool
+postpone_download(const struct watcher *self, struct file_group *group)
+{
+    const uint64_t now_ms = clock_ms();
+    struct stat found;
+
+    if (group->opened_ms == 0 || group->has_companions ||
+        now_ms >= group->unsent_ms + WAIT_MAX_MS || !find_file(self, group->name, &found))
+        return false;
+    if ((uint64_t) found.st_size <=
+            group->size + (now_ms - group->size_ms) * DOWNLOAD_BYTES_PER_MS ||
+        may_be_log(self, group->name))
+        return false;
+    group->size = (uint64_t) found.st_size;
+    group->size_ms = now_ms;
+    group->open_due_ms = now_ms + DOWNLOAD_LOOK_MS;
+    return true;
+}
+
+/* ---- events and turns ------------------------------------------------------------------------ */
+
 void
 pace_note_event(struct watcher *self, const char *path, enum file_event event)
 {
     struct file_group *group = group_of(self, path);
     struct stat found;
 
+    if (!group->waiting)
+        group->unsent_ms = clock_ms();
     job_add(&group->waiting, path);
     group->changed_ms = clock_ms();
     group->is_torn |= group->has_companions && !group->is_repeated && is_being_sent(self, group);
@@ -127,9 +198,14 @@ pace_note_event(struct watcher *self, const char *path, enum file_event event)
         group->open_due_ms = group->opened_ms = 0;
     if (event == FILE_WRITTEN && group->opened_ms == 0)
         group->opened_ms = clock_ms();
+    if (is_partial(group->name) && find_file(self, group->name, &found))
+        group->open_due_ms = MIN(group->unsent_ms + PARTIAL_MAX_MS,
+            clock_ms() + (event == FILE_SETTLED ? PARTIAL_CLOSED_MS : PARTIAL_OPEN_MS));
     if (event != FILE_WRITTEN || group->open_due_ms > 0 || !find_file(self, path, &found))
         return;
-    group->open_due_ms = clock_ms() + OPEN_MS + (uint64_t) found.st_size / READ_BYTES_PER_MS;
+    group->size = (uint64_t) found.st_size;
+    group->size_ms = clock_ms();
+    group->open_due_ms = clock_ms() + OPEN_MS + group->size / READ_BYTES_PER_MS;
     self->has_unwatched_names |= found.st_nlink > 1;
 }
 
@@ -224,6 +300,13 @@ drop(struct watcher *self, struct file_group *group)
     free(group);
 }
 
+/* Return true if the waiting files go now. */
+static bool
+take_turn(const struct watcher *self, struct file_group *group)
+{
+    return due_ms_of(self, group) <= clock_ms() && !postpone_download(self, group);
+}
+
 uint64_t
 pace_release(struct watcher *self, bool releases_all)
 {
@@ -235,7 +318,7 @@ pace_release(struct watcher *self, bool releases_all)
             look_at_files(self, group);
         if (has_rested(self, group))
             drop(self, group);
-        else if (group->waiting && (releases_all || due_ms_of(self, group) <= clock_ms()))
+        else if (group->waiting && (releases_all || take_turn(self, group)))
             release(self, group);
         else if (group->waiting)
             next_ms = MIN(next_ms, due_ms_of(self, group));
