@@ -97,6 +97,8 @@ folders_ask(struct knarr *knarr, const char *uri, enum folder_order order, struc
 const char *
 folder_state_name(const struct folder *folder)
 {
+    if (folder->state.is_away && folder->state.lost == 0)
+        return "away";
     if (folder->state.watcher != WATCHER_ALIVE)
         return folder->state.watcher == WATCHER_STARTING ? "starting" : "stopped";
     if (folder->state.lost > 0 && folder->state.held == 0)

@@ -44,7 +44,7 @@ void folders_fini(struct folders *);
 enum knarr_outcome folders_ask(struct knarr *, const char *uri, enum folder_order, struct folders *,
     struct knarr_result *);
 
-/* One word: "watching", "comparing", "alarm", "waiting", "failing", "starting" or "stopped". */
+/* "watching", "comparing", "away", "alarm", "waiting", "failing", "starting" or "stopped". */
 const char *folder_state_name(const struct folder *);
 
 /*

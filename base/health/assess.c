@@ -672,18 +672,30 @@ remedy_for_loss(const struct folder_facts *folder)
     return remedy;
 }
 
+/* The watcher's trouble may end with advice, so the absence comes first. */
+static void
+assess_watcher(const struct folder_facts *folder, struct health *health)
+{
+    const char *absence = folder->absence ? folder->absence : "", *separator = *absence ? "; " : "";
+
+    if (folder->is_away)
+        add_for_folder(health, folder, HEALTH_FOLDER_AWAY, NULL, "%s", absence);
+    else if (folder->is_silent)
+        add_for_folder(health, folder,
+            folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
+            remedy_for_silence(folder), "%s%sits watcher has stopped or hangs", absence, separator);
+    else if (*folder->trouble)
+        add_for_folder(health, folder, folder->code, NULL, "%s%s%s", absence, separator,
+            folder->trouble);
+}
+
 static void
 assess_folder(const struct folder_facts *folder, struct health *health)
 {
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
 
-    if (folder->is_silent)
-        add_for_folder(health, folder,
-            folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
-            remedy_for_silence(folder), "its watcher has stopped or hangs");
-    else if (*folder->trouble)
-        add_for_folder(health, folder, folder->code, NULL, "%s", folder->trouble);
+    assess_watcher(folder, health);
     if (folder->lost > 0)
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, remedy_for_loss(folder),
             "%" PRIu64 " files were removed or replaced in %.1000s", folder->lost, folder->lost_in);

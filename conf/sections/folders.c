@@ -19,6 +19,7 @@ static const struct key folder_keys[] = {
     { ROW_TEXT("uri", conf_folder, uri, "") },
     { ROW_FLAG("external", conf_folder, is_external, false) },
     { ROW_READ("exclude", read_excludes) },
+    { ROW_NUMBER("away_days", conf_folder, away_days, 0, 0, 3650, "days") },
 };
 static const struct object folder_object = OBJECT("a folder", folder_keys);
 

@@ -112,7 +112,7 @@ function row(backup, admin) {
 }
 
 function folderRow({ path, uri, state, complete_s }) {
-    const tone = state === "watching" ? "healthy" : state === "starting" || state === "comparing" ? "busy" : "bad";
+    const tone = state === "watching" ? "healthy" : ["starting", "comparing", "away"].includes(state) ? "busy" : "bad";
 
     return make("tr", { role: "row", class: tone },
         make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, uri)),

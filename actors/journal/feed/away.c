@@ -51,20 +51,19 @@ away_is_absent(struct journal *self, unsigned b)
         : limits_is_paused(self, b) && !limits_awaits_end_of_alarm(self, b);
 }
 
-static uint64_t
-due_s_of(const struct conf_backend *backup, const struct place_record *record)
-{
-    return record->seen_s + backup->away_days * DAY_S;
-}
-
 /* A departure in the future comes from a wrong clock, and must not excuse the disk for years. */
-bool
-away_is_in_time(const struct conf_backend *backup, const struct place_record *record)
+static bool
+is_in_time(uint64_t seen_s, uint64_t days)
 {
     const uint64_t now_s = clock_wall_ns() / 1000000000;
 
-    return backup->away_days > 0 && now_s < due_s_of(backup, record) &&
-        record->seen_s <= now_s + DAY_S;
+    return days > 0 && now_s < seen_s + days * DAY_S && seen_s <= now_s + DAY_S;
+}
+
+bool
+away_is_in_time(const struct conf_backend *backup, const struct place_record *record)
+{
+    return is_in_time(record->seen_s, backup->away_days);
 }
 
 const char *
@@ -88,16 +87,21 @@ away_is_excused(struct journal *self, unsigned b)
         away_is_in_time(&self->conf->backups[b], &self->feeds->at[b].record) && !*away_gap(self, b);
 }
 
+bool
+away_describe_trip(uint64_t seen_s, uint64_t days, struct report *report)
+{
+    const bool is_due_later = is_in_time(seen_s, days);
+    char seen[DATE_BYTES], due[DATE_BYTES];
+
+    report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s", date_text(seen_s, seen),
+        is_due_later ? "due" : "was due", date_text(seen_s + days * DAY_S, due));
+    return is_due_later;
+}
+
 const char *
 away_describe(const struct journal *self, unsigned b, struct report *report)
 {
-    const struct conf_backend *backup = &self->conf->backups[b];
-    const struct place_record *record = &self->feeds->at[b].record;
-    char seen[DATE_BYTES], due[DATE_BYTES];
-
-    report_set(report, RETRY, CAUSE_NONE, "away since %s, %s back by %s",
-        date_text(record->seen_s, seen), away_is_in_time(backup, record) ? "due" : "was due",
-        date_text(due_s_of(backup, record), due));
+    away_describe_trip(self->feeds->at[b].record.seen_s, self->conf->backups[b].away_days, report);
     return report->text;
 }
 

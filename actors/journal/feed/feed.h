@@ -193,6 +193,8 @@ uint64_t limits_answer(struct journal *); /* returns the next due time */
 
 /* away.c */
 bool away_is_absent(struct journal *, unsigned backup); /* and has away_days */
+/* Write "away since ..., due back by ...", also for a folder. False: the days have run out. */
+bool away_describe_trip(uint64_t seen_s, uint64_t days, struct report *);
 /* Return why the backup is no complete copy, such as "is not filled yet"; or "". */
 const char *away_gap(struct journal *, unsigned backup);
 bool away_is_excused(struct journal *, unsigned backup); /* absent, in time, and without a gap */

@@ -4,13 +4,14 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is healthy only while its watcher says so. Four things outlive a restart, in the
+ * A folder is healthy only while its watcher says so. Five things outlive a restart, in the
  * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the machine     on which the watcher last ran, so that `restore` writes on no other
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the alarm       a large loss, and what we need to notice one; see alarm/alarm.h
+ *     the departure   of a folder with away_days; see folder_away.c
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -25,6 +26,7 @@
 #include "base/names/patterns.h"
 #include "conf/service.h"
 #include "transport/folder.h"
+#include "transport/revision.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -55,6 +57,7 @@ struct watched_folder {
     uint64_t excludes_digest;
     struct alarm *alarm;
     struct version_gap version_gap;
+    struct folder_away away;
     uint64_t missing_after; /* the content id at which the search for lost content goes on */
     uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
     uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
@@ -64,6 +67,7 @@ struct watched_folder {
     /* From the last report. */
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
     uint64_t idle_seq; /* as in struct idle_watchers */
+    bool is_unplugged;
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
@@ -277,6 +281,7 @@ forget_if_removed(struct journal *self, const char *known_path)
     visit_baseline(self, folder, NULL);
     catalog_note_number(self->catalog, folder->confirmed_key, 0);
     catalog_note_number(self->catalog, folder->machine_key, 0);
+    folder_away_forget(self, folder->path);
     alarm_forget(self, folder->alarm);
     note_at_stop(self, folder, false);
     set_known(self, folder, false);
@@ -317,6 +322,7 @@ folders_follow_conf(struct journal *self)
         folder->conf = conf;
         folder->version_gap.is_sampled = false;
         follow_excludes(self, folder);
+        folder_away_save(self, conf, &folder->away, false);
         LL_APPEND(self->health->folders, folder);
     }
     free_list(self, old);
@@ -339,6 +345,30 @@ folders_close(struct journal *self)
 
 /* ---- the state of a folder --------------------------------------------------------------------- */
 
+/*
+ * Return true if the folder has away_days, and its disk or its machine is absent. A watcher that the
+ * server or this machine's systemd runs does not sleep, so its silence is a fault.
+ */
+static bool
+has_left(const struct journal *self, const struct watched_folder *folder)
+{
+    char unit[UNIT_NAME_BYTES];
+
+    if (folder->conf->away_days == 0)
+        return false;
+    if (watcher_state_of(self, folder) == WATCHER_ALIVE)
+        return folder->is_unplugged;
+    return folder->conf->is_external &&
+        !(service_is_packaged(self->conf->file) &&
+            *service_find_folder_unit(folder->conf->path, unit));
+}
+
+static bool
+is_away(struct journal *self, struct watched_folder *folder)
+{
+    return has_left(self, folder) && folder_away_judge(self, folder->conf, &folder->away);
+}
+
 uint64_t
 folders_lag_ns(const struct journal *self)
 {
@@ -353,9 +383,11 @@ folders_lag_ns(const struct journal *self)
 void
 folders_note_stop(struct journal *self)
 {
-    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
+    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
         note_at_stop(self, folder,
             watcher_state_of(self, folder) == WATCHER_ALIVE && !*folder->trouble);
+        folder_away_save(self, folder->conf, &folder->away, true);
+    }
 }
 
 void
@@ -384,7 +416,7 @@ free_bytes(const struct journal *self)
 
 /* `extra` has the fields that only some clients get. */
 static void
-pack_folder(struct journal *self, const struct watched_folder *folder, struct message_folder extra,
+pack_folder(struct journal *self, struct watched_folder *folder, struct message_folder extra,
     struct bytes *packed)
 {
     const bool is_alive = watcher_state_of(self, folder) == WATCHER_ALIVE;
@@ -422,7 +454,10 @@ pack_folder(struct journal *self, const struct watched_folder *folder, struct me
                 .is_new = extra.is_new,
                 .machine = extra.machine,
                 .before_loss_ns = extra.before_loss_ns,
-                .earlier_loss_ns = extra.earlier_loss_ns } },
+                .earlier_loss_ns = extra.earlier_loss_ns,
+                .revision = REVISION_NEWEST,
+                .away_days = folder->conf->away_days,
+                .is_away = is_away(self, folder) } },
         packed);
     bytes_free(&excludes);
 }
@@ -477,6 +512,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->code = is_new ? HEALTH_FOLDER_COMPARING : code_of(m->code);
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
         VIEW(is_new ? view_of("the watcher is starting") : m->trouble));
+    folder->is_unplugged = !is_new && m->is_unplugged;
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
@@ -487,6 +523,7 @@ take_report(struct journal *self, struct watched_folder *folder,
         catalog_note_number(self->catalog, folder->machine_key, m->machine);
         return;
     }
+    folder_away_note(self, folder->conf, &folder->away, m);
     folder->flushed = MIN(m->flushed, folder->flushes);
     if (m->is_current) {
         folder->current_ns = clock_wall_ns();
@@ -545,7 +582,7 @@ on_folder_report(void *arg, struct envelope *envelope)
 /* ---- operators --------------------------------------------------------------------------------- */
 
 static void
-pack_for_operator(struct journal *self, const struct watched_folder *folder, struct bytes *packed)
+pack_for_operator(struct journal *self, struct watched_folder *folder, struct bytes *packed)
 {
     const bool has_alarm = alarm_lost_files(self, folder->alarm) > 0;
     const struct undo undo = has_alarm ? alarm_undo(self, folder->alarm) : (struct undo){ 0 };
@@ -658,6 +695,8 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .excludes = folder->conf->excludes,
         .is_external = folder->conf->is_external,
         .is_silent = state == WATCHER_SILENT,
+        .absence = has_left(self, folder) ? folder->away.text.text : NULL,
+        .is_away = is_away(self, folder),
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 

@@ -59,6 +59,22 @@ void folders_close(struct journal *);
  */
 void folder_list_missing(struct journal *, const char *top, uint64_t *after, struct bytes *paths);
 
+/* folder_away.c. Zero the struct at first. */
+struct folder_away {
+    bool has_reported; /* until then, the catalog has the next two */
+    uint64_t sent_s;   /* when the watcher last said that it had sent everything; 0: it has not */
+    uint64_t settings; /* a digest of those for which it said so */
+    struct report text;
+};
+void folder_away_note(struct journal *, const struct conf_folder *, struct folder_away *,
+    const struct message_folder_report *);
+/* Bring the catalog up to date. Unless `is_exact`, its time may stay up to an hour behind. */
+void folder_away_save(struct journal *, const struct conf_folder *, struct folder_away *,
+    bool is_exact);
+void folder_away_forget(struct journal *, const char *path);
+/* Return true if away_days excuse a folder that is absent now. Either way, `text` says why. */
+bool folder_away_judge(struct journal *, const struct conf_folder *, struct folder_away *);
+
 /* folder_versions.c. Zero the struct at first, and after each change of the configuration. */
 struct version_gap {
     bool is_sampled, needs_search;

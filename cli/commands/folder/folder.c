@@ -4,6 +4,7 @@
 #include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/path.h"
 #include "base/names/shell.h"
 #include "base/system/program.h"
 #include "cli/commands/commands.h"
@@ -228,11 +229,29 @@ progress_of(const struct folders *first, const struct folders *now)
     return progress;
 }
 
+/* Return true if the URI, or NULL for all, covers more than this folder. */
+static bool
+is_above(const char *uri, const struct folder *folder)
+{
+    struct view above = view_of(uri ? uri : "");
+
+    while (above.length > 0 && above.at[above.length - 1] == '/')
+        above.length--;
+    return !uri || path_is_under(view_of(folder->uri), above);
+}
+
+/* A folder that is away is left out, unless the user has asked for it, or for a path in it. */
 static enum exit_code
-judge_flush(const struct folders *first, const struct folder *folder)
+judge_flush(const struct folders *first, const struct folder *folder, const char *uri)
 {
     const bool is_healthy = !*folder->trouble || folder->code == HEALTH_FOLDER_POLLED;
 
+    if (folder->state.is_away && !is_above(uri, folder))
+        return call_failed("%s may have unsent changes: it is away", folder->directory);
+    if (folder->state.is_away) {
+        call_notice("the folder %s is left out, because it is away", folder->directory);
+        return EXIT_DONE;
+    }
     if (folder->state.watcher == WATCHER_SILENT)
         return call_failed("%s may have unsent changes: its watcher is not running",
             folder->directory);
@@ -264,7 +283,7 @@ watch_flush(struct knarr *knarr, const char *uri, uint64_t timeout_ms)
     } while (result.outcome == KNARR_DONE && progress != FLUSH_ENDED && clock_ms() < until_ms);
     code = call_end(&result);
     for (size_t i = 0; i < now.count; i++)
-        if (judge_flush(&first, &now.at[i]) != EXIT_DONE)
+        if (judge_flush(&first, &now.at[i], uri) != EXIT_DONE)
             code = EXIT_FAILED;
     folders_fini(&first);
     folders_fini(&now);

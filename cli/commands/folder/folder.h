@@ -24,7 +24,8 @@ bool watch_is_named(const char *word, const char *directory, const char *uri);
 
 /*
  * Make the watchers of the folders that overlap the URI send all changes, and wait. NULL: all
- * folders. `timeout_ms` 0: no limit. Prints each folder that is not complete on the primary.
+ * folders. `timeout_ms` 0: no limit. Prints each folder that is away, or is not complete on the
+ * primary.
  */
 enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms);
 

@@ -321,6 +321,26 @@ read_events(struct watcher *self)
     self->events.length = got > 0 ? (size_t) got : 0;
 }
 
+bool
+events_end_with_change(struct watcher *self)
+{
+    bool has_change = self->events.at || is_behind(self);
+
+    if (!has_change)
+        read_events(self);
+    for (size_t at = 0; at < self->events.length && !has_change;) {
+        const struct inotify_event *event = (const void *) (self->events.at + at);
+        char *path = event->len > 0 ? path_of(self, event) : NULL;
+
+        has_change = event->mask & IN_Q_OVERFLOW ||
+            (path && !patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR));
+        at += sizeof *event + event->len;
+        free(path);
+    }
+    events_close(self);
+    return has_change;
+}
+
 /* Each rename waits for the server, so all events together may take longer than we may be silent. */
 bool
 events_take(struct watcher *self)

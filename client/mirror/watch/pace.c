@@ -334,6 +334,16 @@ pace_release_within(struct watcher *self, const char *directory)
             release(self, group);
 }
 
+bool
+pace_is_empty(const struct watcher *self)
+{
+    const struct file_group *group = self->groups;
+
+    while (group && !group->waiting)
+        group = group->hh.next;
+    return !group;
+}
+
 void
 pace_close(struct watcher *self)
 {

@@ -200,6 +200,21 @@ sources_find_renamed_top(struct watcher *self)
 }
 
 bool
+sources_top_is_bare(struct watcher *self)
+{
+    const struct source *top = source_at(self, "");
+    const bool is_other = top->baseline != 0 && top->baseline != top->present;
+    DIR *stream = is_other ? opendir(self->top) : NULL;
+    bool is_bare = stream;
+
+    for (const struct dirent *entry; is_bare && (entry = readdir(stream));)
+        is_bare = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+    if (stream)
+        closedir(stream);
+    return is_bare;
+}
+
+bool
 sources_have_within(const struct watcher *self, const char *directory)
 {
     for (const struct source *source = self->sources; source; source = source->hh.next)

@@ -28,6 +28,41 @@ enum {
     RECONNECT_MS = 500,
 };
 
+/* ---- what is unsent -------------------------------------------------------------------------- */
+
+/* Return true if only waiting, failed and held paths are unsent. */
+static bool
+is_idle(const struct watcher *self)
+{
+    return self->has_compared && !self->is_comparing && self->compare_ms > 0 && !self->events.at &&
+        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
+}
+
+static bool
+is_current(const struct watcher *self)
+{
+    return is_idle(self) && !self->failed && !self->protected && !self->absences.paths;
+}
+
+static bool
+has_sent_all(const struct watcher *self)
+{
+    return is_current(self) && pace_is_empty(self) && !self->missing && !self->has_left_changes;
+}
+
+/*
+ * Stop watching the top. With away_days, the server must not believe our last report if the folder
+ * has changed since, as after `cp photo /mnt/usb && umount /mnt/usb`.
+ * Test: a_disk_that_leaves_right_after_a_change_is_not_excused, in folder_away_story.py.
+ */
+static void
+leave_top(struct watcher *self)
+{
+    const bool has_unsent = !has_sent_all(self), has_event = events_end_with_change(self);
+
+    self->has_left_changes |= has_event || (has_unsent && self->claims_all_sent);
+}
+
 /* ---- the top --------------------------------------------------------------------------------- */
 
 static uint64_t
@@ -46,6 +81,7 @@ report_top(struct watcher *self, int error)
     char *real = realpath(self->top, NULL);
     char *renamed = error == ENOENT ? sources_find_renamed_top(self) : NULL;
 
+    self->is_unplugged = (error == ENOENT && !renamed) || error == ENODEV; /* from an automounter */
     errno = error;
     if (renamed)
         copy_fail(&self->plan,
@@ -74,11 +110,13 @@ follow_top(struct watcher *self)
     const uint64_t identity = identity_of(fd);
     const bool is_same = identity != 0 && identity == self->identity;
 
-    if (is_same && !self->has_new_server)
+    if (is_same && !self->has_new_server) {
+        self->is_unplugged = sources_top_is_bare(self);
         return true;
+    }
     if (!is_same) {
+        leave_top(self);
         work_close(self);
-        events_close(self);
     }
     self->identity = self->compare_ms = 0;
     self->is_comparing = self->has_compared = self->has_ever_compared = self->has_new_server =
@@ -87,6 +125,7 @@ follow_top(struct watcher *self)
         report_top(self, error);
     } else {
         sources_read(self, true);
+        self->is_unplugged = sources_top_is_bare(self);
         copy_plan_tops(plan);
         tree_send(plan, &watch_write_options);
     }
@@ -170,20 +209,6 @@ schedule_comparison(struct watcher *self)
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */
-
-/* Return true if only waiting, failed and held paths are unsent. */
-static bool
-is_idle(const struct watcher *self)
-{
-    return self->has_compared && !self->is_comparing && self->compare_ms > 0 && !self->events.at &&
-        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
-}
-
-static bool
-is_current(const struct watcher *self)
-{
-    return is_idle(self) && !self->failed && !self->protected && !self->absences.paths;
-}
 
 /* Return true if only an event or an order can change the next report. */
 static bool
@@ -327,6 +352,8 @@ take_answer(struct watcher *self, const struct folder *folder)
     follow_settings(self, folder);
     correct_free_space(self, m->free_bytes);
     self->plan.keeps_holes = m->keeps_holes;
+    self->server_revision = m->revision;
+    self->may_be_away = m->away_days > 0;
     self->has_new_baseline = false;
     if (m->is_new) {
         self->flushes = self->flushed = self->report_ms = 0;
@@ -348,6 +375,16 @@ take_answer(struct watcher *self, const struct folder *folder)
         self->is_flush_due = true;
     self->accepts = m->accepts;
     self->flushes = m->flushes;
+}
+
+/* Fill in the fields that a server of knarr 1.1 would refuse. */
+static void
+add_newer_fields(const struct watcher *self, struct message_folder_report *m)
+{
+    if (self->server_revision < 2)
+        return;
+    m->has_sent_all = has_sent_all(self) && m->trouble.length == 0 && self->course == WATCH_RUNS;
+    m->is_unplugged = self->is_unplugged && !self->has_left_changes;
 }
 
 static void
@@ -375,6 +412,7 @@ report(struct watcher *self, bool ends)
     code = describe(self, &m, trouble);
     m.code = view_of(*trouble ? health_kinds[code].code : "");
     m.trouble = view_of(trouble);
+    add_newer_fields(self, &m);
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
         self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
     if (result.outcome != KNARR_DONE)
@@ -385,6 +423,10 @@ report(struct watcher *self, bool ends)
         clock_ms() + (self->plan.is_aborted ? RECONNECT_MS : FOLDER_REPORT_AT_REST_MS);
     if (!ends)
         log_state(self, code, trouble);
+    if (!self->plan.is_aborted && !answer.at->state.is_new) { /* else the server has ignored them */
+        self->claims_all_sent = has_sent_all(self);
+        self->has_left_changes = false;
+    }
     if (!self->plan.is_aborted && !ends)
         take_answer(self, answer.at);
     folders_fini(&answer);
@@ -489,9 +531,14 @@ run(struct watcher *self)
         }
         if (!self->plan.is_aborted && self->course == WATCH_RUNS)
             due_ms = step(self);
+        /* The lid may close at any moment, so the server must know at once. */
+        if (self->may_be_away && !self->plan.is_aborted &&
+            self->claims_all_sent != has_sent_all(self))
+            self->report_ms = 0;
         copy_plan_close_top(&self->plan); /* an open directory would prevent an unmount */
         await_events(self, due_ms);
     }
+    leave_top(self);
     if (self->course != WATCH_IS_REFUSED)
         report(self, true);
 }

@@ -140,6 +140,11 @@ struct watcher {
     bool is_comparing, has_compared, is_flush_due;
     bool has_ever_compared; /* with this top, this server and the last `accept` */
     bool has_new_server;
+    uint64_t server_revision;
+    bool may_be_away;      /* the folder has away_days */
+    bool claims_all_sent;  /* our last report had `has_sent_all` */
+    bool is_unplugged;     /* the top is missing, or is an empty directory in its place */
+    bool has_left_changes; /* the top has gone with changes that the server has not heard of */
     enum {
         WATCH_RUNS,
         WATCH_IS_RECONFIGURED, /* the folder's settings have changed */
@@ -210,6 +215,8 @@ void events_close(struct watcher *);
 void events_watch(struct watcher *, const struct copy_item *directory); /* before its listing */
 /* Take a slice of the waiting events. False: more have been read, and must come before any work. */
 bool events_take(struct watcher *);
+/* Like events_close(). True: an event that was not taken yet tells of a change. */
+bool events_end_with_change(struct watcher *);
 
 /* pace.c: lets a busy file wait between two uploads, because each one becomes a version. */
 enum file_event { FILE_CREATED, FILE_WRITTEN, FILE_SETTLED /* closed, renamed or removed */ };
@@ -220,6 +227,7 @@ bool pace_holds(struct watcher *, const char *path);        /* the file waits fo
 /* Queue the waiting files that are due, or all. Returns the next due time. */
 uint64_t pace_release(struct watcher *, bool releases_all);
 void pace_release_within(struct watcher *, const char *directory); /* whether due or not */
+bool pace_is_empty(const struct watcher *);                        /* no file waits */
 void pace_close(struct watcher *);
 
 /* work.c */
@@ -278,6 +286,7 @@ void sources_read(struct watcher *, bool begins);
 void sources_follow_mounts(struct watcher *); /* cheap if no mount has changed */
 /* Look for the top beside its old path. The caller frees the result, which may be NULL. */
 char *sources_find_renamed_top(struct watcher *);
+bool sources_top_is_bare(struct watcher *); /* another one, and empty, like a mount point */
 bool sources_is_on_pool(const struct watcher *, const char *path); /* which need not exist */
 void sources_note_pool_loss(struct watcher *, bool has_loss);
 bool sources_have_within(const struct watcher *, const char *directory);
