@@ -27,6 +27,7 @@ folders_fini(struct folders *self)
         struct folder *folder = &self->at[i];
 
         free_list(folder->excludes);
+        free_list(folder->includes);
         free(folder->uri);
         free(folder->directory);
         free(folder->trouble);
@@ -65,7 +66,8 @@ take_folder(void *context, const struct message *message, struct texts *texts)
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
         view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
-        split_list(m->missing), split_list(m->excludes), health_code_find(m->code) };
+        split_list(m->missing), split_list(m->excludes), split_list(m->includes),
+        health_code_find(m->code) };
     return READ_ON;
 }
 

@@ -26,6 +26,7 @@ struct folder {
     char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline;
     char **missing;        /* files whose content the server has lost; ends with NULL */
     char **excludes;       /* patterns; ends with NULL */
+    char **includes;       /* likewise */
     enum health_code code; /* of the trouble */
 };
 

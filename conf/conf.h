@@ -144,6 +144,7 @@ struct conf_folder {
     char *uri, *target; /* `target` is the URI's path in the places */
     bool is_external;   /* a user runs the watcher, not the server */
     char **excludes;    /* ends with NULL; or NULL */
+    char **includes;    /* likewise: the network mounts and snapshots that are copied */
     uint64_t away_days; /* until a sleeping machine or an unplugged disk is a fault */
     char *text;         /* all settings, for comparisons */
 };

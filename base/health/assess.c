@@ -1,6 +1,7 @@
 #include "base/health/assess.h"
 
 #include "base/bytes.h"
+#include "base/health/left_out.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/moment.h"
@@ -674,9 +675,10 @@ remedy_for_loss(const struct folder_facts *folder)
 
 /* The watcher's trouble may end with advice, so the absence comes first. */
 static void
-assess_watcher(const struct folder_facts *folder, struct health *health)
+assess_watcher(const struct folder_facts *folder, size_t index, struct health *health)
 {
     const char *absence = folder->absence ? folder->absence : "", *separator = *absence ? "; " : "";
+    char *names = folder->left_out > 0 ? left_out_names(folder) : NULL;
 
     if (folder->is_away)
         add_for_folder(health, folder, HEALTH_FOLDER_AWAY, NULL, "%s", absence);
@@ -687,6 +689,10 @@ assess_watcher(const struct folder_facts *folder, struct health *health)
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, NULL, "%s%s%s", absence, separator,
             folder->trouble);
+    if (names)
+        add_for_folder(health, folder, HEALTH_FOLDER_LEFT_OUT, left_out_remedy(folder, index),
+            "network mounts and snapshots are left out: %s", names);
+    free(names);
 }
 
 static void
@@ -695,7 +701,6 @@ assess_folder(const struct folder_facts *folder, struct health *health)
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
 
-    assess_watcher(folder, health);
     if (folder->lost > 0)
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, remedy_for_loss(folder),
             "%" PRIu64 " files were removed or replaced in %.1000s", folder->lost, folder->lost_in);
@@ -778,6 +783,7 @@ health_assess(const struct health_facts *facts)
     assess_primary(facts, &health);
     assess_backups(facts, &health);
     for (size_t i = 0; i < facts->folder_count; i++) {
+        assess_watcher(&facts->folders[i], i, &health);
         assess_folder(&facts->folders[i], &health);
         assess_excludes(&facts->folders[i], i, &health);
     }

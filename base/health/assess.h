@@ -97,6 +97,8 @@ struct folder_facts {
     enum health_code code;    /* of that report */
     const char *absence;      /* what away_days say about an absent folder; or NULL */
     bool is_away;             /* they excuse it */
+    uint64_t left_out;        /* network mounts and snapshots that are not copied */
+    const char *left_out_in;  /* the first of them, below the folder, a line each */
     uint64_t lost;            /* files that were removed or overwritten in one large loss; or 0 */
     const char *lost_in;      /* their directories, as part of a sentence */
     uint64_t before_loss_ns;  /* the time to restore, in order to undo that loss */

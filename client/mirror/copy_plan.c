@@ -184,7 +184,8 @@ static bool
 is_excluded(const struct copy_plan *self, const struct copy_item *item)
 {
     return patterns_match(self->excludes, item->path, item->is_directory) ||
-        local_is_temporary(local_name(item->path));
+        local_is_temporary(local_name(item->path)) ||
+        (self->is_left_out && self->is_left_out(self->context, item->path));
 }
 
 static bool

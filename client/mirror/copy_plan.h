@@ -58,6 +58,9 @@ struct copy_plan {
     bool is_upload;
     const atomic_bool *is_cancelled; /* ends an upload; or NULL */
     char *const *excludes;           /* ends with NULL; or NULL */
+    /* Or NULL. Such a path counts as excluded, so it is not even examined. */
+    bool (*is_left_out)(const void *context, const char *path);
+    const void *context;
 
     int top_fd; /* of `directory`, for all local access; or -1. A watcher sets the field itself */
     struct copy_items items;

@@ -14,11 +14,18 @@ read_excludes(struct conf_reader *self, json_t *json, const struct json_path *wh
     ((struct conf_folder *) folder)->excludes = read_text_list(self, json, where);
 }
 
+static void
+read_includes(struct conf_reader *self, json_t *json, const struct json_path *where, void *folder)
+{
+    ((struct conf_folder *) folder)->includes = read_text_list(self, json, where);
+}
+
 static const struct key folder_keys[] = {
     { ROW_TEXT("path", conf_folder, path, "") },
     { ROW_TEXT("uri", conf_folder, uri, "") },
     { ROW_FLAG("external", conf_folder, is_external, false) },
     { ROW_READ("exclude", read_excludes) },
+    { ROW_READ("include", read_includes) },
     { ROW_NUMBER("away_days", conf_folder, away_days, 0, 0, 3650, "days") },
 };
 static const struct object folder_object = OBJECT("a folder", folder_keys);
@@ -89,6 +96,7 @@ free_folders(struct conf *conf)
         free(conf->folders[i].target);
         free(conf->folders[i].text);
         text_list_free(conf->folders[i].excludes);
+        text_list_free(conf->folders[i].includes);
     }
     free(conf->folders);
 }

@@ -47,7 +47,7 @@ static uint64_t
 digest_settings(struct journal *self, const struct conf_folder *conf)
 {
     return patterns_digest((char *[]){ conf->path, NULL }) ^ patterns_digest(conf->excludes) >> 1 ^
-        journal_count_recoveries(self->catalog);
+        patterns_digest(conf->includes) >> 2 ^ journal_count_recoveries(self->catalog);
 }
 
 static void

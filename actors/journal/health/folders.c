@@ -70,6 +70,8 @@ struct watched_folder {
     bool is_unplugged;
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
+    uint64_t left_out;
+    char left_out_paths[FOLDER_LIST_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
     char unit[UNIT_NAME_BYTES];
 };
@@ -414,6 +416,16 @@ free_bytes(const struct journal *self)
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
+static struct bytes
+pack_patterns(char *const *patterns)
+{
+    struct bytes packed = { NULL, 0, 0 };
+
+    for (; patterns && *patterns; patterns++)
+        collect_path(&packed, *patterns);
+    return packed;
+}
+
 /* `extra` has the fields that only some clients get. */
 static void
 pack_folder(struct journal *self, struct watched_folder *folder, struct message_folder extra,
@@ -422,12 +434,11 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
     const bool is_alive = watcher_state_of(self, folder) == WATCHER_ALIVE;
     const bool has_trouble = is_alive && *folder->trouble;
     char lost_in[FOLDER_LIST_BYTES] = "";
-    struct bytes excludes = { NULL, 0, 0 };
+    struct bytes excludes = pack_patterns(folder->conf->excludes);
+    struct bytes includes = pack_patterns(folder->conf->includes);
 
     if (alarm_lost_files(self, folder->alarm) > 0)
         alarm_list_losses(folder->alarm, lost_in, sizeof lost_in);
-    for (char **pattern = folder->conf->excludes; pattern && *pattern; pattern++)
-        bytes_add(&excludes, (struct view){ *pattern, strlen(*pattern) + 1 });
     message_append(
         &(struct message){ .tag = FOLDER,
             .folder = { .uri = view_of(folder->conf->uri),
@@ -457,9 +468,11 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .earlier_loss_ns = extra.earlier_loss_ns,
                 .revision = REVISION_NEWEST,
                 .away_days = folder->conf->away_days,
-                .is_away = is_away(self, folder) } },
+                .is_away = is_away(self, folder),
+                .includes = bytes_view(&includes) } },
         packed);
     bytes_free(&excludes);
+    bytes_free(&includes);
 }
 
 static void
@@ -517,6 +530,9 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
         VIEW(is_new ? view_of("") : m->held_paths));
+    folder->left_out = m->left_out;
+    snprintf(folder->left_out_paths, sizeof folder->left_out_paths, "%.*s",
+        VIEW(m->left_out_paths));
     follow_alarm(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
     if (is_new) {
@@ -697,6 +713,8 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .is_silent = state == WATCHER_SILENT,
         .absence = has_left(self, folder) ? folder->away.text.text : NULL,
         .is_away = is_away(self, folder),
+        .left_out = state == WATCHER_ALIVE ? folder->left_out : 0,
+        .left_out_in = folder->left_out_paths,
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 

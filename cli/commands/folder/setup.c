@@ -23,6 +23,7 @@
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 #include "client/mirror/copy_plan.h"
+#include "client/mirror/foreign.h"
 #include "client/mirror/local.h"
 #include "conf/changes.h"
 
@@ -55,13 +56,37 @@ const struct poptOption folder_add_options[] = {
 struct contents {
     uint64_t files, bytes;
     char unreadable[PATH_MAX]; /* the first such path; or "" */
+    bool leaves_out;           /* a network mount or a snapshot */
     bool is_complete;
 };
 
 struct count {
     struct copy_plan plan;
     struct contents *contents;
+    char *const *includes;
+    struct mounts mounts;
 };
+
+/* Return true if a mount or a snapshot is left out, and remember that there is one. */
+static bool
+leave_out(const struct count *count, const char *path)
+{
+    const bool is_out = !patterns_exclude(count->includes, path, true);
+
+    count->contents->leaves_out |= is_out;
+    return is_out;
+}
+
+static bool
+is_left_out_mount(const void *context, const char *path)
+{
+    const struct count *count = context;
+    char *absolute = places_below(count->plan.directory, path);
+    const bool is_out = foreign_is_mount(&count->mounts, absolute) && leave_out(count, path);
+
+    free(absolute);
+    return is_out;
+}
 
 /* Count an entry and all below it, except what the watcher would leave out, and say so for knarr's own. */
 static void
@@ -72,6 +97,9 @@ count_entry(void *context, const struct copy_item *item)
     char *path;
 
     if (*item->path && (item->is_link || copy_ignores(&count->plan, item)))
+        return;
+    if (*item->path && item->is_directory && foreign_is_snapshot(count->plan.top_fd, item->path) &&
+        leave_out(count, item->path))
         return;
     path = copy_path(&count->plan, item);
     if (access(path, R_OK) != 0) {
@@ -92,6 +120,9 @@ count_tree(struct count *count)
     char top[] = "";
 
     count->plan.top_fd = open(count->plan.directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    count->plan.is_left_out = is_left_out_mount;
+    count->plan.context = count;
+    mounts_read(&count->mounts);
     count_entry(count, &(struct copy_item){ .path = top, .is_directory = true });
     count->contents->is_complete = true;
 }
@@ -112,7 +143,8 @@ become(uid_t user)
 
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
-count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns)
+count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns,
+    char *const *includes)
 {
     struct contents *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -130,7 +162,8 @@ count_as(const struct conf *conf, uid_t user, char *directory, char *const *patt
                                    .is_upload = true,
                                    .excludes = patterns,
                                    .keeps_holes = conf_keeps_holes(&conf->primary) },
-            .contents = shared };
+            .contents = shared,
+            .includes = includes };
 
         own_secrets_read(&count.plan.secrets, frontend.conf_file);
         if (become(user))
@@ -251,9 +284,10 @@ watch_check_new_folders(const struct revision *revision, const struct conf *old)
         const struct conf_folder *before = watch_find_same(old, folder);
         struct contents contents;
 
-        if (before && !patterns_find_missing(before->excludes, folder->excludes))
+        if (before && !patterns_find_missing(before->excludes, folder->excludes) &&
+            !patterns_find_missing(folder->includes, before->includes))
             continue;
-        contents = count_as(conf, geteuid(), folder->path, folder->excludes);
+        contents = count_as(conf, geteuid(), folder->path, folder->excludes, folder->includes);
         bytes += lacking_bytes(revision, &contents, folder->uri);
     }
     return bytes > 0 ? check_space(conf, bytes) : EXIT_DONE;
@@ -323,6 +357,7 @@ static enum exit_code
 examine(struct revision *revision, struct new_folder *folder)
 {
     const struct conf *conf = revision->conf;
+    const struct conf_folder *before = watch_find_configured(conf, folder->directory);
     struct stat top;
 
     if (!stat_top(folder->directory, &top))
@@ -330,7 +365,8 @@ examine(struct revision *revision, struct new_folder *folder)
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
-    folder->contents = count_as(conf, folder->user, folder->directory, exclude_options_patterns());
+    folder->contents = count_as(conf, folder->user, folder->directory, exclude_options_patterns(),
+        before ? before->includes : NULL);
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
     return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
@@ -379,6 +415,10 @@ print_added(const struct conf *conf, const struct new_folder *folder)
         "knarr wait" CMD_END,
         text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
         size_text(folder->contents.bytes, size));
+    if (folder->contents.leaves_out)
+        text_advice(stdout,
+            "That does not count network mounts and snapshots. To see which are left out: " CMD
+            "knarr status" CMD_END);
     puts("Note that knarr does not keep owners, extended attributes or hard links.");
     if (is_external)
         text_advice(stdout, "Now start its watcher: " CMD "knarr folder watch %s" CMD_END,

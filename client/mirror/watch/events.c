@@ -239,8 +239,6 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
         protection_follow_rename(self, from, target.path);
     if (stays && source.is_directory && sources_is_on_pool(self, from))
         repeat_events(self, from, target.path);
-    if (source.is_directory && sources_have_within(self, from))
-        sources_read(self, false); /* the kernel does not announce that a mount has moved */
     if (stays && !self->plan.is_aborted &&
         (source.is_directory || may_move_file(self, from, target.path))) {
         work_cancel(self, target.path);
@@ -248,6 +246,9 @@ follow_rename(struct watcher *self, char *from, const struct inotify_event *even
         if (source.is_directory || job_find(self->excluded, from))
             excluded_look_again(self, from);
     }
+    /* The kernel does not announce that a mount has moved. Its files must have moved before we look. */
+    if (source.is_directory && (left_out_look_again(self, from) || sources_have_within(self, from)))
+        sources_read(self, false);
     free(target.path);
 }
 

@@ -1,9 +1,10 @@
 /*
  * sources - knows whether the folder still consists of the directories that its copy belongs to.
  *
- * The sources are the top and each mount below it that is not excluded. The server stores their
- * identities as the baseline. If a source of the baseline is gone or has another identity, we
- * protect that path. The baseline takes the new state once nothing there is protected.
+ * The sources are the top and each mount below it that is neither excluded nor left out. The server
+ * stores their identities as the baseline. If a source of the baseline is gone or has another
+ * identity, we protect that path. The baseline takes the new state once nothing there is
+ * protected.
  *
  * A pool such as mergerfs hides its disks, so no identity changes when one of them drops out.
  * absences.c deals with that, and the baseline only carries its hold across a restart.
@@ -11,6 +12,7 @@
 
 #include "base/memory.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/foreign.h"
 #include "client/mirror/watch/watcher.h"
 
 #include <dirent.h>
@@ -95,6 +97,17 @@ find_source(struct watcher *self, const char *path)
     close(fd);
 }
 
+/* `path` is the mount point below the top. A line of the baseline cannot hold a newline. */
+static void
+take_mount(struct watcher *self, const char *point, char *path)
+{
+    if (foreign_is_mount(&self->mounts, point) &&
+        left_out_add_mount(self, path, source_at(self, path)->baseline != 0))
+        return;
+    if (!strchr(path, '\n'))
+        find_source(self, path);
+}
+
 static void
 find_all(struct watcher *self)
 {
@@ -105,12 +118,13 @@ find_all(struct watcher *self)
     find_source(self, "");
     mounts_free(&self->mounts);
     mounts_read(&self->mounts);
+    left_out_forget_mounts(self);
     for (size_t i = 0; i < self->mounts.count; i++) {
-        const char *point = self->mounts.at[i].point;
+        char *point = self->mounts.at[i].point;
 
-        if (path_is_under(view_of(point), view_of(self->top)) && !strchr(point + length, '\n') &&
+        if (path_is_under(view_of(point), view_of(self->top)) &&
             watch_may_read(self, point + length))
-            find_source(self, point + length);
+            take_mount(self, point, point + length);
     }
 }
 

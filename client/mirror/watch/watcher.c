@@ -176,6 +176,7 @@ begin_comparison(struct watcher *self)
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
     job_add(&self->listings[BACKGROUND], "");
+    left_out_look_again(self, ""); /* a snapshot becomes writable without an event */
     for (const struct watch_job *job = self->protected; job; job = job->hh.next)
         if (*job->path) /* no listing names a path that both sides lack, or have equal */
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
@@ -318,6 +319,7 @@ follow_settings(struct watcher *self, const struct folder *folder)
     const char *dropped = patterns_find_missing(started->excludes, folder->excludes);
 
     if (dropped || patterns_find_missing(folder->excludes, started->excludes) ||
+        patterns_digest(folder->includes) != patterns_digest(started->includes) ||
         strcmp(folder->directory, self->top) != 0 ||
         folder->state.is_external != started->state.is_external)
         self->course = WATCH_IS_RECONFIGURED;
@@ -379,18 +381,21 @@ take_answer(struct watcher *self, const struct folder *folder)
 
 /* Fill in the fields that a server of knarr 1.1 would refuse. */
 static void
-add_newer_fields(const struct watcher *self, struct message_folder_report *m)
+add_newer_fields(const struct watcher *self, struct message_folder_report *m,
+    char left_out[FOLDER_LIST_BYTES])
 {
     if (self->server_revision < 2)
         return;
     m->has_sent_all = has_sent_all(self) && m->trouble.length == 0 && self->course == WATCH_RUNS;
     m->is_unplugged = self->is_unplugged && !self->has_left_changes;
+    m->left_out = left_out_list(self, left_out);
+    m->left_out_paths = view_of(left_out);
 }
 
 static void
 report(struct watcher *self, bool ends)
 {
-    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "";
+    char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "", left_out[FOLDER_LIST_BYTES];
     char *baseline = self->has_new_baseline ? sources_print_baseline(self) : NULL;
     struct message_folder_report m = { .uri = view_of(self->plan.uri),
         .watcher = self->number,
@@ -412,7 +417,7 @@ report(struct watcher *self, bool ends)
     code = describe(self, &m, trouble);
     m.code = view_of(*trouble ? health_kinds[code].code : "");
     m.trouble = view_of(trouble);
-    add_newer_fields(self, &m);
+    add_newer_fields(self, &m, left_out);
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
         self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
     if (result.outcome != KNARR_DONE)
@@ -610,6 +615,8 @@ watcher_init(struct watcher *self, const struct watch_args *args)
             .frontend = args->frontend,
             .top_fd = -1,
             .is_upload = true,
+            .is_left_out = left_out_covers,
+            .context = self,
             .changes = batch_new(args->knarr, false) },
         .args = args,
         .inotify = -1,

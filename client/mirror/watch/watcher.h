@@ -23,6 +23,8 @@
  *     absences.c   holds the removals if a large part of the files is missing, or a disk of a pool
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
+ * Network mounts and snapshots below the top stay out of the copy; see left_out.c.
+ *
  * watcher.c has the loop, and reports to the server between its steps, each of which is short. The
  * same thread reads the directory, so a hung disk ends the reports, and the server notices the
  * silence. The changes of a step travel in batches (client/batch.h), and share the server's syncs.
@@ -63,6 +65,8 @@ struct watch_job {
     bool is_cleared;        /* in `paths` and `listings`: what is gone here needs no review */
     bool is_absent;         /* in `paths`: the server's listing has just lacked the name */
     bool is_held;           /* in `protected` and `absences`: the path waits for `accept` */
+    bool is_snapshot;       /* in `left_out`; else it is a mount */
+    bool hides_files;       /* in `left_out`: the copy has other files there */
     bool is_directory;      /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
     unsigned failures;      /* in `failed`, like the next fields */
@@ -188,6 +192,9 @@ struct watcher {
     struct watch_job *excluded; /* entries of the copy */
     bool are_excludes_confirmed;
 
+    /* left_out.c */
+    struct watch_job *left_out;
+
     struct absences absences;
 };
 
@@ -302,6 +309,18 @@ void excluded_confirm(struct watcher *);
 const struct watch_job *excluded_held(const struct watcher *);
 /* Begin to remove the excluded entry at the path, if any. False: it is held, or an error. */
 bool excluded_clear_path(struct watcher *, char *path);
+
+/* left_out.c */
+bool left_out_covers(const void *watcher, const char *path); /* at or below a left-out path */
+/* Leave a network mount out. False: it belongs to the copy. */
+bool left_out_add_mount(struct watcher *, char *path, bool is_in_baseline);
+void left_out_forget_mounts(struct watcher *); /* and queue their paths */
+void left_out_note_directory(struct watcher *, const struct copy_item *); /* it may be a snapshot */
+bool left_out_take(struct watcher *, const char *path); /* True: the path needs no other work */
+/* Queue the left-out paths within a directory. False: there is none. */
+bool left_out_look_again(struct watcher *, const char *directory);
+/* Write the first left-out paths, a line each, and return the number of all of them. */
+uint64_t left_out_list(const struct watcher *, char list[FOLDER_LIST_BYTES]);
 
 /* absences.c */
 void absences_add(struct watcher *, const struct copy_item *stored);

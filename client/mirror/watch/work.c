@@ -47,8 +47,8 @@ bool
 watch_may_read(struct watcher *self, const char *path)
 {
     char *absolute = memory_print("/%s", path), *above = absolute + 1;
-    bool may_read =
-        !path_flaw(view_of(absolute)) && !patterns_exclude(self->plan.excludes, path, true);
+    bool may_read = !path_flaw(view_of(absolute)) &&
+        !patterns_exclude(self->plan.excludes, path, true) && !left_out_covers(self, path);
 
     for (char *slash = strrchr(above, '/'); slash && may_read; slash = strrchr(above, '/')) {
         struct copy_item parent = { .path = above };
@@ -506,6 +506,8 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     }
     if (waits_for_lane(self, job->path))
         return false;
+    if (left_out_take(self, job->path)) /* before we touch it: it may hang */
+        return true;
     if (!watch_reaches(self, job->path)) {
         sources_follow_mounts(self);
         if (priority == URGENT && !protection_covers(self, job->path) &&
@@ -516,6 +518,10 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     }
     exists = copy_stat_local(&self->plan, &item);
     sources_follow_mounts(self); /* only now: the entry may have gone with its disk just before */
+    if (exists && item.is_directory)
+        left_out_note_directory(self, &item);
+    if (left_out_take(self, job->path))
+        return true;
     self->absences.is_outdated |= job_covering(self->absences.paths, job->path) != NULL;
     if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
         return examine_local(self, job, &item, priority, is_absent);
@@ -614,7 +620,7 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
 
     if (is_extra && excluded_take(self, item))
         return;
-    if (is_extra && !protection_covers(self, item->path) &&
+    if (is_extra && !protection_covers(self, item->path) && !left_out_covers(self, item->path) &&
         !explains_removal(listing, item->path)) {
         absences_add(self, item);
         return;
@@ -638,8 +644,8 @@ list_directory(struct watcher *self, enum priority priority)
     struct copy_item item = { .path = self->listings[priority]->path };
 
     copy_plan_clear(&self->plan);
-    if (watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
-        item.is_directory) {
+    if (!left_out_take(self, item.path) && watch_reaches(self, item.path) &&
+        copy_stat_local(&self->plan, &item) && item.is_directory) {
         events_watch(self, &item);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority, self->listings[priority]->is_cleared });
@@ -710,6 +716,7 @@ work_close(struct watcher *self)
     jobs_clear(&self->failed);
     jobs_clear(&self->protected);
     jobs_clear(&self->excluded);
+    jobs_clear(&self->left_out);
     absences_clear(self);
     pace_close(self);
 }

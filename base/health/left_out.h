@@ -1,0 +1,14 @@
+#ifndef BASE_HEALTH_LEFT_OUT_H
+#define BASE_HEALTH_LEFT_OUT_H
+
+/*
+ * left_out - writes the note about the mounts and snapshots that a folder's watcher does not copy.
+ * It names the first three. The caller frees both texts.
+ */
+
+#include "base/health/assess.h"
+
+char *left_out_names(const struct folder_facts *); /* "/home/ann/Drive, ... and 7 more" */
+char *left_out_remedy(const struct folder_facts *, size_t index); /* of the folder in ov.conf */
+
+#endif
