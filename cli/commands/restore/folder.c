@@ -76,6 +76,23 @@ is_on_this_machine(const struct folder *folder)
     return local_is_directory(folder->directory);
 }
 
+/* The directory may be missing, and then the nearest one above it counts. */
+bool
+restore_add_sudo_for(const char *directory)
+{
+    char *copy = memory_print("%s", directory), *nearest = copy;
+    struct stat found = { .st_uid = geteuid() };
+    bool is_foreign;
+
+    while (stat(nearest, &found) != 0 && strlen(nearest) > 1)
+        nearest = dirname(nearest);
+    is_foreign = found.st_uid != geteuid() && access(nearest, W_OK) != 0 && errno == EACCES;
+    if (is_foreign)
+        remedy_reader.rights = RIGHTS_NONE;
+    free(copy);
+    return is_foreign;
+}
+
 /* Return true if we may write to the folder. Otherwise print the command that may. */
 static bool
 may_write(struct restore *self, const struct folder *folder)
@@ -85,6 +102,8 @@ may_write(struct restore *self, const struct folder *folder)
     const bool is_here = is_on_this_machine(folder);
     const bool is_trusted = watched_path_is_trusted(folder) || has_unit_here(folder);
 
+    if (is_here)
+        restore_add_sudo_for(folder->directory);
     if (!is_here)
         call_failed("the folder %s is on another machine. To restore it, go to that machine, and "
                     "run " CMD "knarr restore %s" CMD_END,
@@ -133,8 +152,8 @@ restore_folder_close(struct restore *self)
         close(self->folder.top_fd);
 }
 
-static const char *
-below_top(const struct restore_folder *folder, const char *path)
+const char *
+restore_folder_below_top(const struct restore_folder *folder, const char *path)
 {
     const char *rest = path + strlen(folder->copy);
 
@@ -146,7 +165,8 @@ static bool
 look(const struct restore_folder *folder, const char *path, struct stat *found)
 {
     errno = ENOENT;
-    return folder->top_fd >= 0 && nofollow_stat(folder->top_fd, below_top(folder, path), found);
+    return folder->top_fd >= 0 &&
+        nofollow_stat(folder->top_fd, restore_folder_below_top(folder, path), found);
 }
 
 bool
@@ -174,12 +194,18 @@ fail(struct job *self, const char *act, int error)
                                                       : view_of(self->local.path));
 
     local_refuse(&result, culprit, act, error);
+    if ((error == EACCES || error == EPERM) && restore_add_sudo_for(culprit)) {
+        char *reason = memory_print("%s cannot be %s: %s", culprit, act, strerror(error));
+
+        result_set_reason(&result, view_of(reason)); /* without the advice to change its owner */
+        self->restore->folder.needs_root = true;
+        free(reason);
+    }
     free(culprit);
-    restore_check(self->restore, &result);
+    restore_check_path(self->task, self->path, &result);
     if (self->existing.moved_to)
-        call_failed("what it held is now in %s/%s", self->restore->folder.settings->directory,
-            self->existing.moved_to);
-    restore_report_failure(self->restore, self->path);
+        call_failed("what %s held is now in %s/%s", self->local.path,
+            self->restore->folder.settings->directory, self->existing.moved_to);
 }
 
 static void
@@ -223,7 +249,8 @@ restore_folder_finish(struct restore *self)
 
     for (size_t i = folder->directories.length / sizeof *all; i-- > 0;) { /* children first */
         char *name = restore_name(self, all[i].path);
-        const struct tree_file local = { folder->top_fd, below_top(folder, all[i].path), name };
+        const struct tree_file local = { folder->top_fd,
+            restore_folder_below_top(folder, all[i].path), name };
 
         result_init(&result);
         shared_sync_add_path(sync, local, &folder->sync_error);
@@ -610,41 +637,14 @@ rescue_only_copy(struct job job, const struct knarr_entry *present, struct knarr
         strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
 }
 
-/* Note when the first and the last version began, since the path was last absent. */
+/* Return true if the folder has a file at this path, which had none at the time. */
 static bool
-note_version(void *context, const struct earlier_entry *found)
+is_newer_file(const struct job *self)
 {
-    struct period *versions = context;
-    const bool is_file = found->exists && !found->entry.is_directory;
+    struct stat found;
 
-    if (is_file)
-        *versions = (struct period){ found->since_ns, MAX(versions->last_ns, found->since_ns) };
-    return is_file;
-}
-
-/*
- * Name a file that came after the time, and has been replaced since. After a slow attack, it may be
- * as damaged as the others, but it has no state at that time to go back to. What happened in
- * its first minute does not count, because ransomware may rename a file and then overwrite it.
- */
-static void
-name_if_replaced_since(const struct job *self)
-{
-    struct restore *restore = self->restore;
-    const uint64_t minute_ns = UINT64_C(60) * 1000000000;
-    struct period versions = { 0, 0 };
-    struct knarr_result result;
-
-    if (!restore->rollback.overwrites || !restore->asks_backups ||
-        restore_folder_lacks(restore, self->path))
-        return;
-    earlier_list(self->task->rollback.reader,
-        &(struct earlier_listing){ { .at_ns = restore->rollback.began_ns }, self->path, SCOPE_PATH,
-            note_version, .context = &versions, .rows = ROWS_ALL },
-        &result);
-    knarr_result_clear(&result);
-    if (versions.last_ns > versions.first_ns + minute_ns)
-        restore_report_younger(restore, self->path);
+    return restore_lists_newer(self->restore) && strcmp(self->path, self->restore->top) != 0 &&
+        look(&self->restore->folder, self->path, &found) && !S_ISDIR(found.st_mode);
 }
 
 /* Return the job for a path. The caller frees `local.path`. */
@@ -655,7 +655,7 @@ job_for(struct restore_task *task, const char *path, char uri[URI_BYTES_MAX + 1]
     const struct restore_folder *folder = &restore->folder;
 
     return (struct job){ restore, task, path, path_to_uri_or_path(path, uri),
-        { folder->top_fd, below_top(folder, path), restore_name(restore, path) },
+        { folder->top_fd, restore_folder_below_top(folder, path), restore_name(restore, path) },
         .existing.time = folder->time };
 }
 
@@ -706,10 +706,9 @@ restore_into_folder(struct restore_task *task, const char *path,
         restore_version(job, &earlier->entry, earlier, &result);
     else if (earlier && !earlier->exists && !is_from_primary)
         restore_report_doubt(self, earlier, false);
-    else if (!earlier && !is_from_primary && present.entry.uri && !present.entry.is_directory)
-        name_if_replaced_since(&job);
-    if (!(needs_earlier && restore_older_version(task, earlier, &result)) &&
-        !restore_check(self, &result))
-        restore_report_failure(self, path);
+    if (!is_from_primary && !(earlier && earlier->exists) && is_newer_file(&job))
+        restore_note_newer(self, path);
+    if (!(needs_earlier && restore_older_version(task, earlier, &result)))
+        restore_check_path(task, path, &result);
     free((char *) job.local.path);
 }

@@ -8,6 +8,8 @@
  * After a restore without --at, we list all files that are still gone. With --at in a watched folder, we
  * list the work that the undo has missed, because it lies between that time and the accident. The
  * alarm's time can be too early: it cannot tell the user's last steps from an attacker's first ones.
+ *
+ * If --at has changed nothing, we print the last run before that time, and then count overwrites, too.
  */
 #include "cli/commands/restore/restore.h"
 
@@ -49,6 +51,19 @@ struct run {
     uint64_t at_ns;
 };
 
+/* Add a version that has ended at `removed_ns`. */
+static void
+add_if_file(struct removals *self, const struct earlier_entry *found)
+{
+    if (!found->entry.is_directory && *found->entry.uri &&
+        !restore_skips(self->restore, found->path)) {
+        const struct removal removal = { view_dup(view_of(found->path)), found->since_ns,
+            self->removed_ns };
+
+        bytes_add(&self->all, (struct view){ (const char *) &removal, sizeof removal });
+    }
+}
+
 static bool
 note_change(void *context, const struct earlier_entry *found)
 {
@@ -66,13 +81,7 @@ note_change(void *context, const struct earlier_entry *found)
         self->removed_ns = found->since_ns;
         return true;
     }
-    if (!found->entry.is_directory && *found->entry.uri &&
-        !restore_skips(self->restore, found->path)) {
-        const struct removal removal = { view_dup(view_of(found->path)), found->since_ns,
-            self->removed_ns };
-
-        bytes_add(&self->all, (struct view){ (const char *) &removal, sizeof removal });
-    }
+    add_if_file(self, found);
     self->removed_ns = 0;
     return true;
 }
@@ -156,21 +165,30 @@ print_runs(struct restore *self, const struct removal *at, const struct removal 
 
 /* ---- the lists ------------------------------------------------------------------------------- */
 
-/* Find the files that were gone at a time, and sort them by the time of their removal. */
+/* Let the visitor gather removals, and sort them by their time. */
+static void
+removals_gather(struct removals *self, enum history_scope scope,
+    bool (*visit)(void *removals, const struct earlier_entry *))
+{
+    struct earlier_listing listing = { { clock_wall_ns(), .backup = options.from },
+        self->restore->top, scope, visit, .context = self, .rows = ROWS_ALL };
+    struct knarr_result result;
+
+    past_list(self->restore->reader.knarr, &listing, &result);
+    restore_check(self->restore, &result);
+    self->at = (void *) self->all.at;
+    self->count = self->all.length / sizeof *self->at;
+    if (self->count > 0)
+        qsort(self->at, self->count, sizeof *self->at, oldest_first);
+}
+
+/* Find the files that were gone at a time. */
 static struct removals
 removals_find(struct restore *restore, uint64_t until_ns)
 {
     struct removals self = { .restore = restore, .until_ns = until_ns };
-    struct earlier_listing listing = { { clock_wall_ns(), .backup = options.from }, restore->top,
-        SCOPE_TREE, note_change, .context = &self, .rows = ROWS_ALL };
-    struct knarr_result result;
 
-    past_list(restore->reader.knarr, &listing, &result);
-    restore_check(restore, &result);
-    self.at = (void *) self.all.at;
-    self.count = self.all.length / sizeof *self.at;
-    if (self.count > 0)
-        qsort(self.at, self.count, sizeof *self.at, oldest_first);
+    removals_gather(&self, SCOPE_TREE, note_change);
     return self;
 }
 
@@ -270,4 +288,92 @@ restore_list_later_work(struct restore *self)
             "Some of the restored files were overwritten before they were deleted. If that was "
             "your own work, see " CMD "knarr versions FILE" CMD_END);
     removals_fini(&removals);
+}
+
+/* ---- the version before ---------------------------------------------------------------------- */
+
+/* Return when the primary's version of the named file began, if that was up to the time; or 0. */
+static uint64_t
+find_present_version(const struct removals *self)
+{
+    const struct call *writer = self->restore->writer;
+    struct knarr_entry present = { .since_ns = 0 };
+    struct knarr_result result;
+
+    knarr_describe(writer->knarr, writer->arguments[0], call_copy_entry, &present, &result);
+    knarr_result_clear(&result);
+    return present.since_ns <= self->until_ns ? present.since_ns : 0;
+}
+
+/* Gather all versions that had ended. A backup that lags does not know that its newest one has. */
+static bool
+note_ended_version(void *context, const struct earlier_entry *found)
+{
+    struct removals *self = context;
+
+    if (strcmp(self->path, found->path) != 0) {
+        const bool is_named = strcmp(found->path, self->restore->top) == 0;
+
+        strcpy(self->path, found->path);
+        self->removed_ns = is_named && found->is_unsure ? find_present_version(self) : 0;
+    }
+    if (found->since_ns > self->until_ns)
+        return true;
+    if (found->exists && *found->backups && self->removed_ns > found->since_ns)
+        add_if_file(self, found);
+    self->removed_ns = found->since_ns;
+    return true;
+}
+
+static struct run
+last_run(const struct removals *self)
+{
+    const struct removal *last = self->at + self->count - 1, *first = last;
+    uint64_t written_ns = last->written_ns;
+
+    while (first > self->at && first->removed_ns - first[-1].removed_ns <= longest_pause_ns &&
+        first[-1].removed_ns > written_ns) {
+        first--;
+        written_ns = MAX(written_ns, first->written_ns);
+    }
+    return (struct run){ first, (size_t) (last - first) + 1,
+        first == last ? written_ns : first->removed_ns - 1 };
+}
+
+static void
+offer_run(struct restore *self, struct run run)
+{
+    char *common = common_path(run), *name = restore_name(self, run.first->path), *arguments;
+    char exact[MOMENT_BYTES], time[TEXT_FIELD_BYTES], count[TEXT_FIELD_BYTES];
+    bool overwrites = false;
+
+    for (size_t i = 0; i < run.count && !overwrites; i++)
+        overwrites = !restore_lacks(self, run.first[i].path);
+    arguments = restore_arguments(self, common, moment_print(run.at_ns, exact), overwrites);
+    text_time(run.first->removed_ns, time);
+    if (run.count == 1)
+        text_line(stdout, "That time changes nothing. For the version of %s before %s:", name,
+            time);
+    else
+        text_line(stdout,
+            "That time changes nothing. For the versions of %s files before %s, such as %s:",
+            text_count(run.count, count), time, name);
+    text_advice(stdout, "    " CMD "knarr restore %s" CMD_END, arguments);
+    free(arguments);
+    free(name);
+    free(common);
+}
+
+void
+restore_offer_version_before(struct restore *self)
+{
+    struct removals ended = { .restore = self, .until_ns = self->rollback.time.at_ns };
+
+    if (self->directories == 0)
+        removals_gather(&ended, SCOPE_PATH, note_ended_version);
+    if (ended.count == 0 && !self->is_file)
+        removals_gather(&ended, SCOPE_TREE, note_ended_version);
+    if (ended.count > 0)
+        offer_run(self, last_run(&ended));
+    removals_fini(&ended);
 }

@@ -1,4 +1,7 @@
-/* report - the lines and the JSON of a restore. Every file that is replaced or left gets a line. */
+/*
+ * report - the lines and the JSON of a restore. Every file that is replaced or left gets a line, on
+ * stdout or in the list of summary.c.
+ */
 #include "cli/commands/restore/restore.h"
 
 #include "base/health/remedy.h"
@@ -7,6 +10,7 @@
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/output/text.h"
+#include "client/result.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -40,11 +44,17 @@ begin_line(struct restore *self)
     progress_end(&self->progress);
 }
 
+static bool
+is_unanswered(const struct knarr_result *result)
+{
+    return strcmp(result->cause, cause_name(CAUSE_TIMEOUT)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_NETWORK)) == 0;
+}
+
 bool
 restore_check(struct restore *self, struct knarr_result *result)
 {
-    const bool aborts =
-        strcmp(result->cause, "timeout") == 0 || strcmp(result->cause, "network") == 0;
+    const bool aborts = is_unanswered(result);
 
     if (result->outcome == KNARR_DONE)
         return call_end(result) == EXIT_DONE;
@@ -63,64 +73,147 @@ restore_check(struct restore *self, struct knarr_result *result)
 
 /* What has become of a path. */
 struct line {
-    const char *result;         /* for JSON */
-    const char *before, *after; /* the name; NULL: people get no line */
+    enum summary_kind kind;
+    const char *result;         /* for JSON; or NULL */
+    const char *before, *after; /* the name */
     const char *aside;          /* follows the line; or NULL */
+    bool is_only_listed;        /* without a list, people get no line */
+    bool has_bare_sample;       /* the heading in the summary says all but the name */
 };
+
+static void
+print_json(struct restore *self, const char *path, const char *name, struct line line)
+{
+    char uri[URI_BYTES_MAX + 1];
+
+    begin_line(self);
+    json_open(&self->json, NULL, '{');
+    json_text(&self->json, "uri", path_to_uri_or_path(path, uri));
+    if (self->folder.settings)
+        json_text(&self->json, "path", name);
+    json_text(&self->json, "result", line.result);
+    if (line.aside)
+        json_text(&self->json, "set_aside_as", line.aside);
+    json_close(&self->json, '}');
+}
 
 static void
 print_line(struct restore *self, const char *path, struct line line)
 {
-    char *name = restore_name(self, path), uri[URI_BYTES_MAX + 1];
+    char *name = restore_name(self, path);
+    char *text =
+        memory_print("%s%s%s%s", line.before, name, line.after, line.aside ? line.aside : "");
 
-    if (options.json || line.before)
+    if (options.json && line.result) {
+        print_json(self, path, name, line);
+    } else if (self->summary) {
+        tasks_await_turn(self->tasks);
+        summary_add(self->summary, line.kind, path, text,
+            line.has_bare_sample ? name : text + strlen(line.before));
+    } else if (!options.json && !line.is_only_listed) {
         begin_line(self);
-    if (options.json) {
-        json_open(&self->json, NULL, '{');
-        json_text(&self->json, "uri", path_to_uri_or_path(path, uri));
-        if (self->folder.settings)
-            json_text(&self->json, "path", name);
-        json_text(&self->json, "result", line.result);
-        if (line.aside)
-            json_text(&self->json, "set_aside_as", line.aside);
-        json_close(&self->json, '}');
-    } else if (line.before) {
-        text_line(stdout, "%s%s%s%s", line.before, name, line.after, line.aside ? line.aside : "");
+        text_line(stdout, "%s", text);
         fflush(stdout); /* so that a log has the line after a kill */
     }
+    free(text);
     free(name);
 }
 
-void
-restore_report_failure(struct restore *self, const char *path)
+/* A file that only an absent backup has fails just like a request to a dead server. */
+static bool
+is_server_gone(struct restore_task *task, const struct knarr_result *failure)
 {
-    char *name = restore_name(self, path);
+    struct knarr_result ping = { .outcome = KNARR_DONE };
+    const bool is_gone = is_unanswered(failure) &&
+        (task->restore->has_named_abort || knarr_ping(task->rollback.reader, &ping) != KNARR_DONE);
 
-    call_failed("%s is not restored", name);
-    print_line(self, path, (struct line){ .result = "failed" });
+    knarr_result_clear(&ping);
+    return is_gone;
+}
+
+/* The server knows a file only by its own path. A command in the reason stays as it is. */
+static void
+use_name_in_reason(struct knarr_result *failure, const char *path, const char *name)
+{
+    char *word = memory_print(" %s", path), *reason;
+    const char *found = strstr(failure->reason, word), *mark = strstr(failure->reason, REMEDY_MARK);
+
+    if (found && (!mark || found < mark)) {
+        reason = memory_print("%.*s %s%s", (int) (found - failure->reason), failure->reason, name,
+            found + strlen(word));
+        result_set_reason(failure, view_of(reason));
+        free(reason);
+    }
+    free(word);
+}
+
+/* Return the rest of a failed file's line in the list. The caller frees it. */
+static char *
+describe_failure(const struct knarr_result *failure)
+{
+    char *marked = memory_print(" is not restored: %s", failure->reason);
+    char *adapted = remedy_adapt(marked, REMEDY_ONE_LINE);
+
+    free(marked);
+    return adapted;
+}
+
+bool
+restore_check_path(struct restore_task *task, const char *path, struct knarr_result *result)
+{
+    struct restore *self = task->restore;
+    char *name, *after;
+    bool ends_all;
+
+    if (result->outcome == KNARR_DONE)
+        return restore_check(self, result);
+    name = restore_name(self, path);
+    if (self->folder.settings)
+        use_name_in_reason(result, path, name);
+    after = describe_failure(result);
+    ends_all = is_server_gone(task, result);
+    if (ends_all)
+        restore_check(self, result);
+    else
+        self->failed++;
+    begin_line(self);
+    if (!summary_has_enough(self->summary, SUMMARY_FAILED)) {
+        if (!ends_all)
+            call_refused(result);
+        call_failed("%s is not restored", name);
+    }
+    print_line(self, path,
+        (struct line){ SUMMARY_FAILED, "failed", "", after, .is_only_listed = true,
+            .has_bare_sample = true });
+    knarr_result_clear(result);
+    free(after);
     free(name);
+    return false;
 }
 
 static struct line
 line_for(const struct restore *self, enum rollback_action action, const char *aside)
 {
+    const bool is_dry = self->rollback.is_dry;
+
     if (action == ROLLBACK_KEEP_DIRECTORY)
-        return (struct line){ "skipped", "",
+        return (struct line){ SUMMARY_SKIPPED, "skipped", "",
             .after = " is a directory now, and stays. Rename it, if you want the file back" };
     if (action < ROLLBACK_CREATE)
-        return (struct line){ "skipped", "", .after = " has changed, and stays" };
+        return (struct line){ SUMMARY_SKIPPED, "skipped", "", .after = " has changed, and stays" };
     if (action == ROLLBACK_CREATE)
-        return (
-            struct line){ "created", self->rollback.is_dry ? "would restore " : NULL, .after = "" };
-    if (self->rollback.is_dry)
-        return (struct line){ "replaced", "would replace ", .after = "" };
+        return (struct line){ SUMMARY_CREATED, "created", is_dry ? "would restore " : "restored ",
+            "", .is_only_listed = !is_dry };
+    if (is_dry)
+        return (struct line){ SUMMARY_REPLACED, "replaced", "would replace ", .after = "" };
     if (!aside)
-        return (struct line){ "replaced", "replaced ", .after = "; what it held is now a version" };
-    return (struct line){ "replaced", "replaced ",
+        return (struct line){ SUMMARY_REPLACED, "replaced", "replaced ",
+            "; what it held is now a version", .has_bare_sample = true };
+    return (struct line){ SUMMARY_SET_ASIDE, "replaced", "replaced ",
         self->folder.settings
             ? "; what it held is now in "
             : "; no backup keeps what it held, so the primary has set it aside as ",
-        aside };
+        .aside = aside };
 }
 
 void
@@ -140,16 +233,24 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
 void
 restore_report_growth(struct restore *self, const char *path)
 {
-    print_line(self, path, (struct line){ "grown", "", .after = " has only grown, and stays" });
+    print_line(self, path,
+        (struct line){ SUMMARY_GROWN, "grown", "", .after = " has only grown, and stays" });
     restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
 }
 
 void
-restore_report_younger(struct restore *self, const char *path)
+restore_report_newer(struct restore *self, const char *path, bool is_younger)
 {
-    self->younger++;
-    print_line(self, path,
-        (struct line){ "younger", "", .after = " came after that time, and stays as it is now" });
+    self->newer++;
+    self->younger += is_younger;
+    if (is_younger)
+        print_line(self, path,
+            (struct line){ SUMMARY_YOUNGER, "younger", "",
+                " came after that time, and has been replaced since", .has_bare_sample = true });
+    else
+        print_line(self, path,
+            (struct line){ SUMMARY_NEWER, NULL, "", " is new since that time, and stays",
+                .has_bare_sample = true });
 }
 
 void
@@ -157,8 +258,10 @@ restore_report_mode(struct restore *self, const char *path, uint32_t replaced)
 {
     char *after = memory_print(" its earlier mode, instead of %03" PRIo32, replaced);
 
+    self->modes++;
     print_line(self, path,
-        (struct line){ "mode", self->rollback.is_dry ? "would give " : "gave ", .after = after });
+        (struct line){ SUMMARY_MODE, "mode", self->rollback.is_dry ? "would give " : "gave ", after,
+            .has_bare_sample = true });
     restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
     free(after);
 }
@@ -172,11 +275,16 @@ restore_report_doubt(struct restore *self, const struct earlier_entry *earlier, 
         return;
     name = restore_name(self, earlier->path);
     begin_line(self);
-    past_note_gap(name);
+    if (!summary_has_enough(self->summary, SUMMARY_DOUBTED))
+        past_note_gap(name);
+    print_line(self, earlier->path,
+        (struct line){ SUMMARY_DOUBTED, NULL, "",
+            " may have had a version at that time that no backup has seen", .is_only_listed = true,
+            .has_bare_sample = true });
     free(name);
 }
 
-/* ---- the summary ----------------------------------------------------------------------------- */
+/* ---- the end --------------------------------------------------------------------------------- */
 
 static void
 end_json(struct restore *self)
@@ -187,6 +295,8 @@ end_json(struct restore *self)
     json_number(&self->json, "unchanged", self->unchanged);
     json_number(&self->json, "skipped", self->skipped);
     json_number(&self->json, "failed", self->failed);
+    if (self->folder.settings)
+        json_number(&self->json, "newer", self->newer);
     json_close(&self->json, '}');
     json_end(&self->json);
 }
@@ -210,7 +320,7 @@ print_counts(const struct restore *self)
     printf("%s %s file%s", self->rollback.is_dry ? "would restore" : "restored",
         text_count(self->restored, files), self->restored == 1 ? "" : "s");
     if (self->rollback.time.at_ns > 0)
-        printf(" as of %s; %s unchanged\n", text_moment(self->rollback.time.at_ns, time),
+        printf(" as of %s; %s unchanged\n", text_time(self->rollback.time.at_ns, time),
             text_count(self->unchanged, same));
     else
         puts(" from the primary");
@@ -261,8 +371,7 @@ explain_empty_result(const struct restore *self, bool has_removals)
     char time[TEXT_FIELD_BYTES];
 
     if (options.at)
-        call_failed("no backup has %s as of %s", name,
-            text_moment(self->rollback.time.at_ns, time));
+        call_failed("no backup has %s as of %s", name, text_time(self->rollback.time.at_ns, time));
     else if (has_removals)
         call_failed("nothing was restored, because %s %s. Choose a command above", name,
             self->directories > 0 ? "was empty when it was last deleted" : "still exists");
@@ -329,7 +438,27 @@ explain_lasting_alarm(const struct restore *self)
         text_advice(stdout,
             "All files of that time are there. If the alarm stays, end it: " CMD
             "knarr folder accept %s" CMD_END,
-            shell_word(folder->uri).text);
+            shell_word(folder->directory).text);
+}
+
+static void
+advise_sudo(const struct restore *self)
+{
+    char *arguments = restore_arguments(self, self->top, options.at, self->rollback.overwrites);
+
+    call_failed("some directories belong to another user. To restore their files, too: " CMD
+                "knarr restore %s" CMD_END,
+        arguments);
+    free(arguments);
+}
+
+/* Return true if --at has changed nothing, so that the mistake must be older than the user thinks. */
+static bool
+has_chosen_late_time(const struct restore *self)
+{
+    return options.at && !options.json && *self->top && self->asks_backups &&
+        self->restored + self->modes + self->skipped + self->failed + self->younger == 0 &&
+        !is_finished_undo(self);
 }
 
 enum exit_code
@@ -341,6 +470,9 @@ restore_end_report(struct restore *self, bool lists_removals)
     bool has_removals, has_missed;
 
     progress_end(&self->progress);
+    summary_end(&self->summary);
+    if (self->folder.settings)
+        restore_add_sudo_for(self->folder.settings->directory);
     if (self->is_uncertain)
         past_note_uncertainty();
     if (options.json)
@@ -360,6 +492,10 @@ restore_end_report(struct restore *self, bool lists_removals)
     /* We have not looked at the watched folders below the path, whose commands follow. */
     if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
+    if (self->folder.needs_root)
+        advise_sudo(self);
+    if (has_chosen_late_time(self))
+        restore_offer_version_before(self);
     if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed ||
         (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;

@@ -51,6 +51,12 @@ restore_skips(const struct restore *self, const char *path)
     return find_folder(self, path) != self->folder.settings;
 }
 
+bool
+restore_lists_newer(const struct restore *self)
+{
+    return self->folder.settings && options.at && self->asks_backups;
+}
+
 /* Describe a path on the primary. False: it is not there. */
 static bool
 stat_primary(struct restore *self, const char *path, struct knarr_entry *entry)
@@ -121,6 +127,7 @@ restore_on_primary(struct restore_task *task, const struct earlier_entry *earlie
     struct knarr_result result = { .outcome = KNARR_DONE };
     const bool is_needless =
         earlier->is_unsure && rollback_is_needless(rollback, earlier->entry.uri, earlier);
+    bool is_done;
 
     if (earlier->exists && !is_needless) {
         if (strcmp(self->top, earlier->path) == 0)
@@ -132,11 +139,10 @@ restore_on_primary(struct restore_task *task, const struct earlier_entry *earlie
     }
     if (restore_older_version(task, earlier, &result))
         return;
-    if (!restore_check(self, &result))
-        restore_report_failure(self, earlier->path);
-    else if (earlier->entry.is_directory)
+    is_done = restore_check_path(task, earlier->path, &result);
+    if (is_done && earlier->entry.is_directory)
         self->directories += !path_is_scope(view_of(earlier->path));
-    else if (earlier->exists || is_needless)
+    else if (is_done && (earlier->exists || is_needless))
         restore_report_file(self, earlier->path, action,
             action == ROLLBACK_SET_ASIDE && !rollback->is_dry ? rollback->aside.reason : NULL);
     if (!is_needless)
@@ -213,8 +219,8 @@ struct seen_path {
     char path[];
 };
 
-static bool
-has_seen(const struct restore *self, const char *path)
+bool
+restore_has_seen(const struct restore *self, const char *path)
 {
     const struct seen_path *found;
 
@@ -238,7 +244,7 @@ restore_is_first(struct restore *self, const char *path)
 {
     struct seen_path *seen;
 
-    if (has_seen(self, path))
+    if (restore_has_seen(self, path))
         return false;
     seen = memory_new(sizeof *seen + strlen(path) + 1);
     strcpy(seen->path, path);
@@ -345,7 +351,7 @@ restore_parent(struct restore_task *task, const char *parent)
         .context = task };
     struct knarr_result result = { .outcome = KNARR_DONE };
 
-    if (self->asks_backups && !self->is_aborted && !has_seen(self, parent))
+    if (self->asks_backups && !self->is_aborted && !restore_has_seen(self, parent))
         past_list(task->rollback.reader, &listing, &result);
     restore_check(self, &result);
     if (restore_is_first(self, parent))
@@ -369,6 +375,14 @@ restore_parents(struct restore_task *task, const char *path)
     free(parent);
 }
 
+static void
+add_present(struct restore *self, const char *path, const struct knarr_entry *entry)
+{
+    if (entry->is_directory && restore_lists_newer(self))
+        bytes_add(&self->folder.listed, (struct view){ path, strlen(path) + 1 });
+    add_task(self, path, entry->is_directory ? 0 : entry->size, NULL);
+}
+
 static bool
 visit_present(void *context, const struct knarr_entry *entry)
 {
@@ -377,7 +391,7 @@ visit_present(void *context, const struct knarr_entry *entry)
 
     call_path_or_empty(entry->uri, path);
     if (restore_is_within(path, self->top) && (options.at || restore_folder_lacks(self, path)))
-        add_task(self, path, entry->is_directory ? 0 : entry->size, NULL);
+        add_present(self, path, entry);
     return !self->is_aborted;
 }
 
@@ -391,7 +405,7 @@ visit_primary(struct restore *self)
 
     if (self->is_aborted || !stat_primary(self, self->top, &top))
         return;
-    add_task(self, self->top, top.is_directory ? 0 : top.size, NULL);
+    add_present(self, self->top, &top);
     tasks_run(self->tasks);
     if (!top.is_directory || self->is_aborted)
         return;
@@ -452,12 +466,15 @@ restore_tree(struct restore *self, const char *path)
     count_files(self, path, SCOPE_PATH);
     is_certain = visit_backups(self, path, SCOPE_PATH, visit_earlier);
     if (!self->is_file) {
+        if (self->folder.settings && options.at && !options.json && !self->rollback.is_dry)
+            self->summary = summary_new(self);
         count_files(self, path, SCOPE_TREE);
         is_certain &= visit_backups(self, path, SCOPE_TREE, visit_earlier);
     }
     if (self->folder.settings) {
         visit_primary(self);
         restore_folder_finish(self);
+        restore_list_newer(self);
     }
     tasks_free(&self->tasks);
     rollback_finish(&self->rollback, &result);
@@ -598,14 +615,19 @@ refuses_present_file(struct restore *self)
 static void
 name_skipped_folders(const struct restore *self)
 {
+    const enum rights rights = remedy_reader.rights;
+
     for (size_t i = 0; i < self->folders.count; i++) {
         const struct folder *folder = &self->folders.at[i];
         char *arguments =
             arguments_for(self, folder->directory, options.at, self->rollback.overwrites);
 
-        call_failed("%s is not restored, because it follows a watched folder. To restore that "
-                    "folder%s: " CMD "knarr restore %s" CMD_END,
-            folder->uri, folder->state.is_external ? ", on its machine" : "", arguments);
+        if (!folder->state.is_external)
+            restore_add_sudo_for(folder->directory);
+        call_failed("%s is not restored, because it is a watched folder. To restore it%s: " CMD
+                    "knarr restore %s" CMD_END,
+            folder->directory, folder->state.is_external ? ", on its machine" : "", arguments);
+        remedy_reader.rights = rights;
         free(arguments);
     }
 }

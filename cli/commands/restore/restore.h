@@ -9,7 +9,9 @@
  *     folder.c     puts one path back into a watched folder. All others go to the primary, through
  *                  client/backups/rollback.h
  *     removals.c   lists the deleted files that have not come back, with their commands
+ *     newer.c      names the files that have come into a watched folder since the time
  *     report.c     what the user reads
+ *     summary.c    shortens that for an undo in a watched folder, and writes the whole list there
  *
  * Each path is a task (client/mirror/tasks.h), so many downloads overlap, and many files share a sync.
  * A task waits for its turn before it prints, which keeps the lines in the order of the paths.
@@ -33,7 +35,10 @@ struct restore_folder {
     int top_fd;                    /* -1 while the folder itself is missing */
     struct bytes directories;      /* that get their mode and time at the end */
     int sync_error;                /* errno of a failed sync of a directory, or 0 */
-    char time[MOMENT_BYTES];       /* names this run below .knarr/replaced */
+    char time[MOMENT_BYTES];       /* names this run in .knarr */
+    bool needs_root;               /* a file has failed because its directory is another user's */
+    struct newer_file *newer;      /* the files that have come since the time */
+    struct bytes listed;           /* the paths of the primary's directories, each with a NUL */
 };
 
 struct restore {
@@ -53,10 +58,13 @@ struct restore {
     bool has_named_abort; /* one error is enough, however many requests were in flight */
     bool skipped_access;  /* we left out the account with the access keys and bucket settings */
     uint64_t directories, restored, unchanged, skipped, failed;
-    uint64_t younger; /* files that came after the time, and have changed since */
+    uint64_t newer;   /* files that came after the time */
+    uint64_t younger; /* those of them that may be damaged */
+    uint64_t modes;   /* the unchanged files that have got their earlier mode */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
+    struct summary *summary; /* takes the lines instead of stdout; or NULL */
 };
 
 /* The task for one path. */
@@ -72,6 +80,8 @@ struct restore_task {
 bool restore_is_within(const char *path, const char *top); /* or equal */
 /* Return true if the path is in a watched folder other than the one that we write to. */
 bool restore_skips(const struct restore *, const char *path);
+/* Return true if we can tell which files of a watched folder have come since the time. */
+bool restore_lists_newer(const struct restore *);
 /* Return true if the path is missing where we restore to: in the folder, or on the primary. */
 bool restore_lacks(struct restore *, const char *path);
 /*
@@ -85,6 +95,7 @@ void restore_parents(struct restore_task *, const char *path);
 void restore_count_bytes(void *task, uint64_t count);
 /* Return true only at the first call with this text. */
 bool restore_is_first(struct restore *, const char *path);
+bool restore_has_seen(const struct restore *, const char *path);
 /* Return the words after "knarr restore" for a path; `time` may be NULL. The caller frees them. */
 char *restore_arguments(const struct restore *, const char *path, const char *time,
     bool overwrites);
@@ -95,6 +106,9 @@ bool restore_folder_open(struct restore *, const struct folder *);
 /* Give the restored directories their modes and times, durably. */
 void restore_folder_finish(struct restore *);
 void restore_folder_close(struct restore *);
+const char *restore_folder_below_top(const struct restore_folder *, const char *path);
+/* If we may not write into another user's directory, return true, and print sudo from now on. */
+bool restore_add_sudo_for(const char *directory);
 bool restore_folder_lacks(const struct restore *, const char *path);
 /* Create a private directory, for one whose mode at the time nobody knows. */
 void restore_folder_make_parent(struct restore_task *, const char *path);
@@ -113,16 +127,47 @@ struct removals_left {
 struct removals_left restore_list_removals(struct restore *);
 /* Print commands for the files that were written after the time, and then deleted. */
 void restore_list_later_work(struct restore *);
+/* Print the command that undoes the last change before the time, if there is one. */
+void restore_offer_version_before(struct restore *);
+
+/* newer.c */
+void restore_note_newer(struct restore *, const char *path);
+/* Report the noted files, and those that only the folder has so far. */
+void restore_list_newer(struct restore *);
+
+/* summary.c */
+enum summary_kind {
+    SUMMARY_CREATED,
+    SUMMARY_REPLACED,
+    SUMMARY_SET_ASIDE,
+    SUMMARY_MODE,
+    SUMMARY_GROWN,
+    SUMMARY_SKIPPED,
+    SUMMARY_FAILED,
+    SUMMARY_DOUBTED,
+    SUMMARY_NEWER,
+    SUMMARY_YOUNGER,
+    SUMMARY_KINDS
+};
+
+struct summary *summary_new(struct restore *);
+/* Add a line to the list. The summary shows the shorter `sample`, unless it has enough of them. */
+void summary_add(struct summary *, enum summary_kind, const char *path, const char *line,
+    const char *sample);
+bool summary_has_enough(const struct summary *, enum summary_kind); /* false for NULL */
+/* Print the summary, and free it. */
+void summary_end(struct summary **);
 
 /* report.c */
 void restore_begin_report(struct restore *);
 /* Count and print a failure, and clear the result. True: there was none. */
 bool restore_check(struct restore *, struct knarr_result *);
-void restore_report_failure(struct restore *, const char *path);
+/* The same for the result of one path. Its failure ends the restore only if the server is gone. */
+bool restore_check_path(struct restore_task *, const char *path, struct knarr_result *);
 /* `aside` is where the replaced content went, unless a backup keeps it; or NULL. */
 void restore_report_file(struct restore *, const char *path, enum rollback_action,
     const char *aside);
-void restore_report_younger(struct restore *, const char *path);
+void restore_report_newer(struct restore *, const char *path, bool is_younger);
 void restore_report_growth(struct restore *, const char *path);
 void restore_report_mode(struct restore *, const char *path, uint32_t replaced);
 /*

@@ -17,7 +17,7 @@ from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, u
 from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt
-from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, stopped, watching
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, stopped, watching, whole_list
 from support.health import ends_ok, expect, problems
 from support.redirects import extensions, rule
 from support.trees import URI, make, serve
@@ -311,7 +311,7 @@ def test_the_undo_of_a_slow_attack_names_the_younger_files_and_fails(site):
         encrypt_in_place(site, victims[step::7])
     at(site, 0)
     done = site.run(*printed(site))
-    assert done.returncode == 1 and all(name.encode() + b" came after that time" in done.stdout for name in NEW), done
+    assert done.returncode == 1 and all(name + " came after that time" in whole_list(done.stdout.decode()) for name in NEW), done
     has(done.stderr.decode(), "may still be damaged", "knarr versions -r")
 
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 
 from support import backup, content_of, same, tree, until
@@ -72,6 +73,12 @@ def set_aside(site, top="source"):
     """Return {path: content} of the files below .knarr/replaced/TIME."""
     found = tree(site.path(top, ".knarr/replaced"))
     return {name.split(b"/", 1)[1].decode(): content for name, content in found.items() if content is not None}
+
+
+def whole_list(said):
+    """Return the list that the output of a restore points to, or ""."""
+    found = re.search(r"(?:whole list is|so far are listed) in (.*)", said)
+    return content_of(found[1]).decode() if found else ""
 
 
 def entries(top):

@@ -13,7 +13,7 @@ from support import MIB, ROOT, LeftOut, backup, content_of, has, needs_no_worker
 from support.calls import under_strace
 from support.disks import Mounted
 from support.encryption import configure as encrypt
-from support.folders import MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, set_aside, start_watcher, stopped, watching
+from support.folders import MANY, await_finding, await_ok, check, folder, keeping, mirrored, remove, set_aside, start_watcher, stopped, watching, whole_list
 from support.redirects import extensions, rule
 from support.trees import URI, attributes, make, serve
 from support.versions import moment, now
@@ -191,9 +191,9 @@ def undo_overwrites(site):
     said = site.knarr("restore", source(site), "--at", before, code=1)
     has(said, source(site, "photo.jpg") + " has changed, and stays", "restored 1 file ", "add --overwrite")
     said = site.knarr("restore", source(site), "--at", before, "--overwrite")
-    has(said, "replaced " + source(site, "photo.jpg"), source(site, "log") + " has only grown", "restored 1 file ")
+    has(said, "kept as a version: 1 file\n    " + source(site, "photo.jpg"), source(site, "log") + " has only grown", "restored 1 file ")
     same(tree(source(site)), {b"photo.jpg": b"photo!", b"log": b"monday tuesday", b"new": b"n", b"d": None, b"d/a": b"a"})
-    same(sorted(os.listdir(source(site))), ["d", "log", "new", "photo.jpg"])
+    same(sorted(os.listdir(source(site))), [".knarr", "d", "log", "new", "photo.jpg"])
     site.in_sync()
     site.knarr("restore", source(site, "log"), "--at", before, "--overwrite")  # named, so it is meant
     site.knarr("restore", source(site, "photo.jpg"), "--at", after, "--overwrite")
@@ -248,7 +248,7 @@ def test_an_earlier_mode_is_named_and_a_directory_in_the_way_gets_no_useless_adv
     said = site.knarr("restore", source(site), "--at", before, code=1)
     assert "Rename it" in said and "--overwrite" not in said, said
     os.rename(source(site, "was a file"), source(site, "renamed"))
-    has(site.knarr("restore", source(site), "--at", before, "--overwrite"), "diary its earlier mode, instead of 600")
+    has(whole_list(site.knarr("restore", source(site), "--at", before, "--overwrite")), "diary its earlier mode, instead of 600")
     same((os.stat(source(site, "diary")).st_mode & 0o777, content_of(source(site, "was a file"))), (0o644, b"f"))
 
 
@@ -279,7 +279,7 @@ def test_work_that_no_backup_has_is_set_aside_and_earlier_work_stays(site):
     has(done.stderr.decode(), source(site, "thesis") + " may have had a version")
     assert b"letter" not in done.stdout + done.stderr
     same(tree(source(site)), {b"thesis": b"1", b"letter": b"2", b"young": b"y", b"taxes": None, b"taxes/a": b"a"})
-    same(content_of(re.search("replaced .*thesis; what it held is now in (.*)", done.stdout.decode())[1]), b"2")
+    same(content_of(re.search("thesis; what it held is now in (.*)", done.stdout.decode())[1]), b"2")
     site.knarr("backup", "resume", "b1")
     mirrored(site)
     await_ok(site)
@@ -569,7 +569,7 @@ def test_a_restore_of_a_parent_does_not_deny_that_the_backups_have_the_folder(si
     site.in_sync()
     for words in ["--all", "--at", before], [ROOT]:
         said = site.refused("restore", *words)
-        assert "follows a watched folder" in said and "no backup has" not in said and "no deleted file" not in said, said
+        assert source(site) + " is not restored, because it is a watched folder" in said and "no backup has" not in said and "no deleted file" not in said, said
 
 
 @pytest.mark.slow

@@ -16,7 +16,7 @@ from support import MIB, content_if_there, content_of, files_in, needs_root, sam
 from support.buckets import store
 from support.calls import calls_of, needs_strace, server_calls, slow_down, under_strace
 from support.disks import Hanging, Mounted
-from support.folders import entries, folder, keeping, remove, set_aside, watching
+from support.folders import entries, folder, keeping, remove, set_aside, watching, whole_list
 from support.terminal import Terminal
 from support.trees import URI, make, on, serve
 from support.versions import moment
@@ -76,7 +76,7 @@ def test_deleted_files_share_their_syncs_and_have_no_name_before_they_are_durabl
 def test_replaced_files_share_their_syncs_and_their_lines_keep_their_order(site, is_backed_up):
     restore = under_strace(site, "-f", "--seccomp-bpf", "-etrace=" + SYNCS, words=overwrite_files(site, is_backed_up))
     said = restore.communicate()[0].decode()
-    same(re.findall("replaced %s/(.*);" % source(site), said), sorted(FILES))
+    same(re.findall("replaced %s/(.*);" % source(site), whole_list(said)), sorted(FILES))
     same((contents(site), set_aside(site)), (FILES, {} if is_backed_up else DAMAGED))
     assert len(re.findall(rb"sync(fs)?\(", content_of(site.path("calls")))) < COUNT // 3
 
@@ -219,7 +219,7 @@ def test_a_replaced_file_is_never_missing_and_an_interrupt_hides_none(site):
         said = restore.communicate()[0].decode()
         now, aside = contents(site), set(tree(source(site, ".knarr/replaced")).values())
         assert now != FILES and all(DAMAGED[name] == now[name] or DAMAGED[name] in aside for name in FILES)
-    same(re.findall("replaced %s/(.*);" % source(site), said), [name for name in sorted(FILES) if now[name] != before[name]])
+    same(re.findall("replaced %s/(.*);" % source(site), whole_list(said)), [name for name in sorted(FILES) if now[name] != before[name]])
 
 
 def test_without_an_exchange_only_one_file_is_missing_at_a_time(site):

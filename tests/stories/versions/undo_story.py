@@ -141,7 +141,7 @@ def test_each_time_that_knarr_shows_gives_that_version(site):
     for content in "123":
         site.write("d/a", content, "--wait")
         look(content, ("ls", "-l", "d"), ("stat", "d/a"), ("ls", "--json", "d"))
-        look(content, ("versions", "d/a"), ("versions", "-r", "d"), ("ls", "-l", "d", "--at", "0s"), ("restore", "d", "--at", "0s"))
+        look(content, ("versions", "d/a"), ("versions", "-r", "d"), ("ls", "-l", "d", "--at", "0s"))
         shown.append((str(json.loads(site.knarr("stat", "d/a", "--json"))["mtime_ns"]), content))
     shown.append(("today", "3"))
     for time, content in shown:

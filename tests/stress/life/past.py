@@ -107,7 +107,7 @@ def restore_in_place(life, mark):
     files = Files({**life.model.files, **outside_folder(mark.model.files)})
     modes = Files({**real.modes(), **outside_folder(mark.modes)})
     code, text = real.run("restore", "--all", "--at", mark.time, "--overwrite")
-    text, refusals = re.subn("knarr: .* follows a watched folder.*", "", text)
+    text, refusals = re.subn("knarr: .* it is a watched folder.*", "", text)
     assert not refusals or (code == 1 and folder.is_watched(life)), text
     result = 0 if refusals and "knarr: " not in text else code, text
     life.model.files = real.files()

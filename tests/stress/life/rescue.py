@@ -23,6 +23,7 @@ from day import ARCHIVE, HOME, LOGS
 from installation import files_below, poll
 from model import ROOT, is_within
 from support import TIMEOUT_SECONDS, content_of
+from support.folders import whole_list
 
 ALARMS = {"folder_lost_files", "folder_differs"}
 ROUNDS_MAX = 3
@@ -76,7 +77,7 @@ class Rescue:
     def run(self, words):
         self.may_overwrite |= "--overwrite" in words
         code, text = self.real.run(*words)
-        self.outputs.append(text)
+        self.outputs.append(text + whole_list(text))
         return code
 
     def run_and_kill(self, words):
@@ -96,7 +97,7 @@ class Rescue:
             self.real.start()
         text = b"".join(client.communicate(timeout=TIMEOUT_SECONDS)).decode()
         self.life.transcript.append("\n        ".join(["    knarr %s: %s" % (" ".join(words), self.twist), *text.splitlines()]))
-        self.outputs.append(text)
+        self.outputs.append(text + whole_list(text))
         for path in self.day.files():  # a kill just before or after the exchange of two files leaves one of them behind
             if self.twist == "restore_killed" and TEMPORARY.search(path):
                 self.day.remove(path)
