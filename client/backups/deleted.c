@@ -7,6 +7,7 @@
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct subtraction {
     const struct earlier_listing *asked;
@@ -114,21 +115,31 @@ note_change(void *context, const struct earlier_entry *found)
     return true;
 }
 
-struct earlier_deletion
-earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const char *path,
-    struct knarr_result *result)
+/* Return true if the backups reach the time. */
+static bool
+read_past(struct past_of_tree *self, struct knarr *knarr, struct earlier_time time,
+    const char *path, struct knarr_result *result)
 {
-    struct past_of_tree past = { .written_ns = 0 };
-    struct earlier_listing listing = { time, path, SCOPE_PATH, note_change, .context = &past,
+    struct earlier_listing listing = { time, path, SCOPE_PATH, note_change, .context = self,
         .rows = ROWS_ALL };
-    uint64_t first_ns = UINT64_MAX, left_out = 0;
-    struct removal removal;
 
     if (earlier_list(knarr, &listing, result) == KNARR_DONE) {
         knarr_result_clear(result);
         listing.scope = SCOPE_TREE;
         earlier_list(knarr, &listing, result);
     }
+    return !listing.is_uncertain;
+}
+
+struct earlier_deletion
+earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const char *path,
+    struct knarr_result *result)
+{
+    struct past_of_tree past = { .written_ns = 0 };
+    uint64_t first_ns = UINT64_MAX, left_out = 0;
+    struct removal removal;
+
+    read_past(&past, knarr, time, path, result);
     for (size_t at = 0; at < past.removals.length; at += sizeof removal) {
         memcpy(&removal, past.removals.at + at, sizeof removal);
         if (removal.at_ns <= past.written_ns)
@@ -140,6 +151,42 @@ earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const cha
     /* A backup that lags may know of no removal yet. */
     return (struct earlier_deletion){ first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns,
         left_out };
+}
+
+static int
+newest_first(const void *a, const void *b)
+{
+    const struct removal *one = a, *other = b;
+
+    return (one->at_ns < other->at_ns) - (one->at_ns > other->at_ns);
+}
+
+uint64_t
+earlier_before_accident(struct knarr *knarr, struct earlier_time time, const char *path,
+    uint64_t intact_ns, bool *is_certain, struct knarr_result *result)
+{
+    const uint64_t longest_pause_ns = UINT64_C(60) * 1000000000;
+    struct past_of_tree past = { .written_ns = 0 };
+    uint64_t began_ns = intact_ns, at_ns;
+    struct removal *removals;
+    size_t count, taken = 0;
+
+    *is_certain = read_past(&past, knarr, time, path, result);
+    removals = (void *) past.removals.at;
+    count = past.removals.length / sizeof *removals;
+    if (count > 0)
+        qsort(removals, count, sizeof *removals, newest_first);
+    while (taken < count && removals[taken].at_ns > past.written_ns &&
+        removals[taken].at_ns + longest_pause_ns >= MIN(began_ns, intact_ns))
+        began_ns = removals[taken++].at_ns;
+    if (taken > 0)
+        at_ns = began_ns - 1;
+    else if (*is_certain)
+        at_ns = time.at_ns;
+    else
+        at_ns = MAX(past.written_ns, count > 0 ? removals[0].at_ns : 0);
+    bytes_free(&past.removals);
+    return at_ns;
 }
 
 uint64_t

@@ -99,6 +99,13 @@ struct earlier_deletion {
  */
 struct earlier_deletion earlier_before_deletion(struct knarr *, struct earlier_time,
     const char *path, struct knarr_result *);
+/*
+ * The same for a directory that the primary still has, because its watcher has not copied the whole
+ * removal. Go back only over the removals that came, without a long pause, around `intact_ns`, when
+ * the directory was last seen. `is_certain`: the backups know of all removals. 0: they know nothing.
+ */
+uint64_t earlier_before_accident(struct knarr *, struct earlier_time, const char *path,
+    uint64_t intact_ns, bool *is_certain, struct knarr_result *);
 
 /*
  * Read a version like knarr_get(), from the named backup or, with NULL, from any. If `offset` is

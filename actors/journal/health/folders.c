@@ -4,11 +4,12 @@
  *     an operator ──FOLDERS──▶ the number of an order ◀──FOLDER_REPORT── the watcher
  *
  * The router tells the watcher of a new order, and the watcher then reports at once.
- * A folder is healthy only while its watcher says so. Five things outlive a restart, in the
+ * A folder is healthy only while its watcher says so. These things outlive a restart, in the
  * catalog:
  *
  *     the baseline    which top directory and mounts the copy belongs to. A recovery ends it
  *     the machine     on which the watcher last ran, so that `restore` writes on no other
+ *     the last sync   if the folder has vanished since, so that `restore` knows when that was
  *     the excludes    whether they are confirmed; see client/mirror/watch/excluded.c
  *     the alarm       a large loss, and what we need to notice one; see alarm/alarm.h
  *     the departure   of a folder with away_days; see folder_away.c
@@ -41,6 +42,7 @@
  */
 #define BASELINE "folder:baseline:"
 #define CONFIRMED "folder:excludes:"
+#define INTACT "folder:intact:"   /* `current_ns`, while the folder is unreadable */
 #define KNOWN "folder:known:"     /* 1: the catalog may have state of this folder */
 #define MACHINE "folder:machine:" /* as in FOLDER_REPORT */
 
@@ -53,7 +55,7 @@ enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no ma
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key, *confirmed_key, *machine_key;
+    char *path, *baseline_key, *confirmed_key, *machine_key, *intact_key;
     uint64_t excludes_digest;
     struct alarm *alarm;
     struct version_gap version_gap;
@@ -231,6 +233,7 @@ folder_new(struct journal *self, const char *path)
     folder->baseline_key = memory_print(BASELINE "%s", path);
     folder->confirmed_key = memory_print(CONFIRMED "%s", path);
     folder->machine_key = memory_print(MACHINE "%s", path);
+    folder->intact_key = memory_print(INTACT "%s", path);
     folder->alarm = alarm_new(self, folder->path);
     folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
@@ -246,6 +249,7 @@ free_list(struct journal *self, struct watched_folder *folder)
         free(folder->baseline_key);
         free(folder->confirmed_key);
         free(folder->machine_key);
+        free(folder->intact_key);
         free(folder);
     }
 }
@@ -284,6 +288,7 @@ forget_if_removed(struct journal *self, const char *known_path)
     catalog_note_number(self->catalog, folder->confirmed_key, 0);
     catalog_note_number(self->catalog, folder->machine_key, 0);
     folder_away_forget(self, folder->path);
+    catalog_note_number(self->catalog, folder->intact_key, 0);
     alarm_forget(self, folder->alarm);
     note_at_stop(self, folder, false);
     set_known(self, folder, false);
@@ -452,7 +457,8 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .held_paths = view_of(is_alive ? folder->held_paths : ""),
                 .lost = alarm_lost_files(self, folder->alarm),
                 .lost_in = view_of(lost_in),
-                .current_ns = folder->current_ns,
+                .current_ns =
+                    MAX(folder->current_ns, catalog_number(self->catalog, folder->intact_key)),
                 .flushes = folder->flushes,
                 .flushed = folder->flushed,
                 .accepts = folder->accepts,
@@ -514,6 +520,19 @@ follow_alarm(struct journal *self, struct watched_folder *folder,
     review_alarm(self, folder);
 }
 
+/* A folder that is found missing at a start keeps the time of the run that saw it go, if any. */
+static void
+save_intact_time(struct journal *self, const struct watched_folder *folder)
+{
+    const bool is_gone = *folder->trouble && folder->code == HEALTH_FOLDER_UNREADABLE;
+    const uint64_t intact_ns = is_gone ? folder->current_ns : 0;
+
+    if (folder->current_ns == 0 || intact_ns == catalog_number(self->catalog, folder->intact_key))
+        return;
+    catalog_note_number(self->catalog, folder->intact_key, intact_ns);
+    journal_commit_soon(self);
+}
+
 /* The first report of a watcher to this server may be about the files of another server. */
 static void
 take_report(struct journal *self, struct watched_folder *folder,
@@ -545,6 +564,7 @@ take_report(struct journal *self, struct watched_folder *folder,
         folder->current_ns = clock_wall_ns();
         folder->lags_ms = clock_ms() + LAG_MS;
     }
+    save_intact_time(self, folder);
     if (m->confirmed == folder->excludes_digest)
         confirm_excludes(self, folder);
     if (m->baseline.length > 0)

@@ -2,7 +2,8 @@
  * restore - chooses the time, and visits the paths of that time.
  *
  *     the path           with --at    without
- *     is gone            that time    the time that `ls --deleted` shows
+ *     is gone            that time    the time that `ls --deleted` shows; but if it has gone only from a
+ *                                     watched folder, the time before that accident
  *     is a directory     that time    none; we list the times at which files were deleted there
  *     is a file          that time    none; we say how to get an earlier version
  *
@@ -576,12 +577,45 @@ choose_time_before_deletion(struct restore *self)
     return restore_check(self, &result) && (deletion.is_heard || !listing.is_uncertain);
 }
 
+/*
+ * A directory has vanished from the folder, but the primary still has it. The user wants those files,
+ * and any whose removal the watcher had copied in the same accident, but not what she deleted earlier.
+ *
+ * If nobody was watching when the whole folder went, no removal belongs to the accident, and none will
+ * follow. We then choose no time, because a backup that lags would still list some deleted files.
+ */
+static bool
+choose_time_before_accident(struct restore *self)
+{
+    const uint64_t intact_ns = self->folder.settings->state.current_ns;
+    struct earlier_time time = past_chosen_time();
+    struct knarr_result result;
+    bool is_certain;
+
+    if (intact_ns == 0 && !options.from && strcmp(self->top, self->folder.copy) == 0)
+        return true;
+    time.at_ns = earlier_before_accident(self->reader.knarr, time, self->top,
+        intact_ns > 0 ? intact_ns : time.at_ns, &is_certain, &result);
+    self->rollback.time = time;
+    return restore_check(self, &result) && is_certain;
+}
+
+static bool
+choose_time(struct restore *self)
+{
+    struct knarr_entry present;
+
+    if (self->folder.settings && stat_primary(self, self->top, &present) && present.is_directory)
+        return choose_time_before_accident(self);
+    return choose_time_before_deletion(self);
+}
+
 static enum exit_code
 restore_deleted(struct restore *self)
 {
     const bool has_versions = self->asks_backups;
 
-    if (restore_lacks(self, self->top) && !(has_versions && choose_time_before_deletion(self)))
+    if (restore_lacks(self, self->top) && !(has_versions && choose_time(self)))
         self->is_uncertain = has_deletion_arrived(self);
     self->asks_backups = self->rollback.time.at_ns > 0;
     restore_begin_report(self);

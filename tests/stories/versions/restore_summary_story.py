@@ -12,8 +12,8 @@ import subprocess
 
 import pytest
 
-from support import AT_WORKERS, LeftOut, clocks, content_of, files_in, has, needs_no_worker, needs_root, same, until
-from support.folders import MANY, await_ok, folder, keeping, remove, rename, start_watcher, stopped, watching, whole_list
+from support import AT_WORKERS, LeftOut, clocks, content_of, files_in, has, needs_no_worker, needs_root, same, tree, until
+from support.folders import MANY, await_finding, await_ok, folder, keeping, remove, rename, start_watcher, stopped, watching, whole_list
 from support.redirects import extensions, rule
 from support.trees import URI, make, on, serve
 from support.versions import moment, now
@@ -182,6 +182,41 @@ def test_files_whose_backup_is_away_do_not_end_the_restore(site, has_time):
         os.rename(site.path("in the bag"), site.path("big"))
     site.knarr(*words)
     same(contents(site), {**films, **MANY})
+
+
+# ---- a folder that has vanished ----------------------------------------------------------------
+
+@pytest.mark.parametrize("is_heard", [True, False])
+def test_a_folder_that_vanishes_unseen_gets_exactly_the_files_of_the_server(site, is_heard):
+    watching(site, {**MANY, "unwanted/a": b"a"})
+    if not is_heard:
+        site.knarr("backup", "pause", "b1")
+    remove(site, "unwanted")
+    until(lambda: site.run("stat", URI + "/unwanted").returncode == 1, "the removal arrives")
+    if is_heard:
+        site.in_sync()
+    with stopped(site):
+        os.rename(source(site), site.path("lost"))
+    site.knarr("restore", source(site))
+    same(tree(source(site)), tree(site.path("lost")))
+
+
+@pytest.mark.parametrize("copied, restarts", [((), False), (("d0", "d1/f1"), False), (("d0", "d1/f1"), True)])
+def test_a_folder_that_vanishes_gets_the_removals_of_that_accident_back_but_no_older_ones(site, copied, restarts):
+    watching_since_an_hour(site, {**MANY, "unwanted/a": b"a"})
+    before = {name: content for name, content in tree(source(site)).items() if not name.startswith(b"unwanted")}
+    remove(site, "unwanted")
+    at(site, 0)
+    remove(site, *copied)
+    site.in_sync()
+    os.rename(source(site), site.path("trash"))
+    shutil.rmtree(site.path("trash"))
+    await_finding(site, "If the directory is lost")
+    if restarts:
+        site.stop()
+        site.start()
+    site.knarr("restore", source(site))
+    same(tree(source(site)), before)
 
 
 # ---- a time that changes nothing ---------------------------------------------------------------
