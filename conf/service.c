@@ -3,6 +3,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/shell.h"
+#include "base/system/rights.h"
 #include "conf/places.h"
 
 #include <ctype.h>

@@ -8,7 +8,6 @@
 
 #include <stdbool.h>
 
-#define SERVICE_USER "knarr"
 #define USER_CONF "~/.openviking/ov.conf"
 #define SYSTEM_UNITS "/etc/systemd/system"
 #define OPENVIKING_UNIT_PREFIX "knarr-for-"

@@ -291,7 +291,8 @@ rules_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_
     for (size_t b = 0; b < conf->backup_count; b++)
         backups[b] = (struct backup_facts){ .name = conf->backups[b].name,
             .purpose = purpose_of(&conf->backups[b]),
-            .away_ms = conf->backups[b].away_days * DAY_MS };
+            .away_ms = conf->backups[b].away_days * DAY_MS,
+            .is_at_worker = backup_has_worker(&conf->backups[b]) };
     return (struct health_facts){ .knows_all_backups = true,
         .backups = backups,
         .backup_count = conf->backup_count,

@@ -29,7 +29,8 @@ recovery_check_owner(const char *directory, bool writes, struct report *report)
     struct report refusal;
     struct stat found;
 
-    if (rights_check_tree(directory, PLACE_MARKER, writes, &refusal) == DONE)
+    if (rights_check_tree((struct rights_tree){ directory, PLACE_MARKER }, writes, &refusal) ==
+        DONE)
         return DONE;
     service = getpwnam(SERVICE_USER);
     if (service && stat(directory, &found) == 0 && found.st_uid == service->pw_uid)

@@ -22,20 +22,21 @@
 
 enum { PLACE_BYTES = 512 }; /* for a longer path, the report suggests no command */
 
+static struct rights_tree
+tree_of(const struct backend *self)
+{
+    return (struct rights_tree){ self->place, PLACE_MARKER };
+}
+
 enum outcome
 local_failed(struct backend *self, int error, const char *act, const char *path,
     struct report *report)
 {
-    struct report of_all;
     char at[PLACE_BYTES];
 
-    /* On a disk from another machine, every file has the wrong owner. */
-    if (error == EACCES && !self->is_primary &&
-        rights_check_tree(self->place, PLACE_MARKER, false, &of_all) != DONE)
-        return report_set(report, REFUSED, of_all.cause, "%s: %s", self->name, of_all.text);
     snprintf(at, sizeof at, "%s%s", self->place, path);
-    return report_errno_at(report, error, at, "%s: cannot %s %s in %.150s", self->name, act,
-        path_excerpt(path).text, self->place);
+    return rights_report_in_tree(report, error, tree_of(self), at, "%s: cannot %s %s in %.150s",
+        self->name, act, path_excerpt(path).text, self->place);
 }
 
 static int
@@ -166,8 +167,8 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         char at[PLACE_BYTES];
 
         snprintf(at, sizeof at, "%s/", self->place);
-        return report_errno_at(report, error, at, "%s: cannot open the directory %.200s",
-            self->name, self->place);
+        return rights_report_in_tree(report, error, tree_of(self), at,
+            "%s: cannot open the directory %.200s", self->name, self->place);
     }
     if (args->must_exist && is_empty(self->root, NULL))
         return report_set(report, RETRY, CAUSE_NOT_FOUND,

@@ -8,6 +8,7 @@
 #include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/names/url.h"
+#include "base/system/rights.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -34,7 +35,8 @@ has_many_causes(enum health_code code)
     return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
         code == HEALTH_BACKUP_DOWN || code == HEALTH_COPIES_FAILING ||
         code == HEALTH_FOLDER_UNREADABLE || code == HEALTH_API_DOWN ||
-        code == HEALTH_PRIMARY_FULL || code == HEALTH_UPLOADS_UNFINISHED;
+        code == HEALTH_PRIMARY_FULL || code == HEALTH_PRIMARY_UNWRITABLE ||
+        code == HEALTH_UPLOADS_UNFINISHED;
 }
 
 /* Advice at the end of the text knows the cause better than the table does, so it is the remedy. */
@@ -737,6 +739,16 @@ needs_resume(const struct health_facts *facts, const struct health_item *item)
     return false;
 }
 
+/* Return true if the item is about permissions that a worker lacks. */
+static bool
+concerns_worker(const struct health_facts *facts, const struct health_item *item)
+{
+    for (size_t i = 0; i < facts->backup_count; i++)
+        if (strcmp(facts->backups[i].name, item->subject) == 0)
+            return facts->backups[i].is_at_worker && strstr(item->text, RIGHTS_ADVICE);
+    return false;
+}
+
 /* Return what the item's remedy downloads from a bucket, as a sentence; or NULL. */
 static const char *
 cost_of(const struct health_facts *facts, const struct health_item *item)
@@ -765,8 +777,9 @@ complete_remedies(const struct health_facts *facts, struct health *health)
             ? health_remedy(HEALTH_BACKUP_PAUSED, item->subject, NULL)
             : NULL;
 
-        item->remedy = memory_print("%s%s%s%s", resume ? resume : "", resume ? ". Then: " : "",
-            remedy, cost ? cost : "");
+        item->remedy = memory_print("%s%s%s%s%s", resume ? resume : "", resume ? ". Then: " : "",
+            concerns_worker(facts, item) ? "on the worker's machine, " : "", remedy,
+            cost ? cost : "");
         free((char *) remedy);
         free(resume);
     }

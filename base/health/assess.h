@@ -71,7 +71,7 @@ struct backup_facts {
     bool is_incomplete; /* a backup that is not filled yet; a standby that cannot lead */
     bool is_ahead;      /* a standby with acknowledged changes that the leader lacks */
     bool shares_disk;   /* with the primary */
-    bool is_in_cloud_mount;
+    bool is_in_cloud_mount, is_at_worker;
 };
 
 /* The results of scans and reads at the primary or at a backup. */

@@ -265,16 +265,6 @@ by_other_user(struct advice *advice, const struct denial *denial, const char *us
         user, user_name(owner).text, user_name(owner).text);
 }
 
-/* Write the options by which chown changes a tree: all of it, or only the files of one owner. */
-static void
-print_tree_options(char options[NAME_BYTES], bool is_shared, uid_t owner)
-{
-    if (is_shared)
-        snprintf(options, NAME_BYTES, "-R --from=%u ", (unsigned) owner);
-    else
-        strcpy(options, "-R ");
-}
-
 /*
  * `chown -R` would change a symbolic link, and not the tree behind it. So we name that tree.
  *
@@ -290,8 +280,10 @@ by_chown(struct advice *advice, const struct denial *denial, const char *user)
     const char *path = tree ? tree : denial->path;
     char at[PATH_BYTES + 2], options[NAME_BYTES] = "";
 
-    if (denial->is_inside || is_foreign)
-        print_tree_options(options, !denial->is_inside, denial->stat.st_uid);
+    if (denial->is_inside)
+        strcpy(options, "-R ");
+    else if (is_foreign)
+        snprintf(options, sizeof options, "-R --from=%u ", (unsigned) denial->stat.st_uid);
     if (strlen(path) < PATH_BYTES && quote(at, view_of(path)))
         print_line(advice, RIGHTS_ADVICE "%s; " ADVICE "run: " CMD "sudo chown %s%s: %s" CMD_END,
             user, options, user, at);
@@ -344,54 +336,100 @@ rights_advice(int error, const char *path)
     return advice;
 }
 
+/* ---- a tree from another machine ------------------------------------------------- */
+
+/* The directory may be shared, so the files of third users stay theirs. */
+static void
+by_tree(struct advice *advice, const char *directory, const struct denial *denial)
+{
+    const struct name user = user_name(geteuid());
+    char *tree = realpath(directory, NULL), at[PATH_BYTES + 2];
+
+    if (!has_owners(denial))
+        print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user.text,
+            user.text);
+    else if (tree && strlen(tree) < PATH_BYTES && quote(at, view_of(tree)))
+        print_line(advice,
+            RIGHTS_ADVICE "%s; " ADVICE "unless the user %s keeps other files there, %srun: " CMD
+                          "sudo chown -R --from=%u %s: %s" CMD_END,
+            user.text, user_name(denial->stat.st_uid).text,
+            mount_is_read_only(tree) ? "mount the disk writable, and " : "",
+            (unsigned) denial->stat.st_uid, user.text, at);
+    free(tree);
+}
+
 static bool
 is_denied_to_us(const char *path, int rights)
 {
     return faccessat(AT_FDCWD, path, rights, AT_EACCESS) != 0 && errno == EACCES;
 }
 
-/* A directory with another owner than its sample may be shared, so the files of others stay theirs. */
-static void
-by_tree(struct advice *advice, const struct denial *top, uid_t owner)
+/* Return true if the tree's sample has another owner, who denies us the rights or hides it. */
+static bool
+find_foreign_sample(struct denial *self, const char *directory, const char *sample, int rights)
 {
-    const struct name user = user_name(geteuid());
-    char at[PATH_BYTES + 2], options[NAME_BYTES];
+    char file[2 * PATH_BYTES];
+    struct stat found;
 
-    print_tree_options(options, owner != top->stat.st_uid, owner);
-    if (!has_owners(top))
-        print_line(advice, RIGHTS_ADVICE "%s; mount that disk with -o uid=%s", user.text,
-            user.text);
-    else if (quote(at, view_of(top->path)))
-        print_line(advice,
-            RIGHTS_ADVICE "%s; " ADVICE "if this is your backup, %srun: " CMD
-                          "sudo chown %s%s: %s" CMD_END,
-            user.text, mount_is_read_only(top->path) ? "mount its disk writable, and " : "",
-            options, user.text, at);
+    if (strlen(directory) >= PATH_BYTES || stat(strcpy(self->path, directory), &self->stat) != 0)
+        return false;
+    snprintf(file, sizeof file, "%s%s", directory, sample);
+    if (stat(file, &found) == 0)
+        self->stat = found;
+    return self->stat.st_uid != geteuid() && is_denied_to_us(file, rights);
+}
+
+/* The same for whatever denies us a path, if the tree's top is ours. */
+static bool
+find_foreign_entry(struct denial *self, const char *directory, const char *path, int error)
+{
+    struct stat top;
+
+    return stat(directory, &top) == 0 && top.st_uid == geteuid() && strlen(path) < PATH_BYTES &&
+        find_denial(self, view_of(path), error) && strlen(self->path) > strlen(directory) &&
+        self->stat.st_uid != geteuid();
+}
+
+/* The package's service is no foreign owner. Whoever fails at its files should run as that user. */
+enum outcome
+rights_report_in_tree(struct report *report, int error, struct rights_tree tree, const char *path,
+    const char *format, ...)
+{
+    char text[REPORT_TEXT_BYTES];
+    va_list args;
+    struct advice advice = { "" };
+    struct denial denial = { .lacks = 0 };
+    enum outcome outcome;
+
+    if ((error == EACCES || error == EPERM) && geteuid() != 0 &&
+        (find_foreign_sample(&denial, tree.top, tree.sample, R_OK | W_OK) ||
+            find_foreign_entry(&denial, tree.top, path, error)) &&
+        strcmp(user_name(denial.stat.st_uid).text, SERVICE_USER) != 0)
+        by_tree(&advice, tree.top, &denial);
+    if (!*advice.text)
+        advice = rights_advice(error, path);
+    va_start(args, format);
+    remedy_vformat(text, sizeof text, format, args);
+    va_end(args);
+    outcome = report_errno(report, error, "%s", text);
+    if (strlen(report->text) + strlen(advice.text) < sizeof report->text)
+        strcat(report->text, advice.text);
+    return outcome;
 }
 
 enum outcome
-rights_check_tree(const char *directory, const char *sample, bool writes, struct report *report)
+rights_check_tree(struct rights_tree tree, bool writes, struct report *report)
 {
-    const int rights = writes && !mount_is_read_only(directory) ? R_OK | W_OK : R_OK;
-    char *tree = realpath(directory, NULL), file[2 * PATH_BYTES];
+    const int rights = writes && !mount_is_read_only(tree.top) ? R_OK | W_OK : R_OK;
     struct advice advice = { "" };
-    struct denial top = { .lacks = 0 };
-    struct stat found;
+    struct denial denial = { .lacks = 0 };
 
-    if (tree && strlen(tree) < PATH_BYTES)
-        strcpy(top.path, tree);
-    free(tree);
-    if (geteuid() == 0 || stat(top.path, &top.stat) != 0)
-        return DONE;
-    snprintf(file, sizeof file, "%s%s", top.path, sample);
-    if (stat(file, &found) != 0)
-        found.st_uid = errno == EACCES ? top.stat.st_uid : geteuid();
-    if (found.st_uid != geteuid() && is_denied_to_us(file, rights))
-        by_tree(&advice, &top, found.st_uid);
+    if (geteuid() != 0 && find_foreign_sample(&denial, tree.top, tree.sample, rights))
+        by_tree(&advice, tree.top, &denial);
     if (!*advice.text)
         return DONE;
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-        "%.120s has another owner: Permission denied%s", directory, advice.text);
+        "%.120s has another owner: Permission denied%s", tree.top, advice.text);
 }
 
 /* ---- secrets ---------------------------------------------------------------------- */

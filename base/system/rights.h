@@ -16,6 +16,8 @@
 
 enum { ADVICE_BYTES = 320 };
 
+#define SERVICE_USER "knarr" /* runs the package's server and workers */
+
 #define RIGHTS_ADVICE \
     REMEDY_MARK "^ for the user " /* the start of each advice; no name can imitate it */
 
@@ -33,12 +35,21 @@ struct advice {
  * if the permissions are sufficient, or if the command would be too long.
  */
 struct advice rights_advice(int error, const char *path);
+
 /*
- * Refuse, with advice, a backup that has come from another machine, so that all its files have the
- * wrong owner. `sample` is one of them, with a slash at its start.
+ * A directory that we fill: a backup, a primary or a workspace. If it comes from another machine, all
+ * its files have the wrong owner, and a command for the first of them would only lead to the next.
  */
-enum outcome rights_check_tree(const char *directory, const char *sample, bool writes,
-    struct report *);
+struct rights_tree {
+    const char *top;
+    const char *sample; /* an entry that such a tree always has, with a slash at its start */
+};
+
+/* Like report_errno_at(), but if another owner is the cause, the advice mends the whole tree. */
+enum outcome rights_report_in_tree(struct report *, int error, struct rights_tree, const char *path,
+    const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* Refuse a tree of another owner in advance, with the same advice. */
+enum outcome rights_check_tree(struct rights_tree, bool writes, struct report *);
 
 /*
  * Return true if the mode of a secret file, which we have opened, lets strangers use it. Its group

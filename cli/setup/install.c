@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/program.h"
+#include "base/system/rights.h"
 #include "cli/setup/draft.h"
 #include "cli/setup/owner.h"
 #include "conf/invitation.h"

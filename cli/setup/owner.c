@@ -4,6 +4,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/system/rights.h"
 #include "cli/setup/pinned.h"
 #include "conf/invitation.h"
 #include "conf/places.h"

@@ -5,6 +5,7 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/system/rights.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,6 +32,12 @@ make_directory(const char *path, mode_t mode)
     return disk->mkdirat(AT_FDCWD, path, mode) == 0 && disk_sync_parent(path);
 }
 
+static struct rights_tree
+tree_of(const char *workspace)
+{
+    return (struct rights_tree){ workspace, "/.knarr/lock" };
+}
+
 /* Like mkdir -p; existing directories stay unchanged. */
 static enum outcome
 make_directories(const char *path, const char *workspace, bool *is_new, struct report *report)
@@ -48,7 +55,8 @@ make_directories(const char *path, const char *workspace, bool *is_new, struct r
     }
     *is_new = outcome == DONE && make_directory(copy, OWN_MODE);
     if (outcome == DONE && !*is_new && errno != EEXIST)
-        outcome = report_errno_at(report, errno, above, "cannot make the directory %s", copy);
+        outcome = rights_report_in_tree(report, errno, tree_of(workspace), above,
+            "cannot make the directory %s", copy);
     free(above);
     free(copy);
     return outcome;
@@ -68,7 +76,7 @@ lock_exclusively(int lock)
 }
 
 static enum outcome
-take_lock(struct workspace *workspace, struct report *report)
+take_lock(struct workspace *workspace, const char *top, struct report *report)
 {
     char *path = memory_print("%s/lock", workspace->directory);
     char holder[32] = "";
@@ -76,7 +84,7 @@ take_lock(struct workspace *workspace, struct report *report)
 
     workspace->lock = disk->openat(AT_FDCWD, path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (workspace->lock < 0) {
-        outcome = report_errno_at(report, errno, path, "cannot open %s", path);
+        outcome = rights_report_in_tree(report, errno, tree_of(top), path, "cannot open %s", path);
     } else if (!lock_exclusively(workspace->lock)) {
         ssize_t got = disk->pread(workspace->lock, holder, sizeof holder - 1, 0);
 
@@ -107,7 +115,7 @@ workspace_open(struct workspace *workspace, const struct conf *conf, struct repo
     workspace->lock = workspace->primary = -1;
     workspace->run = clock_wall_ns() / 1000000000;
     outcome = make_directories(workspace->directory, conf->workspace, &workspace->is_new, report);
-    return outcome == DONE ? take_lock(workspace, report) : outcome;
+    return outcome == DONE ? take_lock(workspace, conf->workspace, report) : outcome;
 }
 
 /* Remove the new directory of a refused start, because a disk may be mounted there later. */

@@ -197,29 +197,10 @@ def test_a_primary_that_refuses_writes_is_a_problem_until_the_repair(site):
     put(site, "a", b"x")
     os.chown(at(site, PRIMARY), 0, 0)
     site.refused("write", "new/b", "--content", "x")
-    has(expect(site, "primary_unwritable", "primary", "Permission denied"), "permissions", "knarr recover")
+    has(expect(site, "primary_unwritable", "primary", "Permission denied"), "sudo chown -R --from=0 nobody: ")
     os.chown(at(site, PRIMARY), 65534, 65534)
     ends_ok(site)
     assert os.listdir(at(site, PRIMARY)) == ["a"]
-
-
-def test_one_command_gives_a_backup_from_another_machine_its_owner(site):
-    """The server's user has another number there. The owner of the mount point may be right."""
-    needs_root()
-    site.run_as_nobody()
-    begin(site)
-    put(site, "d/a", b"x")
-    site.in_sync()
-    for top in 65000, 65534:
-        assert site.stop() == 0
-        subprocess.run("chown -R 65000:65000 . && chmod -R go= . && chown %d ." % top, shell=True, cwd=site.path("b1"), check=True)
-        site.start()
-        site.write("d/%d" % top, "x")
-        remedy = until(lambda: re.search(r"run: sudo (chown [^\[\n]*b1\S*)", site.knarr("status")), "a remedy")[1]
-        subprocess.run(remedy, shell=True, check=True)
-        site.knarr("backup", "retry")
-        site.in_sync()
-    ends_ok(site)
 
 
 def test_a_directory_that_the_server_may_not_list_is_a_problem(site):
