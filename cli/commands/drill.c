@@ -110,7 +110,7 @@ drill_without_server(struct call *call)
     if (options.key_copy && key_copy_read(conf, options.key_copy, &how.key_copy, &report) != DONE)
         code = admin_end(REFUSED, &report);
     else
-        code = recover_or_drill(conf, &how);
+        code = recover_or_drill(conf, &how, NULL, NULL);
     conf_free(&conf);
     return code;
 }

@@ -478,7 +478,11 @@ add_again(struct revision *revision, const struct conf *old, const struct conf_f
             before->path, before->uri);
     if (!has_unit || revision->code != EXIT_DONE)
         return;
-    if (stat_top(before->path, &top) && unit_enable(before->path, top.st_uid) == EXIT_DONE)
+    if (!places_exists(before->path) && errno == ENOENT)
+        revision->code = call_failed("%s is missing. Mount its disk, or bring its files back: " CMD
+                                     "knarr restore %s" CMD_END ". Then repeat this command",
+            before->path, shell_word(before->path).text);
+    else if (stat_top(before->path, &top) && unit_enable(before->path, top.st_uid) == EXIT_DONE)
         text_line(stdout, "The folder %s is %s, and its watcher runs.", before->path, before->uri);
     else
         revision->code = EXIT_FAILED;

@@ -135,7 +135,7 @@ recover_in_place(struct promote *self)
     if (keyring_fetch(self->conf, &report) != DONE ||
         keyring_fetch(self->revision.conf, &report) != DONE)
         return admin_end(REFUSED, &report);
-    return recover_or_drill(self->conf, &how);
+    return recover_or_drill(self->conf, &how, NULL, NULL);
 }
 
 /* The recovery may belong to an earlier run of the command, which was killed. */
@@ -176,8 +176,7 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
         recovery_advise_start(self->new_machine, next);
     else
         text_advice(stdout, "Start the server" HOW_TO_START);
-    if (self->new_machine)
-        recovery_advise_folders(self->new_machine, next);
+    recovery_advise_folders(&recovery_given, next);
     preview_note_reported(next);
     return code;
 }

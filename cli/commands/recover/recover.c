@@ -16,7 +16,6 @@
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "conf/places.h"
-#include "conf/service.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -52,14 +51,14 @@ static int
 recover_files(const struct recovery *self)
 {
     char *program = program_beside("knarr"), time[MOMENT_BYTES];
-    const char *words[WORDS_MAX] = { program, "recover", "--config", self->file };
+    const char *words[WORDS_MAX] = { program, "recover", "--config", self->file, "--as-step" };
     const char *backup = recovery_has_primary(self) ? NULL : self->draft.name;
     const char *const more[] = { backup ? "--from" : NULL, backup, backup ? "--fence" : NULL,
         self->is_consistent ? "--consistent" : NULL, self->takes_unlisted ? "--unlisted" : NULL,
         self->is_unverified ? "--unverified" : NULL, self->overwrites ? "--overwrite" : NULL,
         self->wants_json ? "--json" : NULL, self->at ? "--at" : NULL,
         self->at ? moment_print(self->at_ns, time) : NULL };
-    size_t count = 4;
+    size_t count = 5;
     int status;
 
     for (size_t i = 0; i < sizeof more / sizeof *more; i++)
@@ -123,20 +122,17 @@ advise_backups(const struct recovery *self)
     }
 }
 
-void
-recovery_advise_folders(const struct recovery *self, const struct conf *conf)
+/* End a recovery on a machine that was set up before. Without folders, the next step is obvious. */
+static void
+advise_next_steps(void *recovery)
 {
-    if (conf->folder_count > 0)
-        recovery_say(self, "Put the files back into the watched folders:");
-    for (size_t i = 0; i < conf->folder_count; i++) {
-        const struct conf_folder *folder = &conf->folders[i];
+    const struct recovery *self = recovery;
 
-        recovery_say(self, "    " CMD "knarr get -r %s %s --ignore-existing" CMD_END,
-            shell_word(folder->uri).text, shell_word(folder->path).text);
-        if (folder->is_external)
-            recovery_say(self, "    " CMD "knarr folder %s %s" CMD_END,
-                service_is_packaged(self->file) ? "add" : "watch", shell_word(folder->path).text);
-    }
+    if (self->conf->folder_count == 0)
+        return;
+    fputc('\n', recovery_out(self));
+    recovery_advise_start(self, self->conf);
+    recovery_advise_folders(self, self->conf);
 }
 
 static bool
@@ -149,6 +145,17 @@ can_start(const struct recovery *self)
     free(state);
     free(recovering);
     return can;
+}
+
+/* Return true if the last recovery has brought files back, but not all, or without some backup. */
+static bool
+has_faults(const struct recovery *self)
+{
+    char *state = memory_print("%s/" INTERNAL_PREFIX, self->conf->workspace);
+    const bool has = recovery_has_logged_faults(state);
+
+    free(state);
+    return has;
 }
 
 /*
@@ -170,8 +177,11 @@ conclude(struct recovery *self, int status, bool could_start)
     if (!can_start(self))
         return;
     recovery_note_key_copy(self);
-    if (status != EXIT_DONE && could_start)
+    if (status != EXIT_DONE && could_start) {
+        if (has_faults(self))
+            advise_next_steps(self);
         return;
+    }
     fputc('\n', recovery_out(self));
     if (recovery_suspects_kit(self))
         suspect_advise(self);
@@ -361,7 +371,7 @@ rebuild_primary(struct recovery *self, const struct conf_backend *named)
     if (check_not_served(self) != DONE || (self->fences && announce_fence(self, named) != DONE))
         return admin_end(REFUSED, &self->report);
     self->conf->allows_plain |= self->is_unverified;
-    return recover_or_drill(self->conf, &how);
+    return recover_or_drill(self->conf, &how, self->is_step ? NULL : advise_next_steps, self);
 }
 
 static enum exit_code
@@ -488,6 +498,9 @@ const struct poptOption recover_options[] = {
         "with encryption: also recover files that are unsigned or unencrypted", NULL },
     { "fence", 0, POPT_ARG_NONE, &recovery_given.fences, 0,
         "with --from: fence the old server and pause the other backups, as --location does", NULL },
+    /* The parent process, which has set this machine up, prints the next steps. */
+    { "as-step", 0, POPT_ARG_NONE | POPT_ARGFLAG_DOC_HIDDEN, &recovery_given.is_step, 0, NULL,
+        NULL },
     INCLUDE_OPTIONS(json_option),
     OPTIONS_UNDER("On a new machine:", new_machine_options),
     POPT_TABLEEND,

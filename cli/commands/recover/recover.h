@@ -22,6 +22,7 @@
  *                      commit the catalog and the primary's marker         actors/server/recovery.c
  *     the command's    print the summary                                   cli/output/recovered.c
  *                      --location: start the service, or say how           recover.c
+ *                      name the watched folders                            folders.c
  *                      --to: move the files out of a hidden workspace      extract.c, tree.c
  *
  * The server's steps are one call, serve_recovery(). With --location, a child makes that call, so
@@ -29,7 +30,7 @@
  * primary, and compares the backups with it.
  *
  * With --at, an intruder may have written the kit. The settings are then minimal, and no service
- * starts, unless the operator adds --trust-kit.
+ * starts, unless the operator adds --trust-kit. See suspect.c.
  *
  * The machine changes only after all checks. Each later step may be repeated, so the same command
  * goes on after an interruption.

@@ -19,6 +19,7 @@
  *     files.c         the root key and the other files that ov.conf names
  *     machine.c       the package's service, and the workspace
  *     backup_owner.c  the owner of the backup's directory
+ *     folders.c       what to do about the watched folders afterwards
  *     extract.c       --to
  *     outdir.c        the directory of --to, and the workspace in it
  *     tree.c          the files in that directory
@@ -74,7 +75,7 @@ struct recovery {
     struct draft draft;
     char *location, *from, *to, *key, *vault_settings, *config, *at;
     int uses_vault, is_consistent, takes_unlisted, is_unverified, trusts_kit, overwrites;
-    int fences, wants_json;
+    int fences, is_step, wants_json;
     uint64_t at_ns;
     const char *only;     /* the PATH of --to, as typed; or NULL */
     bool promotes;        /* the backup will be the primary, so the old primary does not matter */
@@ -198,6 +199,9 @@ void attempt_fini(struct earlier_attempt *);
 
 /* suspect.c */
 enum outcome suspect_save(struct recovery *); /* beside the new ov.conf */
+void suspect_add_folders(struct recovery *);  /* to the new text, all as external ones */
+/* Return true if the old server itself watched this folder. */
+bool suspect_had_own_watcher(const struct recovery *, const struct conf_folder *);
 void suspect_advise(const struct recovery *);
 
 /* settings.c */
@@ -256,6 +260,9 @@ enum outcome machine_prepare(struct recovery *);
 /* backup_owner.c */
 void backup_owner_change(const struct recovery *); /* only root can */
 
+/* folders.c */
+void recovery_advise_folders(const struct recovery *, const struct conf *);
+
 /* recover.c */
 extern struct recovery recovery_given;             /* by the command line */
 extern const struct poptOption location_options[]; /* the key, the bucket's address, and --port */
@@ -270,7 +277,6 @@ enum outcome recovery_set_up(struct recovery *);
 void recovery_note_key_copy(struct recovery *);
 /* Say what to do once the files are back. */
 void recovery_advise_start(const struct recovery *, const struct conf *);
-void recovery_advise_folders(const struct recovery *, const struct conf *);
 /*
  * Print a line of explanation. A text of the backup may be hostile, so no control character passes.
  */

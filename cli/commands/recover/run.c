@@ -18,7 +18,8 @@ on_interrupt(int number)
 }
 
 enum exit_code
-recover_or_drill(struct conf *conf, struct recovery_options *how)
+recover_or_drill(struct conf *conf, struct recovery_options *how, void (*conclude)(void *context),
+    void *context)
 {
     struct recovered recovered = { how->is_drill ? NULL : conf->workspace,
         .wants_json = options.json, .is_in_place = how->promoted != NULL };
@@ -26,6 +27,7 @@ recover_or_drill(struct conf *conf, struct recovery_options *how)
     enum outcome outcome =
         owner_become(how->promoted ? how->promoted : conf, !how->is_drill, &report);
     enum exit_code code;
+    bool has_ended;
 
     how->show = recovered_show;
     how->warn = recovered_warn;
@@ -37,6 +39,7 @@ recover_or_drill(struct conf *conf, struct recovery_options *how)
     log_setup(LEVEL_ERROR, conf->log_json);
     if (outcome == DONE)
         outcome = serve_recovery(conf, how, &report);
+    has_ended = outcome == DONE;
     progress_end(&recovered.progress);
     if (outcome == DONE && how->fence_failure.text[0])
         call_notice("warning: the old server is not fenced, so make sure that it stays off: %s",
@@ -52,6 +55,8 @@ recover_or_drill(struct conf *conf, struct recovery_options *how)
     code = admin_end(outcome, &report);
     if (outcome != DONE && report.cause == CAUSE_PERMISSION_DENIED && geteuid() != 0)
         fputs("Run the command with sudo, or as the user of the server.\n", stderr);
+    if (has_ended && conclude)
+        conclude(context);
     if (how->has_hung) {
         fflush(NULL);
         _exit((int) code);

@@ -498,7 +498,11 @@ make_text(struct recovery *self)
     else
         outcome = self->kit.settings ? adapt_kit(self, workspace) : write_minimal(self, workspace);
     free(workspace);
-    return outcome == DONE ? survivor_adapt_settings(self) : outcome;
+    if (outcome == DONE)
+        outcome = survivor_adapt_settings(self);
+    if (outcome == DONE)
+        suspect_add_folders(self);
+    return outcome;
 }
 
 enum outcome
@@ -628,7 +632,8 @@ settings_show(const struct recovery *self)
     if (conf->redirect_count > 0)
         recovery_say(self, "    redirects   %zu", conf->redirect_count);
     for (size_t i = 0; i < conf->folder_count; i++)
-        recovery_say(self, "    folder      %s", conf->folders[i].path);
+        recovery_say(self, "    folder      %s%s", conf->folders[i].path,
+            conf->folders[i].excludes ? ", with excludes" : "");
     primary_dir_explain(self);
     fflush(recovery_out(self));
     settings_show_warnings(self);

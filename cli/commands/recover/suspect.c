@@ -4,6 +4,10 @@
  * Nothing obeys the settings of such a kit. We save their text for the operator, and read it as bare
  * JSON, only to name its secrets and its other backups. The reader of ov.conf would expand variables
  * and open files.
+ *
+ * Only the watched folders enter the new settings, because the status would otherwise be OK while they
+ * are empty and unprotected. They all become external, so nothing reads or writes such a directory
+ * until the operator has seen its path, and has run a command for it.
  */
 #include "cli/commands/recover/recover_internal.h"
 
@@ -14,6 +18,7 @@
 #include "conf/invitation.h"
 #include "conf/places.h"
 #include "conf/text/comments.h"
+#include "conf/text/edit.h"
 
 #include <ctype.h>
 
@@ -80,6 +85,100 @@ parse_bare(const char *text)
     conf_problems_free(&problems);
     free(plain);
     return json;
+}
+
+/* ---- the watched folders ------------------------------------------------------------------- */
+
+/* Return the list of the old settings, or NULL. The caller releases it. */
+static json_t *
+old_folders(const struct recovery *self)
+{
+    json_t *json = self->suspect_text ? parse_bare(self->suspect_text) : NULL, *folders = NULL;
+
+    json_unpack(json, "{s:{s:{s:{s:O}}}}", "storage", "agfs", "knarr", "folders", &folders);
+    json_decref(json);
+    return folders;
+}
+
+static const char *
+text_of(const json_t *folder, const char *key)
+{
+    const char *text = json_string_value(json_object_get(folder, key));
+
+    return text ? text : "";
+}
+
+/* Add the folder to the new text, unless that would make the text invalid. */
+static void
+add_folder(struct recovery *self, const json_t *old)
+{
+    char *value = edit_literal(json_pack("{s:s, s:s, s:O*, s:b}", "path", text_of(old, "path"),
+                                   "uri", text_of(old, "uri"), "exclude",
+                                   json_object_get(old, "exclude"), "external", true),
+        0);
+    char *text = memory_print("%s", self->text);
+    struct conf *conf = NULL;
+    struct report ignored;
+
+    if (value && edit_text(&text, "storage.agfs.knarr.folders[]", value, &ignored) == DONE)
+        conf = settings_parse_quietly(text, self->file);
+    free(conf ? self->text : text);
+    self->text = conf ? text : self->text;
+    conf_free(&conf);
+    free(value);
+}
+
+/* We expand no variable, so a path that begins with one would lead to a wrong directory. */
+void
+suspect_add_folders(struct recovery *self)
+{
+    json_t *folders = old_folders(self);
+
+    for (size_t i = 0; i < json_array_size(folders) && i < FOLDERS_MAX; i++)
+        if (*text_of(json_array_get(folders, i), "path") != '$')
+            add_folder(self, json_array_get(folders, i));
+    json_decref(folders);
+}
+
+bool
+suspect_had_own_watcher(const struct recovery *self, const struct conf_folder *folder)
+{
+    json_t *folders = old_folders(self), *old;
+    bool had = false;
+    size_t index;
+
+    json_array_foreach(folders, index, old)
+    {
+        had |= strcmp(text_of(old, "uri"), folder->uri) == 0 &&
+            !json_is_true(json_object_get(old, "external"));
+    }
+    json_decref(folders);
+    return had;
+}
+
+static bool
+has_folder(const struct conf *conf, const char *uri)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].uri, uri) == 0)
+            return true;
+    return false;
+}
+
+static void
+list_lacking_folders(const struct recovery *self)
+{
+    json_t *folders = old_folders(self);
+
+    for (size_t i = 0; i < json_array_size(folders) && i < FOLDERS_MAX; i++) {
+        const json_t *old = json_array_get(folders, i);
+
+        if (!has_folder(self->conf, text_of(old, "uri")))
+            recovery_say(self,
+                "The new settings lack the folder %.200s. If it is yours, copy its entry.",
+                text_of(old, "path"));
+    }
+    json_decref(folders);
 }
 
 /* ---- the advice ---------------------------------------------------------------------------- */
@@ -151,6 +250,7 @@ suspect_advise(const struct recovery *self)
         recovery_say(self, "The old settings are in %s. Copy from there only what you recognise.",
             saved);
     list_unread_backups(self, json);
+    list_lacking_folders(self);
     recovery_say(self,
         "An intruder knows every secret of the old server, also the keys of its workers. Replace:");
     if (self->keys)

@@ -64,16 +64,23 @@ has_unit_here(const struct folder *folder)
 /*
  * Another machine may well have a directory with the same path, so the watcher tells us its machine.
  * Its unit is even better proof, because its sandbox keeps the host's name from the time of the start.
- * We have to guess if the watcher is of version 1.0, or has not reported since a recovery.
+ * We have to guess if the watcher is of version 1.0, or has not reported since a recovery. A new machine
+ * lacks the folder itself, so we look for its parent.
  */
 static bool
 is_on_this_machine(const struct folder *folder)
 {
+    bool has_parent;
+    char *parent;
+
     if ((!folder->state.is_external && !call_is_given(options.endpoint)) || has_unit_here(folder))
         return true;
     if (folder->state.machine != 0)
         return folder->state.machine == folder_this_machine();
-    return local_is_directory(folder->directory);
+    parent = view_dup(path_parent(view_of(folder->directory)));
+    has_parent = local_is_directory(parent);
+    free(parent);
+    return has_parent;
 }
 
 /* The directory may be missing, and then the nearest one above it counts. */

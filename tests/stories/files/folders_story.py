@@ -306,7 +306,7 @@ def test_a_recovery_says_that_a_watcher_has_lagged(site):
     watcher = start_watcher(site)
     site.in_sync()
     until(lambda: not any(lag()), "the lag has ended")
-    assert "folders" not in restored()
+    assert "folders (" not in restored()
 
 
 def test_an_empty_folder_removes_nothing_also_after_a_restart(site):

@@ -67,7 +67,7 @@ def all_settings(site, encrypts):
     other = everything(site.path("b"))
     said = recover(site, "--key", key)
     has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr backup resume b", "recovered",
-        "knarr get -r viking://resources/photos ")
+        "knarr restore " + site.path("photos"))
     assert (content_of(site.conf), os.stat(site.conf).st_mode & 0o777) == (text + b"\n", 0o600)
     has(recover(site, "--key", key), "stays as it is")
     site.start()
@@ -77,7 +77,7 @@ def all_settings(site, encrypts):
     assert "y.zip" not in said, said  # only `b` has that file
     has(recover(site, "--key", key, code=1), "a server still writes to")
     site.knarr("backup", "resume", "b")
-    site.knarr("get", "-r", "photos", "photos", "--ignore-existing")
+    site.knarr("restore", site.path("photos"))
     assert [site.knarr("cat", name) for name in ("x", "y.zip", "photos/1.jpg")] == ["x", "y.zip", "photo"]
     until(lambda: site.run("status", "--check").returncode == 0, "everything is healthy")
     assert "key_not_copied" not in site.knarr("status")
@@ -265,8 +265,8 @@ def test_an_intruders_kit_places_no_file_elsewhere_and_adds_no_word_to_a_command
     key = copy_key(site)
     burn(site)
     shutil.rmtree(site.path("victim"))
-    (command,) = [line for line in recover(site, "--key", key).splitlines() if "get -r" in line]
-    assert shlex.split(command)[4] == site.path("Ann's")
+    (command,) = [line for line in recover(site, "--key", key).splitlines() if "knarr restore" in line]
+    assert shlex.split(command)[2] == site.path("Ann's")
     assert (os.path.exists(site.path("victim")), os.path.exists(site.path("machine/workers/server_secret"))) == (False, True)
 
 

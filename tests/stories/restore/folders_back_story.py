@@ -1,0 +1,169 @@
+"""Every recovery ends with the commands for the watched folders, and the status is true until all is back."""
+
+import base64
+import json
+import os
+import re
+import shlex
+import shutil
+
+import pytest
+
+from support import backup, content_of, has, health, replace, tree, until
+from support.new_machine import burn, configure, copy_key, kit_of, recover, store_kit
+from support.trees import make
+from support.versions import moment
+
+FOLDERS = {"photos": {"1.jpg": b"one", "2026/2.jpg": b"two", "2026/3.jpg": b"three"}, "Ann's letters": {"only": b"letter"}}
+
+
+def uri_of(name):
+    return "viking://resources/" + name.split()[-1]
+
+
+def watch(site, *items, **more):
+    for name, files in FOLDERS.items():
+        make(site, files, name)
+    configure(site, *items, knarr={"folders": [{"path": site.path(name), "uri": uri_of(name), **more} for name in FOLDERS]})
+    site.start()
+    for name in FOLDERS if more.get("external") else ():
+        site.start_client("folder", "watch", name)
+    health.ends_ok(site)
+    site.in_sync()
+    return {name: tree(site.path(name)) for name in FOLDERS}
+
+
+def lose_folders(site):
+    """One is missing, and the other has a single file left."""
+    shutil.rmtree(site.path("Ann's letters"))
+    shutil.rmtree(site.path("photos/2026"))
+
+
+def last_commands(site, said):
+    """Return the words after `knarr` of the commands for the folders. Each folder must have its restore, once."""
+    assert said.count("watched folders lack") == 1, said
+    commands = [shlex.split(line) for line in re.findall(r"^    (?:sudo )?knarr (.*)", said.split("watched folders lack")[1], re.M)]
+    assert [words[-1] for words in commands if "restore" in words] == [site.path(name) for name in FOLDERS], said
+    return commands
+
+
+def stays_unhealthy(site):
+    def has_compared():
+        items = health.verdict(site)["items"]
+        return all(item["code"] not in ("first_copy_pending", "backup_filling") for item in items) and items
+
+    found = health.poll(site, has_compared, "the backup is compared")
+    assert {item["subject"] for item in found if item["is_problem"]} >= set(map(uri_of, FOLDERS)), found
+
+
+def follow(site, said, originals):
+    commands = last_commands(site, said)
+    site.start()
+    stays_unhealthy(site)
+    for words in commands:
+        (site.start_client if "watch" in words else site.knarr)(*words)
+    health.poll(site, lambda: not health.problems(site), "OK")
+    for name in FOLDERS:
+        assert {path: content for path, content in tree(site.path(name)).items() if not path.startswith(b".knarr")} == originals[name]
+    replace(site.path("photos/new"), "new")
+    until(lambda: site.run("cat", "photos/new").stdout == b"new", "the folder is watched")
+
+
+def attack(site):
+    before = moment(site)
+    replace(site.path("photos/2026/2.jpg"), "pay")
+    replace(site.path("photos/2026/ransom note"), "pay")
+    site.in_sync()
+    return before
+
+
+# ---- the commands --------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("words", [("recover",), pytest.param(("recover", "--from", "a", "--fence"), marks=pytest.mark.slow),
+                                   pytest.param(("promote", "a", "--yes"), marks=pytest.mark.slow)], ids=" ".join)
+def test_a_recovery_with_the_old_settings_names_the_folders(site, words):
+    originals = watch(site, backup("a", site.path("a"), keep_days=7), *[backup("b", site.path("b"), keep_days=7)] * ("promote" in words))
+    assert site.stop() == 0
+    shutil.rmtree(site.path("machine/data/viking"))
+    lose_folders(site)
+    follow(site, site.knarr(*words), originals)
+
+
+def test_a_recovery_without_one_backup_names_the_folders_even_if_it_is_repeated(site):
+    watch(site, backup("a", site.path("a"), keep_days=7), backup("burnt", site.path("burnt")))
+    key = copy_key(site)
+    burn(site)
+    shutil.rmtree(site.path("burnt"))
+    for _ in "first", "repeated":
+        last_commands(site, recover(site, "--key", key, code=1))
+    done = site.run("recover", "--json")
+    assert (done.returncode, json.loads(done.stdout)["ok"]) == (1, False)
+    last_commands(site, done.stderr.decode())
+
+
+@pytest.mark.parametrize("is_external, goes_back", [(False, True), (True, False), pytest.param(False, False, marks=pytest.mark.slow),
+                                                    pytest.param(True, True, marks=pytest.mark.slow)])
+def test_the_printed_commands_bring_the_folders_back_after_a_fire(site, is_external, goes_back):
+    originals = watch(site, external=is_external)
+    words = ("--at", attack(site), "--dir", "files", "--port", "0") if goes_back else ()
+    key = copy_key(site)
+    for watcher in site.clients:
+        watcher.kill()
+    burn(site)
+    lose_folders(site)
+    follow(site, recover(site, "--key", key, *words), originals)
+
+
+@pytest.mark.slow
+def test_after_at_the_printed_options_set_a_surviving_folder_back(site):
+    watch(site)
+    before = attack(site)
+    assert site.stop() == 0
+    said = site.knarr("recover", "--at", before, "--overwrite")
+    site.start()
+    health.expect(site, "folder_differs", uri_of("photos"))
+    for words in last_commands(site, said):
+        site.knarr(*words, *shlex.split(re.search(r"add (--at .* --overwrite)", said)[1]))
+    assert content_of(site.path("photos/2026/2.jpg")) == b"two"
+    health.poll(site, lambda: not health.problems(site), "OK")
+
+
+def test_nothing_reads_a_folder_that_an_intruder_has_put_into_the_kit(site):
+    watch(site, exclude=["*.tmp"])
+    before, key = moment(site), copy_key(site)
+    site.write("later", "later", "--wait")
+    assert site.stop() == 0
+    make(site, {"secret": b"secret"}, "private")
+    kit = kit_of(site, "a")
+    conf = json.loads(base64.b64decode(kit["settings"]).split(b"\n", 1)[1])
+    conf["storage"]["agfs"]["knarr"]["folders"][1:] = [
+        {"path": site.path("private"), "uri": "viking://resources/loot"}, {"path": "$HOME/private", "uri": "viking://resources/home"},
+        {"path": "/invalid\x1b[2J", "uri": "s3://loot"}, 7]
+    store_kit(site, "a", {**kit, "settings": base64.b64encode(json.dumps(conf).encode()).decode()})
+    shutil.rmtree(site.path("machine"))
+    said = recover(site, "--key", key, "--at", before, "--dir", "files", "--port", "0")
+    has(said, "photos, with excludes", "lack the folder $HOME/private", "lack the folder /invalid?[2J", "any that you do not recognise")
+    assert json.loads(content_of(site.conf))["storage"]["agfs"]["knarr"]["folders"] == [
+        {"path": site.path("photos"), "uri": uri_of("photos"), "exclude": ["*.tmp"], "external": True},
+        {"path": site.path("private"), "uri": "viking://resources/loot", "external": True}]
+    site.start()
+    site.knarr("folder", "remove", site.path("private"))
+    site.knarr("config", "unset", "knarr.folders[0].external")
+    health.ends_ok(site)
+    site.refused("stat", "loot/secret")
+
+
+def test_a_folder_whose_parent_is_missing_gets_no_files_before_its_disk(site):
+    make(site, {"a": b"a"}, "disk/photos")
+    configure(site, knarr={"folders": [{"path": site.path("disk/photos"), "uri": uri_of("photos")}]})
+    site.start()
+    site.in_sync()
+    key = copy_key(site)
+    burn(site)
+    shutil.rmtree(site.path("disk"))
+    has(recover(site, "--key", key), "first mount or create %s)" % site.path("disk"))
+    site.start()
+    site.refused("restore", site.path("disk/photos"))
+    os.mkdir(site.path("disk"))
+    site.knarr("restore", site.path("disk/photos"))
+    assert content_of(site.path("disk/photos/a")) == b"a"
