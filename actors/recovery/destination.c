@@ -702,6 +702,8 @@ note_backups(struct recovery_run *self)
             journal_note_seen(self->destination->catalog, source->marker.id);
         journal_note_may_have_missing(self->destination->catalog, source->name,
             (seeks_files || adopted_awaits(self, source)) && !source->answers);
+        journal_note_awaits_comparison(self->destination->catalog, source->name,
+            source->has_rows || !source->answers);
         if (source->has_rows)
             journal_take_plain_time(self->destination->catalog, conf, &source->marker);
     }

@@ -83,9 +83,11 @@ static void
 add_state(struct health *health, enum health_code code, const struct backup_facts *backup)
 {
     const bool has_reason = backup->reason && *backup->reason && backup->state != STATE_PAUSED;
-    char backlog[64] = "";
+    char backlog[80] = "";
 
-    if (backup->pending > 0)
+    if (backup->awaits_comparison)
+        strcpy(backlog, ", and has not been compared with the primary since the recovery");
+    else if (backup->pending > 0)
         snprintf(backlog, sizeof backlog, ", %" PRIu64 " pending for %" PRIu64 " s",
             backup->pending, backup->lag_ms / 1000);
     add(health, code, backup->name, NULL, "backup '%s' is %s%s%s%s", backup->name,
@@ -98,10 +100,13 @@ static void
 add_unprotected(struct health *health, enum health_code code, const struct backup_facts *backup,
     struct file_facts files)
 {
-    add(health, code, backup->name, files.example,
-        "backup '%s' is %s, and lacks %" PRIu64 " %sfile%s that no other backup has", backup->name,
-        backup_state_name(backup->state), files.count,
-        code == HEALTH_MOVED_WITHOUT_BACKUP ? "renamed " : "", plural(files.count));
+    if (backup->awaits_comparison)
+        add_state(health, code, backup);
+    else
+        add(health, code, backup->name, files.example,
+            "backup '%s' is %s, and lacks %" PRIu64 " %sfile%s that no other backup has",
+            backup->name, backup_state_name(backup->state), files.count,
+            code == HEALTH_MOVED_WITHOUT_BACKUP ? "renamed " : "", plural(files.count));
 }
 
 /* ---- the server and the primary ------------------------------------------------------------ */
@@ -281,15 +286,21 @@ assess_away(const struct backup_facts *backup, struct health *health)
         backup->absence);
 }
 
-/* Assess a new backup. The first copy has no time limit, so the lag says nothing. */
+/* Assess a first copy or a comparison. Neither has a time limit, so the lag says nothing. */
 static void
 assess_filling(const struct backup_facts *backup, struct health *health)
 {
-    if (backup->unprotected.count > 0)
-        add_unprotected(health, HEALTH_FIRST_COPY_PENDING, backup, backup->unprotected);
-    else
-        add(health, HEALTH_BACKUP_FILLING, backup->name, NULL, "backup '%s' is not filled yet",
+    const bool is_needed = backup->unprotected.count > 0;
+    const enum health_code code = is_needed ? HEALTH_FIRST_COPY_PENDING : HEALTH_BACKUP_FILLING;
+
+    if (backup->awaits_comparison)
+        add(health, code, backup->name, NULL,
+            "knarr is still comparing backup '%s' with the primary, after the recovery",
             backup->name);
+    else if (is_needed)
+        add_unprotected(health, code, backup, backup->unprotected);
+    else
+        add(health, code, backup->name, NULL, "backup '%s' is not filled yet", backup->name);
 }
 
 static void

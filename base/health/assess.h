@@ -72,6 +72,8 @@ struct backup_facts {
     bool is_ahead;      /* a standby with acknowledged changes that the leader lacks */
     bool shares_disk;   /* with the primary */
     bool is_in_cloud_mount, is_at_worker;
+    /* After a recovery, every file is pending until it is compared, although the backup may have it. */
+    bool awaits_comparison;
 };
 
 /* The results of scans and reads at the primary or at a backup. */

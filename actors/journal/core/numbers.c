@@ -17,6 +17,7 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 
 /* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
 #define MAY_HAVE_MISSING "may_have_missing/"
+#define AWAITS_COMPARISON "awaits_comparison/"
 
 #define ADOPTED_SEQ "adopted_seq" /* see actors/recovery/adopted.c */
 #define AWAITS_REJOIN "awaits_rejoin"
@@ -83,6 +84,23 @@ journal_may_have_missing(struct catalog *catalog, const char *backup)
 
     return catalog_number(catalog, name_for_place(MAY_HAVE_MISSING, backup, name)) > 0 ||
         journal_awaits_rejoin(catalog);
+}
+
+void
+journal_note_awaits_comparison(struct catalog *catalog, const char *backup, bool awaits)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    if (journal_awaits_comparison(catalog, backup) != awaits)
+        catalog_note_number(catalog, name_for_place(AWAITS_COMPARISON, backup, name), awaits);
+}
+
+bool
+journal_awaits_comparison(struct catalog *catalog, const char *backup)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    return catalog_number(catalog, name_for_place(AWAITS_COMPARISON, backup, name)) > 0;
 }
 
 uint64_t

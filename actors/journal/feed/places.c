@@ -292,8 +292,10 @@ feed_load(struct journal *self, unsigned b, struct report *report)
     catalog_backup_find(self->catalog, backup->name, &row);
     *record = place_record_load(self->catalog, self->ids[b]);
     is_new = row.retired || record->series == 0;
-    if (row.retired)
+    if (row.retired) {
         record->promoted_s = 0;
+        journal_note_awaits_comparison(self->catalog, backup->name, false);
+    }
     may_lack_files = (record->older_seq > 0 && !leaves_older) || feed_has_new_rules(self, b);
     if (is_new || !backup->receives || may_lack_files)
         begin_new_lineage(self->catalog, lineage_name(self->ids[b], name));

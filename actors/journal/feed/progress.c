@@ -7,6 +7,7 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/journal/feed/waits.h"
+#include "actors/journal/notes.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/place/marker.h"
@@ -122,6 +123,7 @@ feed_note_filled(struct journal *self, unsigned b)
 
     feed->record.listed = feed->record.series;
     feed->record.inherited = 0;
+    journal_note_awaits_comparison(self->catalog, self->backups[b].name, false);
     LOG(INFO, "backup_filled",
         "backup=%s sent_bytes=%" PRIu64 " failed=%" PRIu64 " unknown=%" PRIu64 " missing=%" PRIu64,
         self->backups[b].name, feed->counts.bytes, feed->failed,

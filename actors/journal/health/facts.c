@@ -75,6 +75,8 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     backup->awaits_end_of_alarm = limits_awaits_end_of_alarm(self, b);
     backup->is_promoted = feed_is_promoted(self, b);
     backup->is_incomplete = feed_is_filling(self, b) || leader_lacks(self, b);
+    backup->awaits_comparison =
+        feed_is_filling(self, b) && journal_awaits_comparison(self->catalog, self->backups[b].name);
     backup->is_ahead = leader_is_behind(self, b);
     backup->shares_disk = session->is_open && session->shares_disk;
     backup->is_in_cloud_mount = session->is_open && session->is_in_cloud_mount;

@@ -9,7 +9,7 @@ import shutil
 
 import pytest
 
-from support import backup, content_of, has, health, replace, tree, until
+from support import backup, content_of, flaky, has, health, replace, tree, until
 from support.new_machine import burn, configure, copy_key, kit_of, recover, store_kit
 from support.trees import make
 from support.versions import moment
@@ -167,3 +167,36 @@ def test_a_folder_whose_parent_is_missing_gets_no_files_before_its_disk(site):
     os.mkdir(site.path("disk"))
     site.knarr("restore", site.path("disk/photos"))
     assert content_of(site.path("disk/photos/a")) == b"a"
+
+
+# ---- the comparison ------------------------------------------------------------------------------
+
+def test_the_status_says_that_it_compares_a_backup_and_not_that_the_backup_lacks_files(site):
+    configure(site, flaky("a", site.path("a"), site.steer("control", "")), backup("b", site.path("b")))
+    site.start()
+    for name in "x", "y":
+        site.write(name, name)
+    site.in_sync()
+    assert site.stop() == 0
+    shutil.rmtree(site.path("machine/data"))
+    site.knarr("recover", "--from", "a", "--fence")
+    site.steer("control", "all slow 600000 path=resources/x")
+    for go_on in site.start, site.kill_and_restart:
+        go_on()
+        remedy = health.expect(site, "first_copy_pending", "a", "still comparing backup 'a' with the primary")
+        health.expect(site, "pause_unsafe", "b", "is paused, and has not been compared")
+        assert "lacks" not in site.knarr("status")
+    site.steer("control", "")
+    health.follow(site, remedy, "knarr wait --on a")
+    site.knarr("backup", "resume", "b")
+    health.ends_ok(site)
+    # A new disk really lacks the files.
+    site.knarr("backup", "remove", "b", "--force")
+    assert site.stop() == 0
+    shutil.rmtree(site.path("a"))
+    os.mkdir(site.path("a"))
+    site.knarr("backup", "accept", "a", "--yes")
+    site.steer("control", "put slow 600000 path=resources/")
+    site.start()
+    health.expect(site, "first_copy_pending", "a", "lacks 2 files")
+    site.steer("control", "")
