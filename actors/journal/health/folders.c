@@ -330,6 +330,8 @@ folders_follow_conf(struct journal *self)
         folder->version_gap.is_sampled = false;
         follow_excludes(self, folder);
         folder_away_save(self, conf, &folder->away, false);
+        if (journal_passed_seq(self->catalog) > 0) /* a recovery: the machine may be another now */
+            catalog_note_number(self->catalog, folder->machine_key, 0);
         LL_APPEND(self->health->folders, folder);
     }
     free_list(self, old);

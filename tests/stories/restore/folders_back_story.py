@@ -6,10 +6,11 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 
 import pytest
 
-from support import backup, content_of, flaky, has, health, replace, tree, until
+from support import LeftOut, backup, content_of, flaky, has, health, replace, tree, until
 from support.new_machine import burn, configure, copy_key, kit_of, recover, store_kit
 from support.trees import make
 from support.versions import moment
@@ -151,6 +152,25 @@ def test_nothing_reads_a_folder_that_an_intruder_has_put_into_the_kit(site):
     site.knarr("config", "unset", "knarr.folders[0].external")
     health.ends_ok(site)
     site.refused("stat", "loot/secret")
+
+
+def test_a_workspace_that_has_survived_its_machine_lets_the_new_one_restore(site):
+    old_machine = ["unshare", "--uts", "sh", "-c", 'hostname old && exec "$@"', "sh", os.path.join(site.programs, "knarr")]
+    if subprocess.run([*old_machine, "--version"], capture_output=True).returncode:
+        raise LeftOut("needs a namespace for the host name")
+    make(site, {"a": b"a"}, "photos")
+    configure(site, knarr={"folders": [{"path": site.path("photos"), "uri": uri_of("photos"), "external": True}]})
+    site.start()
+    site.clients.append(subprocess.Popen([*old_machine, "folder", "watch", site.path("photos")], env=site.environment(), stderr=site.log))
+    health.ends_ok(site)
+    site.in_sync()
+    site.clients[0].kill()
+    assert site.stop() == 0
+    shutil.rmtree(site.path("photos"))
+    site.knarr("recover")
+    site.start()
+    site.knarr("restore", site.path("photos"))
+    assert content_of(site.path("photos/a")) == b"a"
 
 
 def test_a_folder_whose_parent_is_missing_gets_no_files_before_its_disk(site):
