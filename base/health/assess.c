@@ -1,6 +1,7 @@
 #include "base/health/assess.h"
 
 #include "base/bytes.h"
+#include "base/health/conditions.h"
 #include "base/health/left_out.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
@@ -8,7 +9,6 @@
 #include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/names/url.h"
-#include "base/system/rights.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -734,67 +734,7 @@ assess_snapshots(const struct health_facts *facts, struct health *health)
             facts->snapshot_failure);
 }
 
-/* ---- what a remedy needs and costs --------------------------------------------------------- */
-
-/* Return true if the item's remedy checks a backup that somebody has paused, which would fail. */
-static bool
-needs_resume(const struct health_facts *facts, const struct health_item *item)
-{
-    for (size_t i = 0; i < facts->backup_count; i++) {
-        const struct backup_facts *backup = &facts->backups[i];
-
-        if (strcmp(backup->name, item->subject) == 0)
-            return backup->is_paused && !backup->is_of_cluster && !backup->awaits_end_of_alarm &&
-                remedy_has_command(item->remedy, "knarr verify");
-    }
-    return false;
-}
-
-/* Return true if the item is about permissions that a worker lacks. */
-static bool
-concerns_worker(const struct health_facts *facts, const struct health_item *item)
-{
-    for (size_t i = 0; i < facts->backup_count; i++)
-        if (strcmp(facts->backups[i].name, item->subject) == 0)
-            return facts->backups[i].is_at_worker && strstr(item->text, RIGHTS_ADVICE);
-    return false;
-}
-
-/* Return what the item's remedy downloads from a bucket, as a sentence; or NULL. */
-static const char *
-cost_of(const struct health_facts *facts, const struct health_item *item)
-{
-    const bool reads_all = remedy_has_command(item->remedy, "knarr verify --content") ||
-        health_code_find(view_of(item->code)) == HEALTH_PRIMARY_UNVERIFIED;
-
-    for (size_t i = 0; i < facts->place_count; i++) {
-        const struct place_facts *place = &facts->places[i];
-
-        if (place->is_bucket && reads_all && strcmp(place->name, item->subject) == 0)
-            return DOWNLOADS_BUCKET;
-        if (place->is_bucket && remedy_has_command(item->remedy, "knarr drill"))
-            return ". A drill may download a sample of about 1 GiB";
-    }
-    return NULL;
-}
-
-static void
-complete_remedies(const struct health_facts *facts, struct health *health)
-{
-    for (size_t i = 0; i < health->count; i++) {
-        struct health_item *item = &health->items[i];
-        const char *remedy = item->remedy, *cost = cost_of(facts, item);
-        char *resume = needs_resume(facts, item)
-            ? health_remedy(HEALTH_BACKUP_PAUSED, item->subject, NULL)
-            : NULL;
-
-        item->remedy = memory_print("%s%s%s%s%s", resume ? resume : "", resume ? ". Then: " : "",
-            concerns_worker(facts, item) ? "on the worker's machine, " : "", remedy,
-            cost ? cost : "");
-        free((char *) remedy);
-        free(resume);
-    }
-}
+/* ---- the verdict --------------------------------------------------------------------------- */
 
 struct health
 health_assess(const struct health_facts *facts)
@@ -814,6 +754,6 @@ health_assess(const struct health_facts *facts)
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
         assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);
-    complete_remedies(facts, &health);
+    conditions_add(facts, &health);
     return health;
 }
