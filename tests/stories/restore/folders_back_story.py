@@ -73,7 +73,7 @@ def follow(site, said, originals):
 def attack(site):
     before = moment(site)
     replace(site.path("photos/2026/2.jpg"), "pay")
-    replace(site.path("photos/2026/ransom note"), "pay")
+    replace(site.path("Ann's letters/ransom note"), "pay")
     site.in_sync()
     return before
 
