@@ -37,6 +37,14 @@ burst_is_ordinary(const struct burst *burst)
     return size_of(burst) > 0 && burst->overwritten < BURST_LARGE_FILES;
 }
 
+bool
+burst_covers(const struct burst *burst, uint64_t at_ns)
+{
+    const uint64_t slack_ns = 1000000000; /* a row gets its time just after we hear of the change */
+
+    return burst->start_ns > 0 && at_ns >= burst->start_ns && at_ns <= burst->end_ns + slack_ns;
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 /*
@@ -270,14 +278,6 @@ bursts_need_no_overwrite(const struct bursts *self)
     return self->is_dated && self->worst.overwritten <= EDITS_MAX;
 }
 
-bool
-bursts_worst_covers(const struct bursts *self, uint64_t at_ns)
-{
-    const uint64_t slack_ns = 1000000000; /* a row gets its time just after we hear of the change */
-
-    return at_ns >= self->worst.start_ns && at_ns <= self->worst.end_ns + slack_ns;
-}
-
 /* A burst that is under way goes on, so that its undo also covers what it did before the snapshot. */
 void
 bursts_begin_day(struct bursts *self, uint64_t now_ns)
@@ -371,6 +371,8 @@ bursts_earliest_undo_ns(const struct bursts *self, uint64_t undo_ns)
 /*
  * The times of the attack stay, because the undo may still be replacing its files. The alarm has not
  * waited for the young files of the smaller bursts, which in a slow attack came at any time.
+ * Any edit may replace the worst burst before those are back, so `ended` keeps the times, too.
+ * Test: young_files_that_come_back_after_a_slow_attack_raise_no_new_alarm, in alarm_story.py.
  */
 void
 bursts_end_alarm(struct bursts *self)
@@ -379,6 +381,7 @@ bursts_end_alarm(struct bursts *self)
 
     self->worst = (struct burst){ .start_ns = self->is_dated ? self->worst.start_ns : earliest_ns,
         .end_ns = MAX(self->worst.end_ns, self->latest.end_ns) };
+    self->ended = self->worst;
     self->latest = (struct burst){ 0 };
     self->is_dated = 0;
 }

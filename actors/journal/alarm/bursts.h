@@ -50,6 +50,7 @@ struct bursts {
     uint64_t is_dated;    /* an alarm has taken its time from `worst`, which therefore stays */
     struct burst earlier; /* the removals that have raised the alarm before `worst` came */
     struct burst renames; /* the times of the last run of renames, and of the damage that follows */
+    struct burst ended;   /* the times of the attack whose alarm has ended today */
     uint64_t lost,
         removed; /* files of the snapshot: all that are lost, and those not by overwriting */
     uint64_t before_loss_ns; /* 0 while none is lost */
@@ -74,6 +75,7 @@ struct undo {
 
 /* Return true for a small burst. One that was undone has no files left, whatever its size was. */
 bool burst_is_ordinary(const struct burst *);
+bool burst_covers(const struct burst *, uint64_t at_ns);
 
 /* Return true if the change counts as the loss of a young file. */
 bool bursts_note_damage(struct bursts *, struct damage);
@@ -94,7 +96,6 @@ void bursts_note_young_back(struct bursts *);
 void bursts_note_any_back(struct bursts *);
 /* Return true if the alarm is about a burst whose undo replaces no file. */
 bool bursts_need_no_overwrite(const struct bursts *);
-bool bursts_worst_covers(const struct bursts *, uint64_t at_ns);
 
 /* An alarm begins or grows. Date it from the worst burst, if that holds most of the loss. */
 void bursts_date(struct bursts *);

@@ -58,12 +58,15 @@ seems_to_undo(const struct change_walk *walk, const struct catalog_row *row)
 
     if (!row)
         return is_raised && walk->op->mtime_ns < since_ns;
+    if (walk->op->kind == PUT && walk->op->mtime_ns < row->mtime_ns &&
+        burst_covers(&bursts->ended, row->changed_ns))
+        return true;
     if (is_raised ? bursts_need_no_overwrite(bursts)
                   : walk->op->mtime_ns == row->mtime_ns && burst_is_ordinary(&bursts->worst))
         return false;
     return walk->op->kind == PUT && walk->op->mtime_ns < MAX(row->mtime_ns, since_ns) &&
         (is_raised ? row->changed_ns >= first_hit_ns
-                   : bursts_worst_covers(bursts, row->changed_ns));
+                   : burst_covers(&bursts->worst, row->changed_ns));
 }
 
 /* Return true if we can remember another young file. A program may overwrite its files all day. */
@@ -122,7 +125,7 @@ takes_young_back(struct alarm *self, uint64_t digest)
 {
     const uint64_t lost_ns = lost_hashes_time(&self->overwritten, digest);
 
-    if (lost_ns == 0 || !bursts_worst_covers(&self->bursts, lost_ns))
+    if (lost_ns == 0 || !burst_covers(&self->bursts.worst, lost_ns))
         return false;
     lost_hashes_take(&self->overwritten, digest);
     bursts_note_young_back(&self->bursts);

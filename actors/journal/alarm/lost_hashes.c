@@ -95,7 +95,7 @@ lost_hashes_keep_bursts(struct lost_hashes *self, const struct bursts *bursts)
     {
         const uint64_t at_ns = content->record.at_ns;
 
-        if (!bursts_worst_covers(bursts, at_ns) && at_ns < bursts->latest.start_ns)
+        if (!burst_covers(&bursts->worst, at_ns) && at_ns < bursts->latest.start_ns)
             forget(self, content);
     }
 }

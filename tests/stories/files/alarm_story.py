@@ -376,7 +376,9 @@ def test_young_files_that_come_back_after_a_slow_attack_raise_no_new_alarm(site)
     at(site, 0)
     assert b"they may still be damaged" in site.run(*printed(site)).stderr
     await_ok(site)
-    site.knarr("restore", site.path("source"), "--at", "110min", "--overwrite")
+    for directory in "source/notes", "source":  # the edit that comes back first is a loss of its own
+        site.knarr("restore", site.path(directory), "--at", "110min", "--overwrite")
+        site.in_sync()
     assert files(site) == before
     stays_ok(site)
 
