@@ -139,17 +139,18 @@ def test_wait_finds_the_changes_that_cause_no_event(site):
 
 @pytest.mark.slow
 def test_wait_holds_no_removal_that_the_watcher_has_seen(site):
-    """The comparison for the wait runs while the watcher still works through the removals."""
-    names = ["d%d/%d" % (number % 400, number) for number in range(600)]
+    """The comparison for the wait runs while the watcher still works through the batches of removals."""
+    names = ["d%d/%d" % (number, number) for number in range(2500)]
     watching(site, {"stays": b"s", **{name: name.encode() for name in names}})
     watcher = int(children(site)[0])
     os.kill(watcher, signal.SIGSTOP)
-    remove(site, *names, *("d%d" % number for number in range(10, 400)))
+    remove(site, *names, *("d%d" % number for number in range(10, 2500)))
     site.refused("wait", "--timeout", "1")  # so the request is there before the watcher reads an event
     os.kill(watcher, signal.SIGCONT)
-    site.knarr("wait")
-    assert "folder_differs" not in site.logged()
-    assert tree(on(site, "b1")) == tree(site.path("source"))
+    waiting = site.start_client("wait")
+    while waiting.poll() is None:  # the log leaves out a problem that ends soon
+        assert "folder_differs" not in site.knarr("status")
+    assert waiting.returncode == 0 and tree(on(site, "b1")) == tree(site.path("source"))
 
 
 @pytest.mark.slow
