@@ -34,6 +34,7 @@ folders_fini(struct folders *self)
         free(folder->held_paths);
         free(folder->lost_in);
         free(folder->baseline);
+        free(folder->left_out_paths);
         free_list(folder->missing);
     }
     free(self->at);
@@ -66,8 +67,8 @@ take_folder(void *context, const struct message *message, struct texts *texts)
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
         view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
-        split_list(m->missing), split_list(m->excludes), split_list(m->includes),
-        health_code_find(m->code) };
+        view_dup(m->left_out_paths), split_list(m->missing), split_list(m->excludes),
+        split_list(m->includes), health_code_find(m->code) };
     return READ_ON;
 }
 
@@ -113,6 +114,19 @@ folder_state_name(const struct folder *folder)
 }
 
 /* A container may lack the id, and several machines may have the installer's default name. */
+bool
+folder_leaves_out(const struct folder *self, const char *below)
+{
+    for (const char *line = self->left_out_paths; *line; line += *line == '\n') {
+        const size_t length = strcspn(line, "\n");
+
+        if (strncmp(below, line, length) == 0 && (below[length] == '/' || !below[length]))
+            return true;
+        line += length;
+    }
+    return false;
+}
+
 uint64_t
 folder_this_machine(void)
 {

@@ -23,7 +23,7 @@ struct folder {
     /*
      * `uri` names the copy, and `directory` the original. `trouble` describes a problem, or is "".
      */
-    char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline;
+    char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline, *left_out_paths;
     char **missing;        /* files whose content the server has lost; ends with NULL */
     char **excludes;       /* patterns; ends with NULL */
     char **includes;       /* likewise */
@@ -53,6 +53,9 @@ const char *folder_state_name(const struct folder *);
  * any path that is not below it gives the folder itself. The caller frees the result.
  */
 char *folder_local_path(const struct folder *, const char *top, const char *path);
+
+/* Return true if a path below the top lies in a mount or a snapshot that the watcher leaves out. */
+bool folder_leaves_out(const struct folder *, const char *below);
 
 /* Return the number by which the server tells this machine from others. Never 0. */
 uint64_t folder_this_machine(void);

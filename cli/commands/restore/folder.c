@@ -582,6 +582,22 @@ restore_file(struct job *self, struct knarr_result *result)
 
 /* ---- one path -------------------------------------------------------------------------------- */
 
+/* The file would go to a cloud or another machine, and the watcher would then copy all of that. */
+static void
+refuse_hidden(const struct job *self)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    char *reason =
+        memory_print("%s is not restored, because a mount hides its place. Unmount that, "
+                     "and repeat the command",
+            self->local.path);
+
+    local_refuse(&result, self->local.path, "restored", EBUSY);
+    result_set_reason(&result, view_of(reason));
+    free(reason);
+    restore_check_path(self->task, self->path, &result);
+}
+
 static void
 restore_version(struct job job, const struct knarr_entry *wanted,
     const struct earlier_entry *earlier, struct knarr_result *result)
@@ -590,6 +606,11 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     result_init(result);
     job.wanted = wanted;
     job.earlier = earlier;
+    if (folder_leaves_out(job.restore->folder.settings, job.local.below)) {
+        if (!wanted->is_directory)
+            refuse_hidden(&job);
+        return;
+    }
     job.is_occupied = look(&job.restore->folder, job.path, &job.existing.found);
     if (job.is_occupied && !options.at)
         return;

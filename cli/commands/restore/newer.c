@@ -57,6 +57,7 @@ is_unsent(const struct restore *self, const char *path)
 
     return !restore_has_seen(self, path) && !local_is_temporary(local_name(path)) &&
         !patterns_exclude(self->folder.settings->excludes, below, false) &&
+        !folder_leaves_out(self->folder.settings, below) &&
         nofollow_stat(self->folder.top_fd, below, &found) &&
         (S_ISREG(found.st_mode) || S_ISLNK(found.st_mode)) &&
         mtime_of(&found.st_ctim) > self->rollback.time.at_ns;
@@ -66,8 +67,10 @@ is_unsent(const struct restore *self, const char *path)
 static void
 note_unsent_in(struct restore *self, const char *directory)
 {
-    const int fd = nofollow_open(self->folder.top_fd,
-        restore_folder_below_top(&self->folder, directory), O_RDONLY | O_DIRECTORY);
+    const char *below = restore_folder_below_top(&self->folder, directory);
+    const int fd = folder_leaves_out(self->folder.settings, below)
+        ? -1
+        : nofollow_open(self->folder.top_fd, below, O_RDONLY | O_DIRECTORY);
     DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
 
     for (const struct dirent *entry; stream && (entry = readdir(stream));) {

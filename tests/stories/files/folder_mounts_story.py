@@ -14,6 +14,7 @@ from support.folders import keeping, mirrored, rename, stopped, watching
 from support.health import ends_ok, expect, verdict
 from support.image import Image, reason_against_images, run
 from support.trees import URI, make, on, serve
+from support.versions import moment
 
 CLOUD = {"film": b"large", "music/song": b"s"}
 
@@ -68,6 +69,17 @@ def test_a_cloud_drive_is_left_out_until_the_printed_command_includes_it(site, n
         include(site)
         mirrored(site)
         ends_ok(site)
+
+
+def test_restore_writes_nothing_into_a_mount_that_is_left_out(site):
+    watching(site, {"letter": b"l", "Drive/private": b"p"})
+    before = moment(site)
+    with mounted(site, "Drive"):
+        expect(site, "folder_left_out", URI)
+        for more in (), ("--at", before, "--overwrite"):
+            done = site.run("restore", site.path("source"), *more)
+            assert done.returncode == 1 and b"a mount hides its place" in done.stderr and b"film" not in done.stdout, done
+        assert sorted(files_in(site.path("cloud"))) == sorted(CLOUD)
 
 
 def test_the_files_that_a_mount_hides_stay_in_the_copy(site):
