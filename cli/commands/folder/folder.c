@@ -415,17 +415,23 @@ enum exit_code
 run_folder_accept(struct call *call)
 {
     struct folders folders = { NULL, 0 };
-    const struct folder *folder = NULL;
+    const struct folder *folder = NULL, *twin = NULL;
     struct knarr_result result;
     enum exit_code code;
 
     if (!call_connect(call))
         return call->status;
     folders_ask(call->knarr, NULL, FOLDER_LIST, &folders, &result);
-    for (size_t i = 0; i < folders.count && !folder; i++)
-        if (watch_is_named(call->arguments[0], folders.at[i].directory, folders.at[i].uri))
+    for (size_t i = 0; i < folders.count; i++)
+        if (watch_is_named(call->arguments[0], folders.at[i].directory, folders.at[i].uri)) {
+            twin = folder;
             folder = &folders.at[i];
+        }
     code = call_end(&result);
+    if (code == EXIT_DONE && twin) /* as on two laptops */
+        code =
+            call_failed("'%s' names more than one folder. Give the URI instead, such as %s or %s",
+                call->arguments[0], twin->uri, folder->uri);
     if (code == EXIT_DONE)
         code = folder
             ? accept_losses(call, folder, options.yes)

@@ -168,6 +168,13 @@ def test_wait_ends_in_a_folder_that_never_rests(site):
     assert content_of(on(site, "b1", "notes")) == b"n"
 
 
+def test_accept_does_not_choose_between_two_machines_with_the_same_path(site):
+    laptops = [{"path": "/home/ann/Documents", "uri": URI + name, "external": True} for name in "12"]
+    site.configure([keeping(site)], knarr={"folders": laptops})
+    site.start()
+    has(site.refused("folder", "accept", "/home/ann/Documents", "--yes"), URI + "1", URI + "2")
+
+
 def test_only_the_watcher_changes_the_copy(site):
     watching(site, {"d/doc": b"good"})
     site.write("viking://resources/beside", "good")
