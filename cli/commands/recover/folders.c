@@ -71,6 +71,8 @@ recovery_advise_folders(const struct recovery *self, const struct conf *conf)
             advise_watcher(self, conf, i);
         may_be_elsewhere |= lacks_watcher(folder) && !suspect_had_own_watcher(self, folder);
     }
+    recovery_say(self,
+        "If a folder lacks nothing, its restore only says that it has found no file.");
     if (may_be_elsewhere)
         recovery_say(self,
             "If a folder is on another machine, run only its restore, and do so there.");
