@@ -661,6 +661,29 @@ second_undo(const struct folder_facts *folder)
         shell_word(moment_print(folder->earlier_loss_ns, time)).text);
 }
 
+/*
+ * Return the step that must come before the undo, on the heap; it may be empty. In a folder that has
+ * vanished since, the undo alone would put old versions in the place of the later work.
+ */
+static char *
+step_before_undo(const struct folder_facts *folder)
+{
+    if (!folder->has_vanished_since)
+        return memory_print("%s", "");
+    return memory_print("first mount the folder's disk, or bring back the files that it has lost "
+                        "since: " CMD "knarr restore %s" CMD_END ". Then, ",
+        shell_word(folder->directory).text);
+}
+
+/* Two machines may have the same path. Their copies then have names of their own, which we use. */
+static const char *
+name_to_accept(const struct folder_facts *folder)
+{
+    return strcmp(strrchr(folder->directory, '/'), strrchr(folder->uri, '/')) == 0
+        ? folder->directory
+        : folder->uri;
+}
+
 /* We see an undo only in the folder's copy, so one may have happened while the watcher is failing. */
 static char *
 remedy_for_loss(const struct folder_facts *folder)
@@ -672,16 +695,18 @@ remedy_for_loss(const struct folder_facts *folder)
           "not knarr's"
         : "The problem then clears by itself";
     const bool has_two = folder->earlier_loss_ns > 0;
-    char time[MOMENT_BYTES], *second = second_undo(folder), *remedy;
+    char time[MOMENT_BYTES], *first = step_before_undo(folder), *second = second_undo(folder),
+                             *remedy;
 
-    remedy = memory_print("to undo the %sloss%s%s: " CMD "knarr restore %s --at %s%s" CMD_END
+    remedy = memory_print("%sto undo the %sloss%s%s: " CMD "knarr restore %s --at %s%s" CMD_END
                           "%s. %s. If %s intended, give up these files: " CMD
                           "knarr folder accept %s" CMD_END,
-        has_two ? "latest " : "", folder->is_external ? ", on the folder's machine" : "",
+        first, has_two ? "latest " : "", folder->is_external ? ", on the folder's machine" : "",
         is_failing ? ", unless you have already done so" : "", shell_word(folder->directory).text,
         shell_word(moment_print(folder->before_loss_ns, time)).text,
         folder->has_overwrites ? " --overwrite" : "", second, end,
-        has_two ? "both losses are" : "the loss is", shell_word(folder->directory).text);
+        has_two ? "both losses are" : "the loss is", shell_word(name_to_accept(folder)).text);
+    free(first);
     free(second);
     return remedy;
 }

@@ -105,6 +105,7 @@ struct folder_facts {
     const char *lost_in;      /* their directories, as part of a sentence */
     uint64_t before_loss_ns;  /* the time to restore, in order to undo that loss */
     bool has_overwrites;      /* the undo of that loss must replace files */
+    bool has_vanished_since;  /* the folder was in sync after that loss, and now lacks files */
     uint64_t earlier_loss_ns; /* the time that then undoes an earlier removal; or 0 */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;

@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
+static const uint64_t aftermath_ns = UINT64_C(10) * 1000000000;
 
 struct alarm *
 alarm_new(struct journal *journal, const char *path)
@@ -105,6 +106,7 @@ alarm_undo(struct journal *journal, const struct alarm *self)
 
     if (undo.at_ns == 0)
         undo.at_ns = alarm_saved_snapshot_ns(journal, self);
+    undo.ended_ns = self->bursts.worst.end_ns + aftermath_ns;
     return undo;
 }
 

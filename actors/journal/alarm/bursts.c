@@ -91,7 +91,8 @@ static bool
 latest_joins_worst(const struct bursts *self)
 {
     if (self->is_dated)
-        return size_of(&self->latest) >= BURST_LARGE_FILES && !has_only_removed(&self->worst);
+        return size_of(&self->latest) >= BURST_LARGE_FILES && !has_only_removed(&self->worst) &&
+            !self->is_tentative;
     return MIN(self->worst.lost, self->latest.lost) >= BURST_LARGE_FILES &&
         self->latest.start_ns <= self->worst.end_ns + same_attack_ns;
 }
@@ -166,9 +167,11 @@ bursts_note_damage(struct bursts *self, struct damage damage)
     const uint64_t start_ns = was_renamed ? self->renames.start_ns : damage.at_ns;
     const bool overwrites = damage.is_overwrite && !was_renamed;
     const bool loses_young = damage.is_overwrite && damage.is_young;
+    const struct damage in_effect = { start_ns, .is_overwrite = overwrites,
+        .is_young = damage.is_young };
 
     if (!goes_on(self, was_renamed ? MAX(start_ns, self->latest.start_ns) : start_ns) ||
-        begins_after_work(self, &damage))
+        begins_after_work(self, &in_effect))
         self->latest = (struct burst){ .start_ns = start_ns };
     else if (damage.written_ns >= self->latest.start_ns && !was_renamed)
         return false;
@@ -217,6 +220,19 @@ bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
     self->lost = lost;
 }
 
+/* Return true if a later burst of this size gets its own undo. */
+static bool
+gets_own_time(const struct bursts *self, bool is_large)
+{
+    const struct burst *latest = &self->latest;
+
+    if (self->is_tentative)
+        return is_large && !has_only_removed(latest);
+    if (has_only_removed(latest))
+        return is_large && self->earlier.start_ns == 0 && has_only_removed(&self->worst);
+    return (is_large || size_of(latest) >= BURST_LARGE_FILES) && has_only_removed(&self->worst);
+}
+
 /*
  * The undo of an old alarm would take back all work since then:
  *
@@ -226,22 +242,29 @@ bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
  *
  * We keep only two times. Ransomware that writes new files seems only to remove, and its second burst
  * must not merge its first with the clearing out. So only overwrites get a time of their own again.
+ *
+ * Many overwrites that are no large loss may be a small attack, and so get their undo. But they may also
+ * be work, and so give way to a large loss.
  * Test: an_attack_gets_its_own_time_during_an_unanswered_alarm, in alarm_story.py.
  */
 void
-bursts_note_large(struct bursts *self)
+bursts_judge_latest(struct bursts *self, bool is_large)
 {
     struct burst *earlier = &self->earlier;
     const struct burst *worst = &self->worst;
 
-    if (!self->is_dated || worst_includes_latest(self) || !has_only_removed(worst) ||
-        (earlier->start_ns > 0 && has_only_removed(&self->latest)))
+    if (worst_includes_latest(self) && is_large)
+        self->is_tentative = false;
+    if (!self->is_dated || worst_includes_latest(self) || !gets_own_time(self, is_large))
         return;
     if (earlier->start_ns == 0)
         earlier->start_ns = worst->start_ns;
-    earlier->lost += worst->lost - MIN(worst->lost, worst->overwritten);
-    earlier->removed += worst->removed;
+    if (!self->is_tentative) {
+        earlier->lost += worst->lost - MIN(worst->lost, worst->overwritten);
+        earlier->removed += worst->removed;
+    }
     self->worst = self->latest;
+    self->is_tentative = !is_large;
 }
 
 /* The user may run the two undos in either order, so we must know whose files these are. */
@@ -318,6 +341,7 @@ bursts_end_later(struct bursts *self)
     self->earlier.end_ns = MAX(self->worst.end_ns, self->latest.end_ns);
     self->worst = self->earlier;
     self->earlier = self->latest = (struct burst){ 0 };
+    self->is_tentative = false;
     return true;
 }
 

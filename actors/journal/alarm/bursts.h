@@ -46,9 +46,10 @@ struct burst {
 
 struct bursts {
     struct burst latest;
-    struct burst worst;   /* may include `latest`, and others that came soon after itself */
-    uint64_t is_dated;    /* an alarm has taken its time from `worst`, which therefore stays */
-    struct burst earlier; /* the removals that have raised the alarm before `worst` came */
+    struct burst worst;    /* may include `latest`, and others that came soon after itself */
+    uint64_t is_dated;     /* an alarm has taken its time from `worst`, which therefore stays */
+    struct burst earlier;  /* the removals that have raised the alarm before `worst` came */
+    uint64_t is_tentative; /* `worst` came after those, but is no large loss by itself */
     struct burst renames; /* the times of the last run of renames, and of the damage that follows */
     struct burst ended;   /* the times of the attack whose alarm has ended today */
     uint64_t lost,
@@ -71,6 +72,7 @@ struct undo {
     uint64_t at_ns; /* 0: the time of the snapshot */
     bool overwrites;
     uint64_t earlier_ns; /* of a second undo, which follows this one and replaces no file; or 0 */
+    uint64_t ended_ns;   /* a moment after the burst; later changes are another matter */
 };
 
 /* Return true for a small burst. One that was undone has no files left, whatever its size was. */
@@ -84,8 +86,8 @@ void bursts_note_rename(struct bursts *, uint64_t at_ns, uint64_t written_ns); /
 void bursts_note_new_file(struct bursts *, uint64_t at_ns, uint64_t removed_ns);
 /* Take the snapshot's count of lost files, after the damage that has changed it. */
 void bursts_count(struct bursts *, uint64_t lost, bool is_removal);
-/* The latest burst is a large loss by itself, so it may get its own undo. */
-void bursts_note_large(struct bursts *);
+/* Give the latest burst its own undo if that is due. `is_large`: it is a large loss by itself. */
+void bursts_judge_latest(struct bursts *, bool is_large);
 /* Files of the snapshot that were removed at this time are back. Call this before bursts_count(). */
 void bursts_note_removed_back(struct bursts *, uint64_t files, uint64_t removed_ns);
 /* A write brings back a young file that the worst burst has overwritten. */

@@ -49,7 +49,11 @@ void
 moves_note_upload(struct journal *journal, struct alarm *self, const struct op *op)
 {
     const char *below = alarm_counted_part(self, op->path);
+    const struct hash_count *taken = hash_counts_find(&self->taken, digest_of(op->hash));
 
+    /* Two folders have lost the same file, and the undo of this one must not end the other's alarm. */
+    if (taken && taken->files > 0 && alarm_present_files(self, taken) <= taken->files)
+        return;
     for (struct alarm *other = journal->alarms; other && below; other = other->next) {
         struct slice slice = { .source = other, .target = self };
 
@@ -91,7 +95,10 @@ search_row(void *context, const struct catalog_row *row)
     const char *below = row_is_file(row) ? alarm_counted_part(slice->target, row->path) : NULL;
 
     strcpy(slice->source->search.after, row->path);
-    if (below)
+    /* A later upload has had its turn in moves_note_upload(). */
+    if (below &&
+        (row->kind != PUT ||
+            row->changed_ns <= lost_hashes_time(&slice->source->removed, digest_of(row->hash))))
         hand_over(slice, below, digest_of(row->hash), row->changed_ns);
 }
 

@@ -49,6 +49,7 @@ static const struct {
     { "folder:earlier-start:", offsetof(struct bursts, earlier.start_ns) },
     { "folder:earlier-lost:", offsetof(struct bursts, earlier.lost) },
     { "folder:earlier-removed:", offsetof(struct bursts, earlier.removed) },
+    { "folder:tentative:", offsetof(struct bursts, is_tentative) },
     { "folder:ended-start:", offsetof(struct bursts, ended.start_ns) },
     { "folder:ended-end:", offsetof(struct bursts, ended.end_ns) },
     { "folder:renames-start:", offsetof(struct bursts, renames.start_ns) },

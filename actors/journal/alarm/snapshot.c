@@ -89,8 +89,8 @@ alarm_update_bursts(struct alarm *self, bool is_removal)
     if (!self->present)
         return;
     bursts_count(&self->bursts, lost, is_removal);
-    if (is_large(self, latest->lost, latest->young, self->files - lost + latest->lost))
-        bursts_note_large(&self->bursts);
+    bursts_judge_latest(&self->bursts,
+        is_large(self, latest->lost, latest->young, self->files - lost + latest->lost));
 }
 
 void

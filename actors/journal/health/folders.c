@@ -423,6 +423,12 @@ free_bytes(const struct journal *self)
     return primary && disk->space(*primary, &space) == 0 ? folder_free_bytes(&space) : UINT64_MAX;
 }
 
+static uint64_t
+last_sync_ns(struct journal *self, const struct watched_folder *folder)
+{
+    return MAX(folder->current_ns, catalog_number(self->catalog, folder->intact_key));
+}
+
 static struct bytes
 pack_patterns(char *const *patterns)
 {
@@ -459,8 +465,7 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .held_paths = view_of(is_alive ? folder->held_paths : ""),
                 .lost = alarm_lost_files(self, folder->alarm),
                 .lost_in = view_of(lost_in),
-                .current_ns =
-                    MAX(folder->current_ns, catalog_number(self->catalog, folder->intact_key)),
+                .current_ns = last_sync_ns(self, folder),
                 .flushes = folder->flushes,
                 .flushed = folder->flushed,
                 .accepts = folder->accepts,
@@ -477,7 +482,8 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .revision = REVISION_NEWEST,
                 .away_days = folder->conf->away_days,
                 .is_away = is_away(self, folder),
-                .includes = bytes_view(&includes) } },
+                .includes = bytes_view(&includes),
+                .left_out_paths = view_of(is_alive ? folder->left_out_paths : "") } },
         packed);
     bytes_free(&excludes);
     bytes_free(&includes);
@@ -511,6 +517,10 @@ follow_alarm(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
     folder->idle_seq = !is_new && (m->is_idle || m->ends) ? self->newest_seq + 1 : 0;
+    /* The others have compared for the same `knarr wait`, so no file is on its way to them. */
+    for (struct watched_folder *other = self->health->folders; other; other = other->next)
+        if (m->flushed > folder->flushed && other->flushed == other->flushes && other->idle_seq > 0)
+            other->idle_seq = self->newest_seq + 1;
     if (is_new) {
         set_known(self, folder, true);
         alarm_begin(self, folder->alarm);
@@ -749,6 +759,9 @@ facts_of(struct journal *self, struct watched_folder *folder)
         facts.before_loss_ns = undo.at_ns;
         facts.earlier_loss_ns = undo.earlier_ns;
         facts.has_overwrites = undo.overwrites;
+        facts.has_vanished_since = *facts.trouble &&
+            (facts.code == HEALTH_FOLDER_UNREADABLE || facts.code == HEALTH_FOLDER_DIFFERS) &&
+            last_sync_ns(self, folder) > undo.ended_ns;
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)

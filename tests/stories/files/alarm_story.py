@@ -536,6 +536,17 @@ def test_an_attack_that_renames_and_encrypts_in_turns_is_one_burst(site):
 
 
 @pytest.mark.slow
+def test_the_undo_of_renames_keeps_what_was_saved_a_moment_before(site):
+    morning(site)
+    clocks.set_clock(site, "-20")
+    edit(site, "old/0.jpg")
+    before = files(site)
+    at(site, 0)
+    rename_and_encrypt(site, OLD)
+    undo(site, before, overwrites=False)
+
+
+@pytest.mark.slow
 def test_renames_before_a_pause_are_the_users_work(site):
     morning(site)
     rename_slowly(site, list(OLD), 1000)
@@ -635,6 +646,19 @@ def test_an_attack_that_renames_and_keeps_the_times_is_no_undo_of_the_old_alarm(
 
 
 @pytest.mark.slow
+def test_a_folder_that_vanishes_during_an_unanswered_alarm_gets_its_latest_files_first(site):
+    old, before = clear_out_and_work(site)
+    site.in_sync()
+    os.rename(site.path("source"), site.path("elsewhere"))
+    shutil.rmtree(site.path("elsewhere"))
+    await_finding(site, "that it has lost since")
+    site.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", check(site))[1]))
+    assert files(site) == before
+    until(lambda: problems(site) == ["folder_lost_files"], "only the old alarm is left")
+    assert undos(site) == [old]
+
+
+@pytest.mark.slow
 def test_after_an_attack_no_later_burst_gets_a_time(site):
     _, before = clear_out_and_work(site)
     encrypt_in_place(site, list(OLD)[:20])
@@ -647,17 +671,26 @@ def test_after_an_attack_no_later_burst_gets_a_time(site):
 
 
 @pytest.mark.slow
+def test_a_small_attack_during_an_unanswered_alarm_is_undone_too(site):
+    others = {"other/%d" % number: b"other %d" % number for number in range(60)}
+    make(site, others)
+    old, before = clear_out_and_work(site)
+    encrypt_in_place(site, list(others)[:21])
+    site.knarr(*printed(site))
+    assert files(site) == before and undos(site) == [old]
+
+
+@pytest.mark.slow
 def test_many_edits_that_are_no_large_loss_do_not_date_a_later_attack(site):
     others = {"other/%d" % number: b"other %d" % number for number in range(60)}
     make(site, others)
     old, _ = clear_out_and_work(site)
     edit(site, *list(others)[:21])
-    assert undos(site) == [old]
     before = files(site)
     at(site, 0)
     encrypt_in_place(site, before)
     site.knarr(*printed(site))
-    assert files(site) == before
+    assert files(site) == before and undos(site) == [old]
 
 
 @pytest.mark.slow
@@ -737,6 +770,31 @@ def test_a_copy_in_another_folder_excuses_no_overwrite_and_no_removal_on_another
     at(site, minutes_ago)
     accident(site, OLD)
     undo(site, OLD, overwrites=accident is encrypt_in_place)
+
+
+@pytest.mark.slow
+def test_with_two_folders_the_alarm_is_there_after_a_wait(site):
+    many = {"many/%d" % number: b"%d" % number for number in range(1000)}
+    make(site, many)
+    two_folders(site)
+    remove(site, *many)
+    site.in_sync()
+    has(check(site), "1000 files were removed")
+
+
+@pytest.mark.slow
+def test_the_undo_of_one_folder_does_not_end_the_alarm_of_another_with_the_same_files(site):
+    make(site, OLD, "album")
+    two_folders(site)
+    at(site, 0)
+    remove(site, "old")
+    shutil.rmtree(site.path("album/old"))
+    until(lambda: len(undos(site)) == 2, "both alarms")
+    first, second = undos(site)
+    site.knarr(*first)
+    restart(site)
+    make(site, {"2025/0.jpg": b"edited"}, "album")
+    assert undos(site) == [second]
 
 
 # ---- files that grow

@@ -37,7 +37,7 @@ def test_a_refused_name_a_missing_folder_a_new_exclude_and_lost_files_are_proble
     ends_ok(site)
     for name in "d0", "d1", "d2":
         shutil.rmtree(site.path("source", name))
-    follow(site, expect(site, "folder_lost_files", URI, "d0"), "knarr folder accept " + site.path("source"), "--yes")
+    follow(site, expect(site, "folder_lost_files", URI, "d0"), "knarr folder accept " + URI, "--yes")
     ends_ok(site)
     os.rename(site.path("source"), site.path("unmounted"))
     os.mkdir(site.path("source"))
