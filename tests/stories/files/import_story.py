@@ -495,7 +495,7 @@ def test_import_reads_nothing_through_a_name_that_has_become_a_link_or_a_pipe(si
 def test_get_writes_nothing_through_a_name_that_has_become_a_link(site):
     def has_begun(client):
         assert client.poll() is None, "the download has ended too early"
-        return any(name.startswith(".first.") for name in os.listdir(site.path("got")))
+        return int(re.search(rb"wchar: (\d+)", content_of("/proc/%d/io" % client.pid))[1]) >= 2 * MIB
 
     def swap():
         for name in "d", "mode":
