@@ -593,6 +593,27 @@ struct listing {
     bool is_cleared;
 };
 
+static bool
+is_cleared_in(struct watch_job *queue, const char *path)
+{
+    const struct watch_job *job = job_covering(queue, path);
+
+    return job && job->is_cleared;
+}
+
+/*
+ * A comparison may overtake the work for a directory that was moved away, and leaves its files to that.
+ * Test: a_comparison_that_overtakes_the_events_holds_no_directory_that_was_thrown_away.
+ */
+static bool
+awaits_clearing(const struct listing *listing, const char *path)
+{
+    const struct watcher *self = listing->watcher;
+
+    return listing->priority == BACKGROUND &&
+        (is_cleared_in(self->paths[URGENT], path) || is_cleared_in(self->listings[URGENT], path));
+}
+
 /* A listing after an event stands for that event. But a pool may also have lost a disk meanwhile. */
 static bool
 explains_removal(const struct listing *listing, const char *path)
@@ -618,7 +639,7 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     struct watcher *self = listing->watcher;
     struct watch_job *job;
 
-    if (is_extra && excluded_take(self, item))
+    if (is_extra && (excluded_take(self, item) || awaits_clearing(listing, item->path)))
         return;
     if (is_extra && !protection_covers(self, item->path) && !left_out_covers(self, item->path) &&
         !explains_removal(listing, item->path)) {

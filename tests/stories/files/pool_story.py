@@ -164,6 +164,23 @@ def test_removals_through_the_pool_and_a_few_beside_it_need_no_operator(site):
         assert "has lost many files" not in site.logged()
 
 
+def test_a_comparison_that_overtakes_the_events_holds_no_directory_that_was_thrown_away(site):
+    with pooled(site) as pool:
+        make(site, numbered("c/d", 25, "c"))
+        pool.is_followed()
+        watcher = children(site.servers[-1].pid)
+        send(signal.SIGSTOP, watcher)
+        for number in range(1500):  # their events come first, and fill several batches
+            os.mkdir(site.path("source/album/%d" % number))
+            os.rmdir(site.path("source/album/%d" % number))
+        throw_away(site, "c")
+        make(site, {"c/d/new": b"in a new directory of the old name"})
+        site.refused("wait", "--timeout", "6")  # by then a report is due, whose answer orders the comparison
+        send(signal.SIGCONT, watcher)
+        site.in_sync()
+        assert files_in(on(site, "b1", "c/d")) == ["new"]
+
+
 def test_a_removal_through_the_pool_still_counts_if_its_parent_is_renamed_at_once(site):
     with pooled(site) as pool:
         make(site, {**numbered("a/b", 25, "b"), **numbered("a/c", 25, "c"), **numbered("a", 25, "a"), "a/stays": b"here"})
