@@ -4,7 +4,7 @@ import contextlib
 import ctypes
 import os
 
-from support import content_of
+from support import LeftOut, content_of
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 WAIT_FOR_THREADS = 0x40000000  # __WALL
@@ -20,6 +20,8 @@ def bytes_moved(site, direction):
     """Return how many bytes the servers and the workers have "read" from files, or "written" to them, cached or not."""
     total = 0
     for process in [*site.servers, *site.workers.running.values()]:
+        if not os.access("/proc/%d/io" % process.pid, os.R_OK):
+            raise LeftOut("needs root, because a server with keys hides its counters")
         with open("/proc/%d/io" % process.pid) as counters:
             total += int(dict(line.split(":") for line in counters)[{"read": "rchar", "written": "wchar"}[direction]])
     return total
