@@ -161,7 +161,7 @@ def test_the_journals_lines_have_their_priority(machine, shell):
     run_ok(shell, "unplug usb; knarr write a --content a")
     logs("knarr", "warning", "backup_down")
     run_ok(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
-    logs("knarr", "warning", "knarr: viking://resources/w")
+    logs("knarr", "warning", "knarr: /home/ann/photos")
     run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add eu --worker --host localhost)" --dir /srv/eu')
     run_ok(shell, "knarr wait --on eu; sudo systemctl kill -s STOP knarr")
     logs("knarr-worker@eu", "warning", "server_lost")
