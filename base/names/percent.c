@@ -29,3 +29,36 @@ percent_encode(struct bytes *into, struct view text, const char *unescaped)
     }
     into->length = (size_t) (end - into->at);
 }
+
+static int
+digit_of(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    if (c >= 'a' && c <= 'f')
+        return c - 'a' + 10;
+    if (c >= 'A' && c <= 'F')
+        return c - 'A' + 10;
+    return -1;
+}
+
+bool
+percent_decode(char *text)
+{
+    const char *from = text;
+
+    while (*from) {
+        if (*from == '%') {
+            const int high = digit_of(from[1]), low = high < 0 ? -1 : digit_of(from[2]);
+
+            if (low < 0 || high * 16 + low == 0)
+                return false;
+            *text++ = (char) (high * 16 + low);
+            from += 3;
+        } else {
+            *text++ = *from++;
+        }
+    }
+    *text = '\0';
+    return true;
+}

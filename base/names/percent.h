@@ -12,5 +12,7 @@
  * `unescaped`.
  */
 void percent_encode(struct bytes *, struct view text, const char *unescaped);
+/* Decode in place. False: a broken escape, or one for a NUL. */
+bool percent_decode(char *text);
 
 #endif

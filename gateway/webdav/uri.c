@@ -78,7 +78,7 @@ without_prefix(const struct request *request, const char *path)
     for (const char *slash = strchr(prefix, '/'); slash && *rest; slash = strchr(slash + 1, '/'))
         rest += 1 + strcspn(rest + 1, "/");
     start = view_dup((struct view){ path, (size_t) (rest - path) });
-    has_prefix = target_decode(start) && strcmp(start, prefix) == 0;
+    has_prefix = percent_decode(start) && strcmp(start, prefix) == 0;
     free(start);
     return has_prefix && view_begins(view_of(rest), WEBDAV_ROOT "/") ? rest : path;
 }

@@ -2,50 +2,18 @@
 
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/names/percent.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-static int
-digit_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
-/* Decode in place.  False: a broken escape, or a NUL. */
 static bool
-decode(char *text, bool plus_is_space)
+decode_query(char *text, bool plus_is_space)
 {
-    const char *from = text;
-
-    while (*from) {
-        if (*from == '%') {
-            const int high = digit_of(from[1]), low = high < 0 ? -1 : digit_of(from[2]);
-
-            if (low < 0 || high * 16 + low == 0)
-                return false;
-            *text++ = (char) (high * 16 + low);
-            from += 3;
-        } else {
-            *text++ = plus_is_space && *from == '+' ? ' ' : *from;
-            from++;
-        }
-    }
-    *text = '\0';
-    return true;
-}
-
-bool
-target_decode(char *text)
-{
-    return decode(text, false);
+    for (char *plus = strchr(text, '+'); plus && plus_is_space; plus = strchr(plus, '+'))
+        *plus = ' ';
+    return percent_decode(text);
 }
 
 static const char *
@@ -81,7 +49,7 @@ parse_query(struct target *self, char *query, bool plus_is_space)
             return "the query has too many parameters";
         if (value)
             *value++ = '\0';
-        if (!decode(part, plus_is_space) || (value && !decode(value, plus_is_space)))
+        if (!decode_query(part, plus_is_space) || (value && !decode_query(value, plus_is_space)))
             return "the query has a broken escape";
         self->parameters[self->count++] = (struct parameter){ part, value ? value : "" };
     }
@@ -114,7 +82,7 @@ parse(struct target *self, const char *raw, bool is_literal)
     if (query)
         *query++ = '\0';
     self->sent_path = (struct view){ path + bytes, strlen(path) };
-    if (!decode(path, false))
+    if (!percent_decode(path))
         return "the path has a broken escape";
     self->path = path;
     if (*path != '/')

@@ -32,8 +32,6 @@ struct target {
 const char *target_parse(struct target *, const char *raw);
 /* The same for S3: the path may have any bytes except NUL, and `+` is always a plus. */
 const char *target_parse_literal(struct target *, const char *raw);
-/* Decode %HH in place.  False: a broken escape, or a NUL. */
-bool target_decode(char *text);
 void target_fini(struct target *);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/attributes.h"
 #include "base/clock.h"
+#include "base/names/percent.h"
 #include "gateway/s3/objects/copier.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/objects.h"
@@ -38,7 +39,7 @@ parse_original(struct call *call, struct original *self)
     const char *version = strstr(header, "?versionId=");
     const char *name = header + (*header == '/');
     char *text = memory_copy(name, version ? (size_t) (version - name) : strlen(name));
-    const char *slash = target_decode(text) ? strchr(text, '/') : NULL;
+    const char *slash = percent_decode(text) ? strchr(text, '/') : NULL;
     bool is_right = slash && slash[1] && (!version || strcmp(version, "?versionId=null") == 0);
 
     if (is_right) {

@@ -90,7 +90,7 @@ list_objects(struct call *call)
 
     if (!is_version_2(call))
         is_done = list_after(call, call_query(call, "marker"));
-    else if (target_decode(token))
+    else if (percent_decode(token))
         is_done = list_after(call, *token ? token : call_query(call, "start-after"));
     else
         is_done = refuse(&call->refusal, S3_INVALID_ARGUMENT,
