@@ -72,3 +72,69 @@ attributes_if_valid(const struct attributes *attributes)
 
     return attributes_validate(text, &report) == DONE ? text : view_of("");
 }
+
+/* ---- metadata lines -------------------------------------------------------------------------- */
+
+/* Cut the first line off the text, and return it with its newline. */
+static struct view
+take_line(struct view *text)
+{
+    const char *end = memchr(text->at, '\n', text->length);
+    const struct view line = { text->at, end ? (size_t) (end - text->at) + 1 : text->length };
+
+    *text = view_after(*text, line.length);
+    return line;
+}
+
+bool
+attributes_have_metadata(struct view text)
+{
+    while (text.length > 0)
+        if (view_begins(take_line(&text), METADATA_PREFIX))
+            return true;
+    return false;
+}
+
+struct view
+attributes_ordinary(struct view text)
+{
+    struct view rest = text;
+    size_t length = 0;
+
+    while (rest.length > 0)
+        if (!view_begins(take_line(&rest), METADATA_PREFIX))
+            length = text.length - rest.length;
+    return (struct view){ text.at, length };
+}
+
+/* Append the lines of one kind. False: they do not fit, and `into` is as before. */
+static bool
+add_lines(struct attributes *into, struct view text, bool is_metadata)
+{
+    size_t length = into->length;
+
+    while (text.length > 0) {
+        const struct view line = take_line(&text);
+
+        if (view_begins(line, METADATA_PREFIX) != is_metadata)
+            continue;
+        if (length + line.length > ATTRIBUTES_BYTES)
+            return false;
+        memcpy(into->bytes + length, line.at, line.length);
+        length += line.length;
+    }
+    into->length = length;
+    return true;
+}
+
+void
+attributes_combine(struct attributes *into, struct view ordinary, struct view metadata)
+{
+    struct attributes both;
+
+    both.length = 0;
+    add_lines(&both, ordinary, false);
+    if (!add_lines(&both, metadata, true))
+        add_lines(&both, view_of(METADATA_UNKNOWN), true);
+    attributes_fill(into, attributes_view(&both));
+}

@@ -11,12 +11,18 @@
  * A name is an HTTP token in lower case. A value may be empty, and has any bytes except NUL, CR and
  * LF. Only the S3 backend interprets names. In an encrypted place, the whole text is encrypted
  * (backends/encrypted/encrypted.h).
+ *
+ * The *metadata lines*, whose names begin with "knarr.", tell the owner, the ACL and so on of a file
+ * or directory in a watched folder. Only a watcher sets them, and only clients interpret them. They
+ * belong to the row: a stored file gets only the *ordinary* lines, which are all the others.
  */
 
 #include "base/outcome.h"
 #include "base/view.h"
 
 #define ATTRIBUTES_XATTR "user.knarr"
+#define METADATA_PREFIX "knarr."
+#define METADATA_UNKNOWN METADATA_PREFIX "owner: unknown\n" /* instead of lines that we lack */
 
 enum {
     ATTRIBUTES_BYTES = 3072,
@@ -50,5 +56,17 @@ bool attributes_next(const char **at, struct view *name, struct view *value);
 
 /* Return the first value with this name, or a view whose `at` is NULL. `attributes` may be NULL. */
 struct view attributes_get(const char *attributes, const char *name);
+
+/* Return true if the plain text has a metadata line. */
+bool attributes_have_metadata(struct view text);
+
+/* Return the text without the metadata lines, which a row has last. An encrypted text stays whole. */
+struct view attributes_ordinary(struct view text);
+
+/*
+ * Copy the ordinary lines of one plain text, and then the metadata lines of another. If these do not
+ * fit, METADATA_UNKNOWN takes their place. `into` may hold either text.
+ */
+void attributes_combine(struct attributes *into, struct view ordinary, struct view metadata);
 
 #endif

@@ -23,6 +23,7 @@ struct entry {
     struct message request;
     struct body body;
     char *uri, *to; /* `to` is NULL except for a MOVE */
+    char *attributes;
     batch_ended *ended;
     void *context;
     struct knarr_result result;
@@ -196,6 +197,7 @@ end_entries(struct batch *self, enum outcome outcome)
         body_clear(&entry->body);
         free(entry->uri);
         free(entry->to);
+        free(entry->attributes);
     }
     self->count = self->answered_count = self->bytes = self->handovers = 0;
 }
@@ -234,6 +236,18 @@ uri_of(struct message *request)
     }
 }
 
+/* Return NULL for a request without that field. */
+static struct view *
+attributes_of(struct message *request)
+{
+    switch (request->tag) {
+    case WRITE: return &request->write.attributes;
+    case MAKE: return &request->make.attributes;
+    case MODE: return &request->mode.attributes;
+    default: return NULL;
+    }
+}
+
 /* Let the view point to a copy of its text, and return the copy. */
 static char *
 keep(struct view *text)
@@ -252,6 +266,7 @@ batch_add(struct batch *self, const struct message *request, struct body *take_b
         : request->tag == WRITE               ? (size_t) request->write.size
                                               : 0;
     struct entry *entry;
+    struct view *attributes;
 
     assert(bytes <= BATCH_FILE_BYTES);
     if (self->count == BATCH_REQUESTS || self->bytes + bytes > BATCH_BYTES)
@@ -265,6 +280,8 @@ batch_add(struct batch *self, const struct message *request, struct body *take_b
     result_init(&entry->result);
     entry->uri = keep(uri_of(&entry->request));
     entry->to = request->tag == MOVE ? keep(&entry->request.move.to) : NULL;
+    attributes = attributes_of(&entry->request);
+    entry->attributes = attributes && attributes->length > 0 ? keep(attributes) : NULL;
     if (take_body)
         body_move(&entry->body, take_body);
     else

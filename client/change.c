@@ -3,6 +3,8 @@
  */
 
 #include "client/change.h"
+
+#include "base/attributes.h"
 #include "client/pages.h"
 
 struct knarr_write_options
@@ -21,16 +23,20 @@ acks_in_message(const struct knarr_write_options *options)
 
 enum { HOW_ATTRIBUTES = 5 }; /* in WRITE */
 
+static struct view
+attributes_of(const struct knarr_write_options *options)
+{
+    return view_of(options->attributes ? options->attributes : "");
+}
+
 struct message
 write_message(uint64_t id, const char *uri, uint64_t size,
     const struct knarr_write_options *options)
 {
-    const struct view attributes = view_of(options->attributes ? options->attributes : "");
-
     return (struct message){ .tag = WRITE,
         .write = { id, view_of(uri), options->how, options->offset, size, options->mode,
             acks_in_message(options), options->wait, options->timeout_ms, options->mtime_ns,
-            options->version, attributes } };
+            options->version, attributes_of(options) } };
 }
 
 struct message
@@ -53,7 +59,8 @@ mkdir_message(const char *uri, const struct knarr_write_options *options)
             .mode = options->mode,
             .acks = acks_in_message(options),
             .wait = options->wait,
-            .timeout_ms = options->timeout_ms } };
+            .timeout_ms = options->timeout_ms,
+            .attributes = attributes_of(options) } };
 }
 
 struct message
@@ -76,7 +83,8 @@ chmod_message(const char *uri, uint32_t mode, const struct knarr_write_options *
             .acks = acks_in_message(options),
             .wait = options->wait,
             .timeout_ms = options->timeout_ms,
-            .mtime_ns = options->mtime_ns } };
+            .mtime_ns = options->mtime_ns,
+            .attributes = attributes_of(options) } };
 }
 
 enum outcome
@@ -139,11 +147,22 @@ knarr_remove_empty(struct knarr *self, const char *uri, const struct knarr_write
     return pages_change(self, &message, options.wait, result);
 }
 
+/* Drop attributes that are meant for files: a server of 1.1 refuses a MAKE or MODE with any. */
+static struct knarr_write_options
+options_for_metadata(const struct knarr_write_options *given)
+{
+    struct knarr_write_options options = write_options_of(given);
+
+    if (!attributes_have_metadata(attributes_of(&options)))
+        options.attributes = NULL;
+    return options;
+}
+
 enum knarr_outcome
 knarr_mkdir(struct knarr *self, const char *uri, const struct knarr_write_options *given,
     struct knarr_result *result)
 {
-    const struct knarr_write_options options = write_options_of(given);
+    const struct knarr_write_options options = options_for_metadata(given);
     const struct message message = mkdir_message(uri, &options);
 
     return pages_change(self, &message, options.wait, result);
@@ -163,7 +182,7 @@ enum knarr_outcome
 knarr_chmod(struct knarr *self, const char *uri, uint32_t mode,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    const struct knarr_write_options options = write_options_of(given);
+    const struct knarr_write_options options = options_for_metadata(given);
     const struct message message = chmod_message(uri, mode, &options);
 
     return pages_change(self, &message, options.wait, result);

@@ -270,7 +270,8 @@ enum outcome
 files_lookup(struct catalog *self, struct blocking primary, const char *path, struct file *file,
     struct attributes *attributes, struct report *report)
 {
-    struct lookup stored = { .path = path, .attributes = attributes };
+    struct attributes found;
+    struct lookup stored = { .path = path, .attributes = attributes ? &found : NULL };
     enum outcome outcome = files_find(self, primary.fiber, path, file, attributes, report);
     const bool lacks_hash = outcome == DONE && !file->entry.is_directory && file->content_id == 0 &&
         !fingerprint_is_known(&file->recorded);
@@ -280,6 +281,8 @@ files_lookup(struct catalog *self, struct blocking primary, const char *path, st
     outcome = blocking_lookup(primary, &stored, report);
     if (is_absent(outcome, report) && (!file->is_uncertain || file->entry.is_directory))
         return DONE;
+    if (attributes && outcome == DONE)
+        attributes_combine(attributes, attributes_view(&found), attributes_view(attributes));
     stored.entry.version = read_version(stored.entry.size, stored.entry.mtime_ns);
     file->entry = outcome == DONE ? stored.entry : (struct entry){ .version = 0 };
     return outcome;

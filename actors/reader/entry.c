@@ -17,6 +17,6 @@ entry_add_details(struct message *message, const char *path, const struct entry 
 {
     message->entry.name = path_name(view_of(path));
     message->entry.version = read_version(entry->size, entry->mtime_ns);
-    if (attributes && !entry->is_directory)
+    if (attributes)
         message->entry.attributes = attributes_if_valid(attributes);
 }

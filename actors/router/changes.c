@@ -300,7 +300,7 @@ on_make(void *arg, struct envelope *envelope)
     if (!r || !require_valid_mode(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
         !require_permission(r, URI_DIRECTORY, m->uri, r->path))
         return;
-    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms) || !take_attributes(r, m->attributes))
         return;
     r->change.mode = (uint32_t) m->mode;
     change_lock(r);
@@ -338,7 +338,7 @@ on_mode(void *arg, struct envelope *envelope)
     if (!r || !require_valid_mode(r, m->mode) || !request_paths(r, m->uri, view_of("")) ||
         !require_outside_folders(r, r->path, false))
         return;
-    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
+    if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms) || !take_attributes(r, m->attributes))
         return;
     r->change.mode = (uint32_t) m->mode;
     r->change.mtime_ns = m->mtime_ns;

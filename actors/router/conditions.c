@@ -9,6 +9,8 @@
 
 #include <sys/stat.h>
 
+enum { METADATA_REVISION = 2 }; /* the first whose watchers send metadata lines */
+
 void
 request_expect_version(struct request *r, uint64_t version)
 {
@@ -45,30 +47,66 @@ check_attribute_support(struct router *self, struct report *report)
         "extended attributes. Use ext4, XFS, btrfs or ZFS for the workspace.");
 }
 
+/* Return true if the change stores ordinary attributes with the file, or removes them. */
+static bool
+sets_ordinary(const struct request *r, struct view text)
+{
+    return attributes_ordinary(text).length > 0 ||
+        (r->change.how == HOW_ATTRIBUTES && !r->session->is_watcher);
+}
+
 static enum outcome
 check_attributes(struct request *r, struct view text, struct report *report)
 {
-    if (r->change.how == APPEND || r->change.how == AT_OFFSET)
-        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
-            "only a write of the whole file can set attributes");
+    const bool writes_whole_file =
+        r->tag != MAKE && r->tag != MODE && r->change.how != APPEND && r->change.how != AT_OFFSET;
+
     if (attributes_validate(text, report) != DONE)
         return REFUSED;
+    if (!sets_ordinary(r, text))
+        return DONE;
+    if (!writes_whole_file)
+        return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "only a write of the whole file can set attributes");
+    r->conditions.needs_readable_file = true;
     return check_attribute_support(r->router, report);
+}
+
+/* Return a text with the metadata lines that count. A watcher of 1.1 knows nothing of owners. */
+static struct view
+metadata_of(const struct session *session, struct view text)
+{
+    if (!session->is_watcher)
+        return view_of("");
+    return session->revision >= METADATA_REVISION ? text : view_of(METADATA_UNKNOWN);
 }
 
 bool
 take_attributes(struct request *r, struct view text)
 {
+    struct attributes taken;
     struct report report;
 
-    if (text.length == 0 && r->change.how != HOW_ATTRIBUTES)
-        return true;
     if (check_attributes(r, text, &report) != DONE) {
         request_answer(r, REFUSED, &report);
         return false;
     }
-    request_set_attributes(r, text);
+    attributes_combine(&taken, text, metadata_of(r->session, text));
+    request_set_attributes(r, attributes_view(&taken));
+    r->conditions.sets_metadata = r->session->is_watcher;
     return true;
+}
+
+void
+keep_metadata(struct request *r, const struct attributes *old)
+{
+    const struct attributes *given = r->conditions.attributes;
+    struct attributes both;
+
+    if (r->conditions.sets_metadata)
+        return;
+    attributes_combine(&both, given ? attributes_view(given) : view_of(""), attributes_view(old));
+    request_set_attributes(r, attributes_view(&both));
 }
 
 enum outcome
@@ -82,7 +120,7 @@ check_conditions(struct request *r, const struct entry *old, struct report *repo
         r->conditions.version != read_version(old->size, old->mtime_ns))
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "The file no longer has the expected version: %.400s", r->uri);
-    if ((r->conditions.attributes || r->change.how == HOW_ATTRIBUTES) && !(mode & S_IRUSR))
+    if (r->conditions.needs_readable_file && !(mode & S_IRUSR))
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "A file with attributes needs read permission for its owner: %.400s", r->uri);
     return DONE;

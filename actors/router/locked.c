@@ -107,20 +107,20 @@ answer_too_large(struct request *r, uint64_t size)
 }
 
 static bool
-has_no_attributes(struct request *r)
+has_no_ordinary_attributes(struct request *r)
 {
     struct attributes attributes;
     struct report report;
     struct entry entry;
 
     return request_lookup_attributes(r, &entry, &attributes, &report) == DONE &&
-        attributes.length == 0;
+        attributes_ordinary(attributes_view(&attributes)).length == 0;
 }
 
 /*
  * Return true if the new bytes may be added to the file itself, without a copy. A replay repeats
  * such an append, so the journal must lead to the head of the file. A recall has no record. An
- * append must also drop the attributes.
+ * append must also drop the ordinary attributes.
  */
 static bool
 appends_in_place(struct request *r, uint64_t head)
@@ -132,7 +132,7 @@ appends_in_place(struct request *r, uint64_t head)
     const bool is_replayable = !self->conf->redirects && !self->has_recalled;
 
     return extends_large_file && is_plain_tail && is_replayable &&
-        (self->primary_kind->traits & EXTENDS) && has_no_attributes(r) &&
+        (self->primary_kind->traits & EXTENDS) && has_no_ordinary_attributes(r) &&
         !path_is_in_uploads(view_of(r->path)); /* the bytes of a part may lie elsewhere */
 }
 
@@ -171,8 +171,13 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 enum outcome
 check_write(struct request *r, struct entry *old, struct report *report)
 {
-    enum outcome outcome = request_lookup(r, r->path, old, report);
+    struct attributes attributes;
+    const bool changes_old_file = r->change.how != REPLACE && r->change.how != CREATE;
+    enum outcome outcome =
+        request_lookup_attributes(r, old, changes_old_file ? &attributes : NULL, report);
 
+    if (outcome == DONE && changes_old_file)
+        keep_metadata(r, &attributes);
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
@@ -284,12 +289,14 @@ granted_truncate(struct request *r)
 {
     struct report report;
     struct entry old;
-    enum outcome outcome = request_lookup(r, r->path, &old, &report);
+    struct attributes attributes;
+    enum outcome outcome = request_lookup_attributes(r, &old, &attributes, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
         return;
     }
+    keep_metadata(r, &attributes);
     if (old.is_directory) {
         report_set(&report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI has no size to be set: %.400s", r->uri);
@@ -516,13 +523,15 @@ static void
 granted_mode(struct request *r)
 {
     struct report report;
-    struct entry old;
-    enum outcome outcome = request_lookup(r, r->path, &old, &report);
+    struct attributes attributes;
+    const enum outcome outcome = request_lookup_attributes(r, &r->locked.old, &attributes, &report);
 
-    r->locked.old = old;
-    if (outcome != DONE)
+    if (outcome != DONE) {
         request_failed(r, outcome, &report);
-    else if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
+        return;
+    }
+    keep_metadata(r, &attributes);
+    if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
         change_commit(r, CHMOD);
 }
 

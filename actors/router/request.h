@@ -36,6 +36,8 @@ struct change_args {
 struct conditions {
     uint64_t version;              /* or 0 */
     struct attributes *attributes; /* of the file after the change; or NULL */
+    bool sets_metadata;            /* the client decides about the metadata lines */
+    bool needs_readable_file;      /* to store ordinary attributes */
 };
 
 /* locked.c: the lock of a change, and what was found and decided under it. */

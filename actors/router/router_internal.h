@@ -240,8 +240,10 @@ void on_recalled(void *, struct envelope *);
 
 /* conditions.c */
 void request_expect_version(struct request *, uint64_t version); /* 0: any */
-/* Keep the client's attributes, unless empty. False: the request was refused and answered. */
+/* Keep those of the client's attributes that count. False: the request was refused and answered. */
 bool take_attributes(struct request *, struct view);
+/* Add the metadata lines of the old entry, unless the client sets them. */
+void keep_metadata(struct request *, const struct attributes *old);
 void request_set_attributes(struct request *, struct view);
 /* Check that the file is as the request expects. `old` is NULL if there is no file. */
 enum outcome check_conditions(struct request *, const struct entry *old, struct report *);

@@ -240,7 +240,7 @@ on_data(void *arg, struct envelope *envelope)
         request_answer(r, REFUSED, &report);
         return;
     }
-    if (!take_attributes(r, m->attributes))
+    if (m->attributes.length > 0 && !take_attributes(r, m->attributes))
         return;
     if (body_view(body).length == 0 && !m->last)
         return;

@@ -192,12 +192,13 @@ classify_entry(const struct comparison *self)
 static bool
 has_attributes(const struct expected *expected, const struct attributes *found)
 {
-    if (expected->compares == ANY_ATTRIBUTES || found->are_unsupported ||
-        expected->attributes.length == 0)
+    const struct view wanted = attributes_ordinary(attributes_view(&expected->attributes));
+
+    if (expected->compares == ANY_ATTRIBUTES || found->are_unsupported || wanted.length == 0)
         return true;
     return expected->compares == SAME_LENGTH
-        ? found->length == expected->attributes.length
-        : view_equal(attributes_view(found), attributes_view(&expected->attributes));
+        ? found->length == wanted.length
+        : view_equal(attributes_ordinary(attributes_view(found)), wanted);
 }
 
 /*

@@ -95,8 +95,7 @@ apply_to_stored(struct journal *self, struct step *step, struct op *op)
     const bool is_path_known = !publishes && is_new_in_known_directory(self, op);
     struct attributes plain;
 
-    if (op->sets_attributes)
-        op_decrypt_attributes(self, op, &plain);
+    op_decrypt_attributes(self, op, &plain);
     return step_change(step,
         (struct change){ .kind = publishes ? LINK : op->kind,
             .path = publishes ? op->stage : op->path,
@@ -109,7 +108,7 @@ apply_to_stored(struct journal *self, struct step *step, struct op *op)
             .as_of = op->seq,
             .has_parents = is_path_known,
             .is_path_clear = is_path_known,
-            .attributes = op->sets_attributes ? attributes_view(&plain) : op_attributes(op),
+            .attributes = attributes_ordinary(attributes_view(&plain)),
             .sets_attributes = op->kind == CHMOD && op->sets_attributes,
             .etag = &op->etag },
         body_view(&op->body).at);

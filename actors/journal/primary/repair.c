@@ -204,7 +204,7 @@ fetch_init(struct fetch *self, struct step *step, bool wants_copy)
             .limit = UINT64_MAX } };
     self->asked.kind =
         wants_copy && fingerprint_is_known(&self->wanted) ? READER_FETCH_COPY : READER_FETCH;
-    attributes_fill(&self->attributes, row.attributes);
+    attributes_fill(&self->attributes, attributes_ordinary(row.attributes));
     if (step->content_id == 0 && !fingerprint_is_known(&self->wanted) &&
         blocking_lookup(step->place, &stored, &step->report) == DONE)
         self->mode = stored.entry.mode;
@@ -321,7 +321,8 @@ lacks_attributes(struct journal *self, struct step *step)
         blocking_lookup(step->place, &(struct lookup){ .path = step->path, .attributes = &stored },
             &step->report) == DONE &&
         catalog_row_get(self->catalog, step->path, &row) &&
-        !view_equal(row.attributes, attributes_view(&stored));
+        !view_equal(attributes_ordinary(row.attributes),
+            attributes_ordinary(attributes_view(&stored)));
 }
 
 /* Turn a failed verification into a finding. */

@@ -221,6 +221,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         .may_be_damaged = self->is_unverified && is_file && is_other &&
             fingerprint_fits(&recorded, version.size, version.mtime_ns),
     });
+    struct attributes attributes;
 
     if (action == INSPECTION_KEEP_ROW)
         return;
@@ -230,6 +231,8 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         finding_note(self, 0, row->path, is_file ? FINDING_DAMAGED : FINDING_MISSING, row->size);
         return;
     }
+    attributes_combine(&attributes, found->attributes,
+        found->kind == REMOVE ? view_of("") : row->attributes);
     if (is_other || row->mtime_ns != version.mtime_ns || !is_file)
         finding_clear(self, 0, row->path);
     if (is_file && (is_other || row->mtime_ns != version.mtime_ns) && may_have_been_told(self, row))
@@ -247,7 +250,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
     row->mode = (uint32_t) found->mode;
     row->size = version.size;
     row->mtime_ns = version.mtime_ns;
-    row->attributes = found->attributes;
+    row->attributes = attributes_view(&attributes);
     memcpy(row->hash, version.hash, sizeof row->hash);
     catalog_row_put(self->catalog, row);
     journal_touch(self);

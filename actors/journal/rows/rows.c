@@ -4,7 +4,7 @@
  *     change          rows
  *     ------------    -----------------------------------------------------------------
  *     PUT, MKDIR      a new row, and a row for each new parent
- *     CHMOD           the mode; with new attributes, also these and the time
+ *     CHMOD           the mode and the metadata lines; with new attributes, also these and the time
  *     RENAME          each path gets a row with the old facts, and leaves a tombstone
  *     REMOVE, _TREE   tombstones
  *     refused         uncertain, until inspection.c has looked at the primary
@@ -139,34 +139,37 @@ rows_renew(struct journal *self, struct catalog_row row)
 
 /*
  * Return the row of op->path after the change. Another program may have put a file without a row
- * there.
+ * there. The row may borrow `attributes`.
  */
 static struct catalog_row
-changed_row(struct journal *self, const struct op *op, struct view attributes)
+changed_row(struct journal *self, const struct op *op, struct attributes *attributes)
 {
     const bool is_directory = op->kind == MKDIR || op->is_directory;
     const bool is_new = op->kind == PUT || op->kind == MKDIR;
     struct catalog_row row;
 
+    op_decrypt_attributes(self, op, attributes);
     if (is_new || !catalog_row_get(self->catalog, op->path, &row) ||
         is_directory != (row.kind == MKDIR)) {
         row = (struct catalog_row){ .path = op->path,
             .size = op->size,
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
-            .attributes = attributes,
+            .attributes = attributes_view(attributes),
             .is_uncertain = !is_new && is_directory };
         memcpy(row.hash, op->hash, sizeof row.hash);
     }
     row.kind = is_directory ? MKDIR : op->kind;
-    if (op->kind == CHMOD)
+    if (op->kind == CHMOD) {
+        if (!op->sets_attributes)
+            attributes_combine(attributes, row.attributes, attributes_view(attributes));
         row.mode = op->mode;
+        row.attributes = attributes_view(attributes);
+    }
     if (is_directory)
         row.mtime_ns = op->mtime_ns ? op->mtime_ns : clock_wall_ns();
-    if (op->sets_attributes) {
+    if (op->sets_attributes)
         row.mtime_ns = op->mtime_ns;
-        row.attributes = attributes;
-    }
     if (row.is_uncertain)
         inspection_soon(self);
     return row;
@@ -229,8 +232,7 @@ rows_note(struct journal *self, const struct op *op)
         return;
     }
     if (!removes) {
-        op_decrypt_attributes(self, op, &attributes);
-        row = changed_row(self, op, attributes_view(&attributes));
+        row = changed_row(self, op, &attributes);
         row.path = op->to ? op->to : op->path;
         put_with_parents(self, op, row);
     }
