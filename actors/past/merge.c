@@ -377,18 +377,29 @@ merge_views(const struct past_rows *all, size_t count, const struct history_quer
     return version;
 }
 
+/* Unlike history_is_same_change(), this compares what a forger would alter. */
+static bool
+has_same_entry(const struct message_item *one, const struct message_item *other)
+{
+    return one && other && one->kind == other->kind && one->size == other->size &&
+        one->mode == other->mode && view_equal(one->hash, other->hash) &&
+        view_equal(one->attributes, other->attributes);
+}
+
 struct past_version
 past_merge(const struct past_rows *all, size_t count, const struct history_query *query)
 {
     const struct merge self = { all, all + count, query };
-    const struct past_version version = merge_views(all, count, query);
+    struct past_version version = merge_views(all, count, query);
     const uint64_t at_ns = query->is_consistent && count > 0
         ? newest_point(&self)->span->point.since_ns
         : query->at_ns;
     const struct past_rows *objection = find_objection(&self, version.row, at_ns);
 
-    if (!objection)
-        return version;
-    return (
-        struct past_version){ live_row(objection), (size_t) (objection - all), .has_gap = true };
+    if (objection)
+        version = (struct past_version){ live_row(objection), (size_t) (objection - all),
+            .has_gap = true };
+    for (size_t i = 0; i < count; i++)
+        version.witnesses |= (uint64_t) has_same_entry(live_row(&all[i]), version.row) << i;
+    return version;
 }

@@ -33,6 +33,7 @@ struct past_version {
     size_t backup;                  /* the index of the backup with that row */
     bool has_gap;                   /* the path may have had a version that no backup has seen */
     bool is_certain;                /* right even if the time is not covered */
+    uint64_t witnesses; /* a bit for each backup with the same content, mode and attributes */
 };
 
 struct past_version past_merge(const struct past_rows *, size_t count,
@@ -84,8 +85,8 @@ typedef bool past_change_visitor(void *context, const struct past_change *);
 
 /*
  * Merge the answers to a query with ROWS_ALL, in path order and with each path's newest change
- * first. A row whose content exists has the state ITEM_APPLIED. Returns true if more changes
- * follow, from `next` on.
+ * first. Each row comes from the first page that has the change, and has the state ITEM_APPLIED if
+ * its content exists. Returns true if more changes follow, from `next` on.
  */
 bool past_merge_changes(const struct history_page *, size_t count, const struct history_query *,
     past_change_visitor *, void *context, struct past_position *next);

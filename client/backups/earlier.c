@@ -1,5 +1,7 @@
 #include "client/backups/earlier.h"
 
+#include "base/content_hash.h"
+#include "base/hex.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
 #include "client/pages.h"
@@ -44,6 +46,29 @@ earlier_copy(const struct earlier_entry *found)
     return copy;
 }
 
+/* We take the hash from the row, because a hostile backup could answer a second question otherwise. */
+static bool
+has_content(const struct earlier_entry *self, const struct knarr_entry *present)
+{
+    struct view row = self->row;
+    struct message message;
+    char hash[sizeof present->hash];
+
+    if (!message_next(&row, &message) || message.tag != ITEM ||
+        message.item.hash.length != CONTENT_HASH_BYTES)
+        return false;
+    hex_write(hash, (const uint8_t *) message.item.hash.at, CONTENT_HASH_BYTES);
+    return self->entry.size == present->size && strcmp(hash, present->hash) == 0;
+}
+
+bool
+earlier_is_same(const struct earlier_entry *self, const struct knarr_entry *present)
+{
+    return self->entry.is_directory == present->is_directory && self->entry.mode == present->mode &&
+        strcmp(self->entry.attributes, present->attributes) == 0 &&
+        (present->is_directory || has_content(self, present));
+}
+
 static enum page_step
 on_entry(struct progress *self, const struct message_past_entry *m, struct texts *texts)
 {
@@ -63,6 +88,7 @@ on_entry(struct progress *self, const struct message_past_entry *m, struct texts
         .has_gap = m->has_gap,
         .has_hash = m->has_hash,
         .is_excluded = m->is_excluded,
+        .is_unvouched = m->is_unvouched,
         .is_unsure = m->has_gap || !(m->is_certain || self->is_covered) };
 
     if (path_flaw(m->path) || !path_overlaps(m->path, view_of(self->listing->path)))

@@ -48,14 +48,18 @@ struct earlier_entry {
      * `has_gap`: this version may have been followed by one that no backup has seen.
      * `has_hash`: the content has the listing's `hash`.
      * `is_excluded`: rules keep the file from all backups that were asked.
+     * `is_unvouched`: a worker or a bucket may have forged this version.
      */
-    bool exists, has_gap, has_hash, is_excluded;
+    bool exists, has_gap, has_hash, is_excluded, is_unvouched;
     /* The entry may be wrong: it has a gap, or the backups that know it do not reach the time. */
     bool is_unsure;
 };
 
 /* Copy an entry with its texts, into one block that the caller frees. */
 struct earlier_entry *earlier_copy(const struct earlier_entry *);
+
+/* Return true if the primary's entry, from knarr_describe(), has this content, mode and attributes. */
+bool earlier_is_same(const struct earlier_entry *, const struct knarr_entry *present);
 
 /* A request for a listing. Fill in everything but `is_uncertain`. */
 struct earlier_listing {

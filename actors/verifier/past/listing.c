@@ -195,9 +195,36 @@ add_backups(struct past_listing *self)
     }
 }
 
-/* Complete the entry from the row, and append the entry. False: the page is full. */
+/*
+ * Return true if a worker or a bucket could have invented the row, or could choose its content. We
+ * trust a MAC, and the server's own disks. Whichever backup delivers the content, download.c checks
+ * it against the row's hash, if there is one.
+ */
 static bool
-add_entry(struct past_listing *self, struct message_past_entry m, struct message_item row)
+is_unvouched(const struct past_listing *self, const struct message_item *row, uint64_t witnesses)
+{
+    bool has_stranger = false, is_trusted = row->mac != 0;
+
+    for (size_t i = 0; i < self->histories->count; i++) {
+        const struct histories_backup *backup = &self->histories->backups[i];
+
+        if (histories_distance(backup->conf) == ON_DISK)
+            is_trusted |= witnesses >> i & 1;
+        else
+            has_stranger |= histories_selects(backup, self->asked->backup);
+    }
+    if (row->kind == REMOVE || !has_stranger)
+        return false;
+    return !is_trusted || (row->kind == PUT && row->hash.length == 0);
+}
+
+/*
+ * Complete the entry from the row, and append the entry. `witnesses` has a bit for each backup with
+ * that row. False: the page is full.
+ */
+static bool
+add_entry(struct past_listing *self, struct message_past_entry m, struct message_item row,
+    uint64_t witnesses)
 {
     struct keys *keys = self->histories->backups->keys;
     const struct form form = form_plain(keys);
@@ -222,6 +249,7 @@ add_entry(struct past_listing *self, struct message_past_entry m, struct message
     m.attributes = attributes_if_valid(&attributes);
     m.row = bytes_view(&packed);
     m.is_excluded = row.excluded;
+    m.is_unvouched = is_unvouched(self, &row, witnesses);
     m.has_hash = hash.length == CONTENT_HASH_BYTES && row.hash.length > 0 &&
         form_recognizes(keys, path, (const uint8_t *) hash.at, row.hash);
     message_append(&(struct message){ .tag = PAST_ENTRY, .past_entry = m }, &self->body);
@@ -238,7 +266,8 @@ add_path(void *self, const char *path, const struct past_version *version)
         (struct message_past_entry){ .has_gap = version->has_gap,
             .is_certain = version->is_certain },
         version->row ? *version->row
-                     : (struct message_item){ .path = view_of(path), .kind = REMOVE });
+                     : (struct message_item){ .path = view_of(path), .kind = REMOVE },
+        version->witnesses);
 }
 
 static bool
@@ -253,9 +282,10 @@ add_change(void *context, const struct past_change *change)
             bytes_add_text(&names, names.length > 0 ? ", " : "");
             bytes_add_text(&names, self->histories->backups[i].conf->name);
         }
+    /* The disks come first, so if one of them has the change, this is its row. */
     has_room = add_entry(self,
         (struct message_past_entry){ .has_gap = change->has_gap, .backups = bytes_view(&names) },
-        change->item.row);
+        change->item.row, change->backups);
     bytes_free(&names);
     return has_room;
 }

@@ -47,7 +47,8 @@ struct job {
     const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
     struct existing_entry existing;
     bool is_occupied;
-    bool is_silent; /* about success, because another job for the path follows */
+    bool is_unvouched; /* see unvouched.c */
+    bool is_silent;    /* about success, because another job for the path follows */
     struct swap swap;
 };
 
@@ -215,12 +216,22 @@ fail(struct job *self, const char *act, int error)
             self->restore->folder.settings->directory, self->existing.moved_to);
 }
 
+/* Call this whenever we have created the entry, or changed its content, owner or mode. */
+static void
+note_change(const struct job *self)
+{
+    if (self->is_unvouched)
+        restore_note_unvouched(self->restore, self->path);
+}
+
 static void
 report(const struct job *self, enum rollback_action action)
 {
     const char *top = self->restore->folder.settings->directory, *moved = self->existing.moved_to;
     char *aside = moved ? memory_print("%s/%s", top, moved) : NULL;
 
+    if (action >= ROLLBACK_CREATE)
+        note_change(self);
     restore_report_file(self->restore, self->path, action, aside);
     if (self->earlier)
         restore_report_doubt(self->restore, self->earlier, action >= ROLLBACK_CREATE);
@@ -325,6 +336,9 @@ restore_directory(struct job *self)
 
     self->restore->directories += is_named;
     if (self->is_occupied && S_ISDIR(self->existing.found.st_mode)) {
+        if (may_overwrite && *self->local.below &&
+            (self->existing.found.st_mode & 0777) != (self->wanted->mode & 0777))
+            note_change(self);
         if (may_overwrite && *self->local.below && !rollback->is_dry)
             finish_later(self, 0);
         return;
@@ -344,6 +358,8 @@ restore_directory(struct job *self)
         fail(self, "made", error);
     else if (self->is_occupied)
         report(self, ROLLBACK_SET_ASIDE);
+    else
+        note_change(self);
     if (!error && !rollback->is_dry)
         finish_later(self, self->wanted->mtime_ns);
 }
@@ -459,10 +475,12 @@ restore_mode(struct job *self)
         return;
     }
     error = rollback->is_dry ? 0 : set_mode_durably(self, wanted);
-    if (error)
+    if (error) {
         fail(self, "given its mode", error);
-    else
-        restore_report_mode(self->restore, self->path, found & 0777);
+        return;
+    }
+    note_change(self);
+    restore_report_mode(self->restore, self->path, found & 0777);
 }
 
 /* Deal with a local entry that stays. False: we must replace it. */
@@ -606,6 +624,7 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     result_init(result);
     job.wanted = wanted;
     job.earlier = earlier;
+    job.is_unvouched &= earlier != NULL;
     if (folder_leaves_out(job.restore->folder.settings, job.local.below)) {
         if (!wanted->is_directory)
             refuse_hidden(&job);
@@ -711,7 +730,7 @@ restore_into_folder(struct restore_task *task, const char *path,
     struct restore *self = task->restore;
     const struct rollback *rollback = &task->rollback;
     char uri[URI_BYTES_MAX + 1];
-    const struct job job = job_for(task, path, uri);
+    struct job job = job_for(task, path, uri);
     struct described present = { .entry.uri = NULL };
     struct knarr_result result;
     const bool is_from_primary =
@@ -720,6 +739,7 @@ restore_into_folder(struct restore_task *task, const char *path,
     bool needs_earlier = earlier && earlier->exists;
 
     present.entry.attributes = present.attributes;
+    job.is_unvouched = needs_earlier && restore_is_unvouched(earlier, &present.entry);
     if (result.outcome == KNARR_REFUSED) { /* the primary lacks the path */
         knarr_result_clear(&result);
         result_init(&result);

@@ -477,6 +477,7 @@ restore_end_report(struct restore *self, bool lists_removals)
         past_note_uncertainty();
     if (options.json)
         json_close(&self->json, ']');
+    restore_end_unvouched(self);
     if (!options.json && self->skipped_access)
         puts("Access keys and bucket settings stay as they are now, unless you name them. See "
              "restore in knarr(1)");

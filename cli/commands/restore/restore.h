@@ -10,6 +10,7 @@
  *                  client/backups/rollback.h
  *     removals.c   lists the deleted files that have not come back, with their commands
  *     newer.c      names the files that have come into a watched folder since the time
+ *     unvouched.c  names the entries that root changes on the word of a worker or a bucket alone
  *     report.c     what the user reads
  *     summary.c    shortens that for an undo in a watched folder, and writes the whole list there
  *
@@ -64,7 +65,8 @@ struct restore {
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
-    struct summary *summary; /* takes the lines instead of stdout; or NULL */
+    struct summary *summary;     /* takes the lines instead of stdout; or NULL */
+    struct unvouched *unvouched; /* NULL until there is such an entry */
 };
 
 /* The task for one path. */
@@ -135,7 +137,20 @@ void restore_note_newer(struct restore *, const char *path);
 /* Report the noted files, and those that only the folder has so far. */
 void restore_list_newer(struct restore *);
 
+/* unvouched.c */
+/*
+ * Return true if we are root, and would have to take a stranger's word for this version. `present` is
+ * the primary's entry from before we have written the path; without one, its `uri` is NULL.
+ */
+bool restore_is_unvouched(const struct earlier_entry *, const struct knarr_entry *present);
+/* Name an entry that such a version has created or changed. Further calls for the path do nothing. */
+void restore_note_unvouched(struct restore *, const char *path);
+/* Print their number, and with --json their array. */
+void restore_end_unvouched(struct restore *);
+
 /* summary.c */
+enum { SAMPLES_MAX = 5 }; /* of each kind */
+
 enum summary_kind {
     SUMMARY_CREATED,
     SUMMARY_REPLACED,
@@ -147,6 +162,7 @@ enum summary_kind {
     SUMMARY_DOUBTED,
     SUMMARY_NEWER,
     SUMMARY_YOUNGER,
+    SUMMARY_UNVOUCHED,
     SUMMARY_KINDS
 };
 

@@ -22,8 +22,6 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SAMPLES_MAX = 5 };
-
 static const char *const headings[SUMMARY_KINDS] = {
     [SUMMARY_CREATED] = "Brought back",
     [SUMMARY_REPLACED] = "Replaced, with the newer content kept as a version",
@@ -35,6 +33,7 @@ static const char *const headings[SUMMARY_KINDS] = {
     [SUMMARY_DOUBTED] = "Perhaps not as at that time",
     [SUMMARY_NEWER] = "New since that time, and not deleted",
     [SUMMARY_YOUNGER] = "New since that time, and perhaps damaged",
+    [SUMMARY_UNVOUCHED] = "Perhaps forged by a worker or a bucket",
 };
 
 struct summary {

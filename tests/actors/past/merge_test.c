@@ -121,6 +121,20 @@ the_row_comes_from_a_backup_that_gets_the_file(void)
 }
 
 static void
+a_witness_has_the_same_content_mode_and_attributes(void)
+{
+    const struct view hash = view_of("false");
+    const struct past_rows rows[] = { { &invented, ROW(1, 10, 0, .hash = hash), NULL },
+        { &away, ROW(1, 10, 0, .hash = hash), NULL },
+        { &away, ROW(1, 10, 0, .hash = hash, .mode = 0600), NULL },
+        { &away, ROW(1, 10, 0, .hash = hash, .attributes = view_of("a: b\n")), NULL },
+        { &away, ROW(1, 10, 0, .hash = view_of("true")), NULL },
+        { &current, ROW(1, 10, 0, .hash = hash, UNTIL(30)), NULL } };
+
+    check(past_merge(rows, 6, &(struct history_query){ .at_ns = 100 }).witnesses == 3);
+}
+
+static void
 a_point_from_a_clock_that_was_ahead_is_doubted(void)
 {
     const uint64_t hour = 3600 * UINT64_C(1000000000);
@@ -178,6 +192,8 @@ static const struct test tests[] = {
     { "a point from a clock that was ahead is doubted",
         a_point_from_a_clock_that_was_ahead_is_doubted },
     { "a version is right, or has a gap", a_version_is_right_or_has_a_gap },
+    { "a witness has the same content, mode and attributes",
+        a_witness_has_the_same_content_mode_and_attributes },
     { "the row comes from a backup that gets the file",
         the_row_comes_from_a_backup_that_gets_the_file },
 };
