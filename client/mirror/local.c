@@ -188,8 +188,8 @@ local_keep_owner(int fd, int directory, const char *replaced)
         give_owner(fd, &model);
 }
 
-int
-local_make_directory(int parent, const char *name, mode_t mode)
+static int
+make_directory(int parent, const char *name, mode_t mode, bool inherits)
 {
     const bool is_new = mkdirat(parent, name, mode) == 0;
     struct stat model;
@@ -200,9 +200,21 @@ local_make_directory(int parent, const char *name, mode_t mode)
     fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 && !is_new)
         errno = EEXIST;
-    if (fd >= 0 && is_new && inherits_owners && fstat(parent, &model) == 0)
+    if (fd >= 0 && is_new && inherits && fstat(parent, &model) == 0)
         give_owner(fd, &model);
     return fd;
+}
+
+int
+local_make_directory(int parent, const char *name, mode_t mode)
+{
+    return make_directory(parent, name, mode, inherits_owners);
+}
+
+int
+local_make_private_directory(int parent, const char *name)
+{
+    return make_directory(parent, name, S_IRWXU, geteuid() == 0);
 }
 
 /* Give a new link its time, its owner and its final name. Return 0 or an errno. */

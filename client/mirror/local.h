@@ -71,6 +71,8 @@ void local_keep_owner(int fd, int directory, const char *replaced);
 void local_inherit_owners(bool);
 /* Create a directory unless it exists, and open it with O_PATH. -1: see errno. */
 int local_make_directory(int parent, const char *name, mode_t);
+/* Likewise one that is closed to all but us, or if we are root, to all but the parent's owner. */
+int local_make_private_directory(int parent, const char *name);
 /* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
 int local_make_link(const char *target, struct tree_file, uint64_t mtime_ns);
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/metadata/apply.h"
 #include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
 
@@ -230,17 +231,29 @@ seal_link(struct swap *self, uint64_t mtime_ns)
     return !self->error;
 }
 
+static bool
+give_link_owners(struct swap *self, const struct metadata *metadata, unsigned *shortfalls)
+{
+    const int fd = openat(self->directory, self->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+
+    if (!check(self, fd >= 0))
+        return false;
+    self->error = metadata_apply(metadata, fd, true, shortfalls);
+    close(fd);
+    return !self->error;
+}
+
 bool
-swap_seal(struct swap *self, const struct knarr_entry *entry)
+swap_seal(struct swap *self, const struct metadata *metadata, uint64_t mtime_ns,
+    unsigned *shortfalls)
 {
     struct timespec times[2];
 
-    if (symlink_is_marked(entry))
-        return seal_link(self, entry->mtime_ns);
-    local_keep_owner(self->fd, self->directory, local_name(self->target.below));
-    futimens(self->fd, local_times(entry->mtime_ns, times));
-    /* A share with fixed modes may refuse any other, and the content matters more. */
-    if (check(self, fchmod(self->fd, entry->mode & 0777) == 0 || errno == EPERM))
+    if (S_ISLNK(metadata->mode))
+        return seal_link(self, mtime_ns) && give_link_owners(self, metadata, shortfalls);
+    futimens(self->fd, local_times(mtime_ns, times));
+    self->error = metadata_apply(metadata, self->fd, true, shortfalls);
+    if (!self->error)
         self->error = tasks_sync(self->tasks, self->fd);
     return !self->error;
 }
@@ -266,7 +279,7 @@ make_parents(struct tasks *tasks, int directory, const char *path)
         char *name = memory_copy(path, (size_t) (end - path));
         const int parent = directory;
 
-        directory = local_make_directory(parent, name, S_IRWXU);
+        directory = local_make_private_directory(parent, name);
         if (directory >= 0)
             tasks_sync_later(tasks, parent, NULL);
         close(parent);

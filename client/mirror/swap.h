@@ -24,6 +24,7 @@
 
 #include "base/content_hash.h"
 #include "client/mirror/local.h"
+#include "client/mirror/metadata/metadata.h"
 #include "client/mirror/tasks.h"
 
 /* The entry that already has the target's name, as it was before we read it. */
@@ -54,9 +55,10 @@ struct view swap_hash(struct tree_file, uint64_t size, uint8_t hash[CONTENT_HASH
 bool swap_open(struct swap *, struct tree_file target, struct tasks *);
 bool swap_take(void *swap, const void *bytes, size_t length, uint64_t size); /* for knarr_get */
 /*
- * Give the new file the entry's mode and time, or turn it into the link that the entry stands for.
+ * Give the new file its metadata and time, or turn it into a link if the metadata is a link's. See
+ * metadata_apply() for `shortfalls`.
  */
-bool swap_seal(struct swap *, const struct knarr_entry *);
+bool swap_seal(struct swap *, const struct metadata *, uint64_t mtime_ns, unsigned *shortfalls);
 /* Give the new file its name, durably. Without an existing entry, the name must be free. */
 bool swap_publish(struct swap *, struct existing_entry *);
 void swap_close(struct swap *);

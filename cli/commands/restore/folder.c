@@ -4,14 +4,14 @@
  *
  *     the folder has                without --overwrite    with --overwrite
  *     no such entry                 restored               restored
- *     the same content              nothing                gets the earlier mode
+ *     the same content              nothing                gets the earlier owner and mode; see owners.c
  *     that content, and then more   stays                  stays, unless you name the file itself
  *     other content                 stays                  replaced; see client/mirror/swap.h
  *
  * A file comes from the primary if nothing has changed it there since the time, or if there is no
  * --at. Otherwise it comes from the backups; but see rescue_only_copy().
  */
-#include "cli/commands/restore/restore.h"
+#include "cli/commands/restore/job.h"
 
 #include "actors/manifest/thinning.h"
 #include "base/clock.h"
@@ -23,8 +23,6 @@
 #include "base/system/nofollow.h"
 #include "cli/line/options.h"
 #include "cli/line/watched_path.h"
-#include "client/mirror/shared_sync.h"
-#include "client/mirror/swap.h"
 #include "client/mirror/symlink.h"
 #include "client/result.h"
 #include "conf/service.h"
@@ -36,21 +34,6 @@
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
-
-/* One path, with the version that it should get. */
-struct job {
-    struct restore *restore;
-    struct restore_task *task;
-    const char *path, *uri;
-    struct tree_file local;
-    const struct knarr_entry *wanted;
-    const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
-    struct existing_entry existing;
-    bool is_occupied;
-    bool is_unvouched; /* see unvouched.c */
-    bool is_silent;    /* about success, because another job for the path follows */
-    struct swap swap;
-};
 
 /* ---- the folder ------------------------------------------------------------------------------ */
 
@@ -145,8 +128,6 @@ restore_folder_open(struct restore *self, const struct folder *settings)
     if (!may_write(self, settings))
         return false;
     name_time(folder->time);
-    local_inherit_owners(
-        geteuid() == 0); /* root's files would be of no use to the folder's owner */
     folder->top_fd = local_open_top(settings->directory);
     if (folder->top_fd < 0 && errno != ENOENT)
         local_refuse(&result, settings->directory, "written", errno);
@@ -158,6 +139,7 @@ restore_folder_close(struct restore *self)
 {
     if (self->folder.top_fd >= 0)
         close(self->folder.top_fd);
+    restore_forget_directories(&self->folder);
 }
 
 const char *
@@ -192,8 +174,8 @@ restore_folder_size(const struct restore *self, const char *path)
                                                                        : 0;
 }
 
-static void
-fail(struct job *self, const char *act, int error)
+void
+job_fail(struct job *self, const char *act, int error)
 {
     struct knarr_result result = { .outcome = KNARR_DONE };
     /* To replace a file, we need rights on its directory, so that is what the advice must name. */
@@ -216,152 +198,34 @@ fail(struct job *self, const char *act, int error)
             self->restore->folder.settings->directory, self->existing.moved_to);
 }
 
-/* Call this whenever we have created the entry, or changed its content, owner or mode. */
-static void
-note_change(const struct job *self)
+void
+job_note_change(const struct job *self)
 {
     if (self->is_unvouched)
         restore_note_unvouched(self->restore, self->path);
 }
 
-static void
-report(const struct job *self, enum rollback_action action)
+void
+job_report(const struct job *self, enum rollback_action action)
 {
     const char *top = self->restore->folder.settings->directory, *moved = self->existing.moved_to;
     char *aside = moved ? memory_print("%s/%s", top, moved) : NULL;
 
     if (action >= ROLLBACK_CREATE)
-        note_change(self);
+        job_note_change(self);
     restore_report_file(self->restore, self->path, action, aside);
     if (self->earlier)
         restore_report_doubt(self->restore, self->earlier, action >= ROLLBACK_CREATE);
     free(aside);
 }
 
-/* ---- directories ----------------------------------------------------------------------------- */
-
-struct final_directory {
-    char *path;
-    uint32_t mode;
-    uint64_t mtime_ns; /* 0: it stays */
-};
-
-/* A mode may forbid us to write, and each new entry changes the time. So both have to wait. */
-static void
-finish_later(const struct job *self, uint64_t mtime_ns)
-{
-    const struct final_directory final = { view_dup(view_of(self->path)), self->wanted->mode & 0777,
-        mtime_ns };
-
-    bytes_add(&self->restore->folder.directories,
-        (struct view){ (const char *) &final, sizeof final });
-}
-
-void
-restore_folder_finish(struct restore *self)
-{
-    struct restore_folder *folder = &self->folder;
-    struct final_directory *all = (void *) folder->directories.at;
-    struct shared_sync *sync = shared_sync_new();
-    struct knarr_result result = { .outcome = KNARR_DONE };
-
-    for (size_t i = folder->directories.length / sizeof *all; i-- > 0;) { /* children first */
-        char *name = restore_name(self, all[i].path);
-        const struct tree_file local = { folder->top_fd,
-            restore_folder_below_top(folder, all[i].path), name };
-
-        result_init(&result);
-        shared_sync_add_path(sync, local, &folder->sync_error);
-        local_set_mtime(local, all[i].mtime_ns);
-        if (!local_set_mode(local, all[i].mode))
-            local_refuse(&result, name, "given its mode", errno);
-        restore_check(self, &result);
-        free(all[i].path);
-        free(name);
-    }
-    bytes_free(&folder->directories);
-    shared_sync_run(sync);
-    shared_sync_free(&sync);
-    if (folder->sync_error) {
-        local_refuse(&result, folder->settings->directory, "written", folder->sync_error);
-        restore_check(self, &result);
-    }
-}
-
-/*
- * If the disk is full, wait until the other tasks have freed the files that they replace, and return
- * true.
- */
-static bool
-awaits_room(const struct job *self, int error)
+bool
+job_awaits_room(const struct job *self, int error)
 {
     if (error != ENOSPC && error != EDQUOT)
         return false;
     tasks_await_turn(self->restore->tasks);
     return true;
-}
-
-/* Return 0 or an errno. */
-static int
-make_directory(const struct job *self)
-{
-    const bool is_top = !*self->local.below;
-    char *above = memory_print("%s", self->local.path);
-    const int parent = is_top ? local_open_top(dirname(above)) : local_open_parent(self->local);
-    const int fd = parent < 0 ? -1
-                              : local_make_directory(parent, local_name(self->local.path),
-                                    (self->wanted->mode & 0777) | S_IRWXU);
-    const int error = fd < 0 ? errno : 0;
-
-    if (is_top)
-        self->restore->folder.top_fd = fd;
-    else if (fd >= 0)
-        close(fd);
-    if (!error)
-        tasks_sync_later(self->restore->tasks, parent, &self->restore->folder.sync_error);
-    if (parent >= 0)
-        close(parent);
-    self->restore->is_aborted |= is_top && error;
-    free(above);
-    return error;
-}
-
-static void
-restore_directory(struct job *self)
-{
-    const struct rollback *rollback = &self->restore->rollback;
-    const bool is_named = restore_is_within(self->path, self->restore->top); /* or just a parent */
-    const bool may_overwrite = rollback->overwrites && is_named;
-    int error;
-
-    self->restore->directories += is_named;
-    if (self->is_occupied && S_ISDIR(self->existing.found.st_mode)) {
-        if (may_overwrite && *self->local.below &&
-            (self->existing.found.st_mode & 0777) != (self->wanted->mode & 0777))
-            note_change(self);
-        if (may_overwrite && *self->local.below && !rollback->is_dry)
-            finish_later(self, 0);
-        return;
-    }
-    if (self->is_occupied && !may_overwrite) {
-        report(self, ROLLBACK_KEEP_CHANGED);
-        return;
-    }
-    error = self->is_occupied && !rollback->is_dry
-        ? swap_move_aside(self->local, &self->existing, self->restore->tasks)
-        : 0;
-    if (!error && !rollback->is_dry)
-        error = make_directory(self);
-    if (!self->is_occupied && *self->local.below && awaits_room(self, error))
-        error = make_directory(self);
-    if (error)
-        fail(self, "made", error);
-    else if (self->is_occupied)
-        report(self, ROLLBACK_SET_ASIDE);
-    else
-        note_change(self);
-    if (!error && !rollback->is_dry)
-        finish_later(self, self->wanted->mtime_ns);
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -449,38 +313,44 @@ is_kept_by_backup(const struct job *self)
         stays_as_version(self, hash);
 }
 
-/* Return 0 or an errno. The new mode may forbid us to open the file. */
-static int
-set_mode_durably(const struct job *self, mode_t mode)
+/* The content is right, so only the owner, the mode and the like may have to go back. */
+static void
+restore_metadata(struct job *self)
 {
-    const int fd = nofollow_open_file(self->local.top_fd, self->local.below);
-    const int error =
-        fd >= 0 && local_set_mode(self->local, mode) ? tasks_sync(self->restore->tasks, fd) : errno;
-
-    if (fd >= 0)
-        close(fd);
-    return error;
+    if (!self->restore->rollback.overwrites)
+        self->restore->folder.owners.differing += job_has_other_metadata(self);
+    else
+        job_update_metadata(self);
+    job_report(self, ROLLBACK_UNCHANGED);
 }
 
-/* The content is right, so only the mode may have to go back. */
+/*
+ * The earlier owner and readers have never had the new bytes, so they get the file only where we are
+ * undoing a `chown -R`. Otherwise:
+ *
+ *     1. Eve has an empty file in a shared directory.
+ *     2. She renames Bob's private file to that name. It begins with her content, like any file.
+ *     3. Root undoes some other mistake, and makes her its owner.
+ */
 static void
-restore_mode(struct job *self)
+leave_grown(struct job *self)
 {
-    const struct rollback *rollback = &self->restore->rollback;
-    const mode_t found = self->existing.found.st_mode, wanted = self->wanted->mode & 0777;
-    int error;
+    if (self->restore->rollback.overwrites && job_would_widen(self) &&
+        !job_shares_wrong_owners(self))
+        job_leave_metadata(self);
+    else if (self->restore->rollback.overwrites)
+        job_update_metadata(self);
+    restore_report_growth(self->restore, self->path);
+}
 
-    if (!rollback->overwrites || S_ISLNK(found) || (found & 0777) == wanted) {
-        report(self, ROLLBACK_UNCHANGED);
-        return;
-    }
-    error = rollback->is_dry ? 0 : set_mode_durably(self, wanted);
-    if (error) {
-        fail(self, "given its mode", error);
-        return;
-    }
-    note_change(self);
-    restore_report_mode(self->restore, self->path, found & 0777);
+/* Another name of the file may lie outside the folder, and must not change hands with this one. */
+static bool
+needs_own_file(const struct job *self)
+{
+    const uint32_t owner = self->metadata.owners[PRINCIPAL_USER].id;
+
+    return self->restore->rollback.overwrites && geteuid() == 0 && self->metadata.is_known &&
+        self->existing.found.st_nlink > 1 && owner != self->existing.found.st_uid && owner != 0;
 }
 
 /* Deal with a local entry that stays. False: we must replace it. */
@@ -492,15 +362,15 @@ leave_existing(struct job *self)
     const bool is_named = strcmp(self->path, self->restore->top) == 0;
 
     if (S_ISDIR(self->existing.found.st_mode))
-        report(self, ROLLBACK_KEEP_DIRECTORY);
-    else if (!overwrites && seems_unchanged(self))
-        report(self, ROLLBACK_UNCHANGED);
-    else if (!has_grown && begins_with_wanted(self))
-        restore_mode(self);
+        job_report(self, ROLLBACK_KEEP_DIRECTORY);
+    else if (needs_own_file(self))
+        return false;
+    else if ((!overwrites && seems_unchanged(self)) || (!has_grown && begins_with_wanted(self)))
+        restore_metadata(self);
     else if (has_grown && !is_named && begins_with_wanted(self))
-        restore_report_growth(self->restore, self->path);
+        leave_grown(self);
     else if (!overwrites)
-        report(self, ROLLBACK_KEEP_CHANGED);
+        job_report(self, ROLLBACK_KEEP_CHANGED);
     else
         return false;
     return true;
@@ -552,6 +422,18 @@ open_swap(struct job *self)
     return true;
 }
 
+static bool
+seal(struct job *self)
+{
+    unsigned shortfalls = 0;
+
+    job_prepare_metadata(self, self->swap.directory);
+    if (!swap_seal(&self->swap, &self->metadata, self->wanted->mtime_ns, &shortfalls))
+        return false;
+    job_note_shortfalls(self, shortfalls);
+    return true;
+}
+
 /* Write the wanted file. An error of the server is in the result, and a local one in `swap`. */
 static void
 write_wanted(struct job *self, struct knarr_result *result)
@@ -565,10 +447,9 @@ write_wanted(struct job *self, struct knarr_result *result)
             take_bytes, self, result);
     else if (!self->swap.error)
         fetch_from_primary(self, result);
-    if (result->outcome == KNARR_DONE && !self->swap.error &&
-        swap_seal(&self->swap, self->wanted) &&
+    if (result->outcome == KNARR_DONE && !self->swap.error && seal(self) &&
         swap_publish(&self->swap, self->is_occupied ? &self->existing : NULL) && !self->is_silent)
-        report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
+        job_report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
     swap_close(&self->swap);
 }
 
@@ -578,7 +459,7 @@ restore_file(struct job *self, struct knarr_result *result)
     if (self->is_occupied && leave_existing(self))
         return;
     if (self->restore->rollback.is_dry) {
-        report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
+        job_report(self, self->is_occupied ? ROLLBACK_REPLACE : ROLLBACK_CREATE);
         return;
     }
     if (self->is_occupied && self->existing.found.st_nlink > 1) {
@@ -587,7 +468,8 @@ restore_file(struct job *self, struct knarr_result *result)
     }
     self->existing.is_safe = self->is_occupied && is_kept_by_backup(self);
     write_wanted(self, result);
-    if (!self->swap.is_published && !self->existing.moved_to && awaits_room(self, self->swap.error))
+    if (!self->swap.is_published && !self->existing.moved_to &&
+        job_awaits_room(self, self->swap.error))
         write_wanted(self, result);
     if (result->outcome == KNARR_RETRY && strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0)
         write_wanted(self, result); /* the server now looks for another copy */
@@ -595,7 +477,7 @@ restore_file(struct job *self, struct knarr_result *result)
         return;
     knarr_result_clear(result);
     result_init(result);
-    fail(self, "written", self->swap.error);
+    job_fail(self, "written", self->swap.error);
 }
 
 /* ---- one path -------------------------------------------------------------------------------- */
@@ -638,10 +520,12 @@ restore_version(struct job job, const struct knarr_entry *wanted,
     job.local.top_fd = job.restore->folder.top_fd;
     if (job.restore->is_aborted)
         return;
+    job_load_metadata(&job);
     if (wanted->is_directory)
-        restore_directory(&job);
+        job_restore_directory(&job);
     else
         restore_file(&job, result);
+    metadata_fini(&job.metadata);
     free(job.existing.moved_to);
 }
 
@@ -673,7 +557,7 @@ rescue_only_copy(struct job job, const struct knarr_entry *present, struct knarr
     const struct rollback *rollback = &job.restore->rollback;
 
     if (rollback->is_dry && options.at) {
-        report(&job, rollback->overwrites ? ROLLBACK_REPLACE : ROLLBACK_KEEP_CHANGED);
+        job_report(&job, rollback->overwrites ? ROLLBACK_REPLACE : ROLLBACK_KEEP_CHANGED);
         return false;
     }
     job.is_silent = options.at;
@@ -694,8 +578,7 @@ is_newer_file(const struct job *self)
         look(&self->restore->folder, self->path, &found) && !S_ISDIR(found.st_mode);
 }
 
-/* Return the job for a path. The caller frees `local.path`. */
-static struct job
+struct job
 job_for(struct restore_task *task, const char *path, char uri[URI_BYTES_MAX + 1])
 {
     struct restore *restore = task->restore;
@@ -704,23 +587,6 @@ job_for(struct restore_task *task, const char *path, char uri[URI_BYTES_MAX + 1]
     return (struct job){ restore, task, path, path_to_uri_or_path(path, uri),
         { folder->top_fd, restore_folder_below_top(folder, path), restore_name(restore, path) },
         .existing.time = folder->time };
-}
-
-void
-restore_folder_make_parent(struct restore_task *task, const char *path)
-{
-    const struct restore *self = task->restore;
-    char uri[URI_BYTES_MAX + 1];
-    struct job job = job_for(task, path, uri);
-    int error;
-
-    restore_parents(task, path);
-    job.local.top_fd = self->folder.top_fd;
-    job.wanted = &(struct knarr_entry){ .is_directory = true, .mode = S_IRWXU };
-    error = self->is_aborted ? 0 : make_directory(&job);
-    if (error && self->is_aborted) /* otherwise the path below it reports the same error */
-        fail(&job, "made", error);
-    free((char *) job.local.path);
 }
 
 void

@@ -12,7 +12,6 @@
 #include "cli/output/text.h"
 #include "client/result.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -254,16 +253,13 @@ restore_report_newer(struct restore *self, const char *path, bool is_younger)
 }
 
 void
-restore_report_mode(struct restore *self, const char *path, uint32_t replaced)
+restore_report_metadata(struct restore *self, const char *path, const char *change,
+    bool is_only_mode)
 {
-    char *after = memory_print(" its earlier mode, instead of %03" PRIo32, replaced);
-
     self->modes++;
     print_line(self, path,
-        (struct line){ SUMMARY_MODE, "mode", self->rollback.is_dry ? "would give " : "gave ", after,
-            .has_bare_sample = true });
-    restore_report_file(self, path, ROLLBACK_UNCHANGED, NULL);
-    free(after);
+        (struct line){ is_only_mode ? SUMMARY_MODE : SUMMARY_OWNER, is_only_mode ? "mode" : "owner",
+            self->rollback.is_dry ? "would give " : "gave ", change, .has_bare_sample = true });
 }
 
 void
@@ -458,7 +454,7 @@ has_chosen_late_time(const struct restore *self)
 {
     return options.at && !options.json && *self->top && self->asks_backups &&
         self->restored + self->modes + self->skipped + self->failed + self->younger == 0 &&
-        !is_finished_undo(self);
+        self->folder.owners.differing == 0 && !is_finished_undo(self);
 }
 
 enum exit_code
@@ -467,7 +463,7 @@ restore_end_report(struct restore *self, bool lists_removals)
     const bool is_empty =
         self->directories + self->restored + self->unchanged + self->skipped + self->failed == 0;
     struct removals_left left = { 0, 0 };
-    bool has_removals, has_missed;
+    bool has_removals, has_missed, has_owners;
 
     progress_end(&self->progress);
     summary_end(&self->summary);
@@ -493,11 +489,12 @@ restore_end_report(struct restore *self, bool lists_removals)
     /* We have not looked at the watched folders below the path, whose commands follow. */
     if (has_missed && (has_removals || self->folder.settings || self->folders.count == 0))
         explain_empty_result(self, has_removals);
+    has_owners = restore_report_owners(self);
     if (self->folder.needs_root)
         advise_sudo(self);
     if (has_chosen_late_time(self))
         restore_offer_version_before(self);
-    if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed ||
+    if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed || !has_owners ||
         (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;
     explain_lasting_alarm(self);

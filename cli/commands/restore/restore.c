@@ -100,6 +100,7 @@ arguments_for(const struct restore *self, const char *name, const char *time, bo
     bytes_add_text(&words, overwrites ? " --overwrite" : "");
     bytes_add_text(&words, options.consistent ? " --consistent" : "");
     bytes_add_text(&words, self->rollback.is_dry ? " --dry-run" : "");
+    bytes_add_text(&words, options.yes ? " --yes" : "");
     add_option(&words, " --from ", options.from);
     if (call_is_given(options.account) && !options.all) /* which visits each account */
         add_option(&words, " --account ", options.account);
@@ -521,12 +522,27 @@ connect_reader(struct restore *self, const char *uri)
         (self->reader.knarr && self->folder.settings && !options.from && !options.consistent);
 }
 
+/* Begin, once the time is chosen. False: we must write nothing, and the reason is printed. */
+static bool
+begin_restore(struct restore *self)
+{
+    if (self->folder.settings) {
+        restore_find_usual_owners(self);
+        if (!restore_check_names(self))
+            return false;
+        restore_prepare_top(self);
+    }
+    restore_begin_report(self);
+    return true;
+}
+
 static enum exit_code
 restore_at(struct restore *self, const char *uri, struct period period)
 {
     self->rollback.time =
         self->asks_backups ? past_chosen_time() : (struct earlier_time){ .at_ns = period.last_ns };
-    restore_begin_report(self);
+    if (!begin_restore(self))
+        return EXIT_FAILED;
     if (uri)
         restore_tree(self, self->top);
     else
@@ -618,7 +634,8 @@ restore_deleted(struct restore *self)
     if (restore_lacks(self, self->top) && !(has_versions && choose_time(self)))
         self->is_uncertain = has_deletion_arrived(self);
     self->asks_backups = self->rollback.time.at_ns > 0;
-    restore_begin_report(self);
+    if (!begin_restore(self))
+        return EXIT_FAILED;
     restore_tree(self, self->top);
     /* After a dry run, the list would repeat the files that we would restore. */
     return restore_end_report(self,
@@ -714,6 +731,8 @@ const struct poptOption restore_options[] = {
         "also replace files that have changed since then; their present content is kept, too",
         NULL },
     { "dry-run", 'n', POPT_ARG_NONE, &is_dry, 0, "list the files, and change nothing", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "set the stored numbers of users and groups, even if they have other names here", NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

@@ -8,6 +8,9 @@
  *     restore.c    chooses the time, and visits the paths of that time
  *     folder.c     puts one path back into a watched folder. All others go to the primary, through
  *                  client/backups/rollback.h
+ *     directories.c  creates the directories there, and checks the existing ones on the way
+ *     owners.c     gives the entries there their owners, modes, ACLs and attributes
+ *     names.c      first checks that the stored numbers mean the same users on this machine
  *     removals.c   lists the deleted files that have not come back, with their commands
  *     newer.c      names the files that have come into a watched folder since the time
  *     unvouched.c  names the entries that root changes on the word of a worker or a bucket alone
@@ -27,7 +30,23 @@
 #include "cli/output/progress.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
+#include "client/mirror/metadata/metadata.h"
 #include "client/mirror/tasks.h"
+
+/* The entries that one notice is about. */
+struct cases {
+    uint64_t count;
+    char *example; /* a local path */
+};
+
+struct restore_owners {
+    struct usual_owners now, then; /* for the primary's entries, and for the backups' */
+    uint64_t then_since_ns;        /* when the top got the latter; UINT64_MAX: never */
+    bool is_then_unvouched;
+    unsigned shortfalls; /* enum metadata_shortfall */
+    uint64_t differing;  /* entries whose metadata --overwrite would set back */
+    struct cases given_to_top, narrowed, incomplete, grown, left_to_root;
+};
 
 /* The watched folder in which the named path lies. */
 struct restore_folder {
@@ -39,7 +58,9 @@ struct restore_folder {
     char time[MOMENT_BYTES];       /* names this run in .knarr */
     bool needs_root;               /* a file has failed because its directory is another user's */
     struct newer_file *newer;      /* the files that have come since the time */
-    struct bytes listed;           /* the paths of the primary's directories, each with a NUL */
+    struct known_directory *known_directories;
+    struct restore_owners owners;
+    struct bytes listed; /* the paths of the primary's directories, each with a NUL */
 };
 
 struct restore {
@@ -61,7 +82,7 @@ struct restore {
     uint64_t directories, restored, unchanged, skipped, failed;
     uint64_t newer;   /* files that came after the time */
     uint64_t younger; /* those of them that may be damaged */
-    uint64_t modes;   /* the unchanged files that have got their earlier mode */
+    uint64_t modes;   /* the unchanged entries that have got their earlier owner or mode */
     uint64_t changed; /* the skipped files that --overwrite would replace */
     struct progress progress;
     struct json json;
@@ -105,20 +126,36 @@ char *restore_arguments(const struct restore *, const char *path, const char *ti
 /* folder.c */
 /* Begin to restore into a watched folder. False: the reason is printed. */
 bool restore_folder_open(struct restore *, const struct folder *);
-/* Give the restored directories their modes and times, durably. */
-void restore_folder_finish(struct restore *);
 void restore_folder_close(struct restore *);
 const char *restore_folder_below_top(const struct restore_folder *, const char *path);
 /* If we may not write into another user's directory, return true, and print sudo from now on. */
 bool restore_add_sudo_for(const char *directory);
 bool restore_folder_lacks(const struct restore *, const char *path);
-/* Create a private directory, for one whose mode at the time nobody knows. */
-void restore_folder_make_parent(struct restore_task *, const char *path);
 /* Return the size of the local file, or 0. */
 uint64_t restore_folder_size(const struct restore *, const char *path);
 /* `earlier` is the backups' answer for the path, or NULL. */
 void restore_into_folder(struct restore_task *, const char *path,
     const struct earlier_entry *earlier);
+
+/* directories.c */
+/* Give an empty top its stored owner, mode and ACL. */
+void restore_prepare_top(struct restore *);
+bool restore_prepares_top(const struct restore *, const char *path); /* the path is such a top */
+/* Create a private directory, for one whose mode at the time nobody knows. */
+void restore_folder_make_parent(struct restore_task *, const char *path);
+/* Give the restored directories their times, and take back our right to write, durably. */
+void restore_folder_finish(struct restore *);
+/* Name the directories whose owner or mode has made us close entries. False: there is none. */
+bool restore_name_exposed(const struct restore *);
+void restore_forget_directories(struct restore_folder *);
+
+/* owners.c */
+void restore_find_usual_owners(struct restore *); /* once the time is chosen */
+/* Print what could not be set. False: the restore is not complete, and we have said how to go on. */
+bool restore_report_owners(struct restore *);
+
+/* names.c */
+bool restore_check_names(struct restore *); /* false: write nothing; the reason is printed */
 
 /* removals.c */
 struct removals_left {
@@ -156,6 +193,7 @@ enum summary_kind {
     SUMMARY_REPLACED,
     SUMMARY_SET_ASIDE,
     SUMMARY_MODE,
+    SUMMARY_OWNER,
     SUMMARY_GROWN,
     SUMMARY_SKIPPED,
     SUMMARY_FAILED,
@@ -185,7 +223,9 @@ void restore_report_file(struct restore *, const char *path, enum rollback_actio
     const char *aside);
 void restore_report_newer(struct restore *, const char *path, bool is_younger);
 void restore_report_growth(struct restore *, const char *path);
-void restore_report_mode(struct restore *, const char *path, uint32_t replaced);
+/* `change` ends the line "gave PATH". */
+void restore_report_metadata(struct restore *, const char *path, const char *change,
+    bool is_only_mode);
 /*
  * Name the path if the backups' answer may be wrong: always if they may have missed a version, and
  * otherwise only if we have used the answer.

@@ -27,6 +27,7 @@ static const char *const headings[SUMMARY_KINDS] = {
     [SUMMARY_REPLACED] = "Replaced, with the newer content kept as a version",
     [SUMMARY_SET_ASIDE] = "Replaced, with the newer content set aside",
     [SUMMARY_MODE] = "Given the earlier mode",
+    [SUMMARY_OWNER] = "Given the earlier owner, ACL or attributes",
     [SUMMARY_GROWN] = "Left, because nothing was lost",
     [SUMMARY_SKIPPED] = "Not replaced",
     [SUMMARY_FAILED] = "Not restored",
@@ -75,7 +76,7 @@ create_list(struct summary *self)
 
     errno = ENOENT;
     if (top_fd >= 0 && fstat(top_fd, &self->top) == 0)
-        self->directory = local_make_directory(top_fd, INTERNAL_PREFIX, S_IRWXU);
+        self->directory = local_make_private_directory(top_fd, INTERNAL_PREFIX);
     if (self->directory >= 0)
         self->fd = openat(self->directory, self->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
             S_IRUSR | S_IWUSR);
