@@ -11,9 +11,9 @@
 #include "client/batch.h"
 #include "client/mirror/local.h"
 #include "client/mirror/overwrite.h"
+#include "client/mirror/own_places.h"
 #include "client/mirror/symlink.h"
 #include "client/result.h"
-#include "conf/places.h"
 #include "transport/folder.h"
 
 #include <dirent.h>
@@ -307,60 +307,6 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
     return copy_check_result(self, &result);
 }
 
-/* ---- knarr's own directories ----------------------------------------------------------------- */
-
-/* Return true if the directory has the marker of a primary or a backup.  Needs no configuration. */
-static bool
-is_place(struct view directory)
-{
-    char *marker = memory_print("%.*s/" INTERNAL_PREFIX "-place", VIEW(directory));
-    const bool has_marker = places_exists(marker);
-
-    free(marker);
-    return has_marker;
-}
-
-/*
- * Return true, with a notice, if an upload meets a secret, a place, or the state of a server
- * or of this command.
- */
-static bool
-leaves_out(struct copy_plan *self, const struct copy_item *item)
-{
-    const struct view name = view_of(local_name(item->path));
-    char *path;
-    bool is_own;
-
-    if (!self->is_upload || (!item->is_directory && !item->is_secret))
-        return false;
-    path = copy_path(self, item);
-    is_own = item->is_secret || is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
-        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
-    if (is_own) {
-        frontend_notice(self->frontend, "%s is left out: %s", path,
-            item->is_secret ? "it contains knarr's secret keys or settings"
-                            : "the directory belongs to knarr");
-    }
-    free(path);
-    return is_own;
-}
-
-/* Return true if the local top is inside a place, and the copy would arrive below that top. */
-static bool
-contains_target(const struct copy_plan *self)
-{
-    char *top = realpath(self->directory, NULL), target[PATH_BYTES_MAX + 1];
-    struct report report;
-    bool contains = false;
-
-    if (top && self->frontend->find_path(self->uri, target, &report) == DONE)
-        for (struct view above = view_of(top); above.length > 1; above = path_parent(above))
-            contains |= is_place(above) &&
-                (!top[above.length] || path_is_under(view_of(target), view_of(top + above.length)));
-    free(top);
-    return contains;
-}
-
 /* ---- the comparison -------------------------------------------------------------------------- */
 
 /*
@@ -462,7 +408,7 @@ plan_entry(struct copy_plan *self, struct copy_item *item, const struct copy_ite
 {
     const struct copy_item *there = items_find(target, item);
 
-    if (is_excluded(self, item) || leaves_out(self, item))
+    if (is_excluded(self, item) || own_places_leave_out(self, item))
         return;
     if (item->is_special) {
         refuse_special(self, item);
@@ -540,7 +486,7 @@ compare_tops(struct copy_plan *self)
     copy_check_result(self, &result);
     if (has_remote && !remote.is_directory)
         copy_fail(self, "%s is not a directory", self->uri);
-    else if (self->is_upload && contains_target(self))
+    else if (self->is_upload && own_places_contain_target(self))
         copy_fail(self,
             "%s is inside one of knarr's own directories; use knarr cp or knarr restore",
             self->directory);
@@ -671,7 +617,7 @@ bool
 copy_ignores(struct copy_plan *self, const struct copy_item *item)
 {
     return (item->is_special && !item->is_failed) || is_excluded(self, item) ||
-        leaves_out(self, item);
+        own_places_leave_out(self, item);
 }
 
 uint64_t
@@ -733,7 +679,7 @@ list_difference(struct copy_plan *self, struct copy_item *item, const struct cop
     if (is_excluded(self, item))
         return;
     if (item->is_secret)
-        leaves_out(self, item);
+        own_places_leave_out(self, item);
     item->is_new = true;
     if (!is_unwanted)
         compare(self, item, there);
