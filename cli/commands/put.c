@@ -6,8 +6,8 @@
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
 #include "cli/output/receipt.h"
+#include "client/mirror/copy_metadata.h"
 #include "client/mirror/local.h"
-#include "client/mirror/local_source.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -53,7 +53,7 @@ put_file(struct call *call, const char *file, const char *uri,
         return call->status;
     }
     several_announce_bucket(call, uri);
-    write_options->mode = source.mode;
+    write_options->mode = copy_narrow_mode(&source);
     transfer_put_file(call->knarr, &source, uri, write_options, &result);
     source_close(&source);
     return receipt_end(uri, &result);

@@ -9,6 +9,7 @@
 #include "base/names/uri.h"
 #include "base/system/nofollow.h"
 #include "client/batch.h"
+#include "client/mirror/copy_metadata.h"
 #include "client/mirror/local.h"
 #include "client/mirror/overwrite.h"
 #include "client/mirror/own_places.h"
@@ -135,12 +136,20 @@ items_add(struct copy_items *self, struct copy_item item)
     self->at[self->count++] = item;
 }
 
+void
+copy_item_fini(struct copy_item *item)
+{
+    free(item->hash);
+    free(item->attributes);
+    item->hash = item->attributes = NULL;
+}
+
 static void
 items_fini(struct copy_items *self)
 {
     for (size_t i = 0; i < self->count; i++) {
         free(self->at[i].path);
-        free(self->at[i].hash);
+        copy_item_fini(&self->at[i]);
     }
     free(self->at);
 }
@@ -164,6 +173,7 @@ item_of_stat(const struct stat *found)
         .mtime_ns = local_mtime_ns(found),
         .stamp = local_stamp(found),
         .mode = found->st_mode & 0777,
+        .local = { found->st_mode, found->st_uid, found->st_gid },
         .is_directory = S_ISDIR(found->st_mode),
         .is_link = S_ISLNK(found->st_mode),
         .is_special =
@@ -281,6 +291,8 @@ add_remote(void *context, const struct knarr_entry *entry)
         item.is_link = symlink_is_marked(entry);
         take_entry(&item, entry);
         item.hash = memory_print("%s", entry->hash);
+        if (list->plan->usual.are_known && metadata_has_lines(entry->attributes))
+            item.attributes = memory_print("%s", entry->attributes);
         item.path = join(list->directory->path, name);
         items_add(list->into, item);
     }
@@ -368,8 +380,6 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
         .has_same_size = there && item->size == there->size,
         .has_same_time = there && is_same_time(item->mtime_ns, there->mtime_ns),
     };
-    /* For the server, mode 0 means the default. */
-    const bool can_set_mode = !item->is_link && (item->mode != 0 || !self->is_upload);
     enum copy_action action = overwrite_for_copy(facts);
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
         (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_protected));
@@ -387,7 +397,11 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     item->has_other_time = !facts.has_same_time;
     item->is_new &= !there;
     item->has_grown = there && !item->is_blocked && !there->is_link && there->size < item->size;
-    item->has_other_mode = action == COPY_KEEP && can_set_mode && item->mode != there->mode;
+    if (!self->is_upload)
+        item->has_other_mode = action == COPY_KEEP && !item->is_link && item->mode != there->mode;
+    else if (action == COPY_KEEP || item->is_directory)
+        item->has_other_mode =
+            copy_compare_metadata(self, item, action == COPY_KEEP ? there : NULL);
     item->replaces_link = facts.target == TYPE_LINK;
 }
 
@@ -424,8 +438,7 @@ plan_entry(struct copy_plan *self, struct copy_item *item, const struct copy_ite
     self->items.at[item->parent].has_other_time |= item->needs_copy;
     if (!item->is_directory && !item->needs_copy && !item->has_other_mode)
         return;
-    free(item->hash);
-    item->hash = NULL;
+    copy_item_fini(item);
     items_add(&self->items, *item);
     item->path = NULL;
 }
@@ -497,6 +510,8 @@ compare_tops(struct copy_plan *self)
     top.path = memory_copy("", 0);
     top.keeps_attributes = has_local && has_remote;
     top.needs_copy = top.has_other_time = !top.keeps_attributes;
+    if (self->is_upload && top.needs_copy)
+        copy_compare_metadata(self, &top, NULL);
     items_add(&self->items, top);
 }
 
@@ -595,11 +610,13 @@ take_details(void *context, const struct knarr_entry *entry)
 
     item->is_link = symlink_is_marked(entry);
     item->hash = memory_print("%s", entry->hash);
+    if (metadata_has_lines(entry->attributes))
+        item->attributes = memory_print("%s", entry->attributes);
     return take_entry(item, entry);
 }
 
 bool
-copy_stat_remote(struct copy_plan *self, struct copy_item *item)
+copy_stat_row(struct copy_plan *self, struct copy_item *item)
 {
     char *uri = copy_uri(self, item);
     struct knarr_result result;
@@ -611,6 +628,16 @@ copy_stat_remote(struct copy_plan *self, struct copy_item *item)
         result.outcome = KNARR_DONE;
     free(uri);
     return copy_check_result(self, &result) && item->hash;
+}
+
+bool
+copy_stat_remote(struct copy_plan *self, struct copy_item *item)
+{
+    const bool exists = copy_stat_row(self, item);
+
+    free(item->attributes);
+    item->attributes = NULL;
+    return exists;
 }
 
 bool
@@ -655,15 +682,18 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     struct copy_item there = { .path = item->path }, work;
 
     item->is_new = true;
-    compare(self, item, !self->is_absent && copy_stat_remote(self, &there) ? &there : NULL);
-    free(there.hash);
+    compare(self, item, !self->is_absent && copy_stat_row(self, &there) ? &there : NULL);
+    copy_item_fini(&there);
     item->needs_copy |= self->is_missing && !item->is_directory;
     item->has_grown &= !self->is_missing;
-    if (item->is_blocked || (item->destroys && self->is_protected))
+    if (item->is_blocked || (item->destroys && self->is_protected) || self->has_failed ||
+        !reserve_space(self, item)) {
+        copy_item_fini(item);
         return;
-    if (self->has_failed || !reserve_space(self, item))
-        return;
+    }
     work = *item;
+    item->attributes = NULL;
+    work.has_other_mode &= !item->is_directory && !item->needs_copy;
     work.path = memory_print("%s", item->path);
     work.has_other_time = false; /* would cost a change for each directory */
     self->bytes_missing += item->size;
@@ -685,7 +715,8 @@ list_difference(struct copy_plan *self, struct copy_item *item, const struct cop
         compare(self, item, there);
     if (there && (is_unwanted || (there->is_directory && item->is_blocked && !item->is_failed)))
         differs(context, there, true);
-    else if (!is_unwanted && (item->is_directory || item->needs_copy || item->has_other_mode))
+    else if (!is_unwanted &&
+        (item->is_directory || item->needs_copy || item->has_other_mode || item->has_omissions))
         differs(context, item, false);
 }
 

@@ -17,6 +17,7 @@
 
 #include "client/mirror/frontend.h"
 #include "client/mirror/hash_cache.h"
+#include "client/mirror/metadata/metadata.h"
 #include "client/mirror/own_secrets.h"
 
 #include <stdatomic.h>
@@ -26,9 +27,13 @@ struct copy_item {
     char *path;    /* below the top; "" for the top */
     size_t parent; /* index of the directory */
     uint64_t size, mtime_ns;
-    uint64_t stamp; /* local_stamp() of a local file */
-    char *hash;     /* of a file on the server, during the comparison */
-    uint32_t mode;  /* permission bits */
+    uint64_t stamp;   /* local_stamp() of a local file */
+    char *hash;       /* of a file on the server, during the comparison */
+    char *attributes; /* for a watcher: those of the row, or those to send; or NULL */
+    uint32_t mode;    /* permission bits */
+    struct {
+        uint32_t mode, owner, group;
+    } local; /* as in struct stat */
     bool is_directory;
     bool is_link;       /* symbolic; counts as a file */
     bool replaces_link; /* the target has a link */
@@ -39,7 +44,8 @@ struct copy_item {
     bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
     bool destroys;  /* the copy would replace other content, or is blocked. See `is_protected` */
     bool has_grown; /* the target has a shorter file */
-    bool has_other_mode;
+    bool has_other_mode;   /* or other metadata lines */
+    bool has_omissions;    /* the lines lack an ACL or an attribute */
     bool has_other_time;   /* a directory: now, or after the work on its entries */
     bool keeps_attributes; /* leave mode and time alone, as for a top that exists already */
     bool is_failed;        /* cannot be examined; or a directory that cannot be created */
@@ -83,7 +89,8 @@ struct copy_plan {
     bool ignores_existing; /* a file is copied only if the target lacks its name */
     uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
     bool keeps_holes;      /* for a watcher: holes take no space on the primary */
-    bool is_aborted;       /* the server is gone, or a top cannot be used */
+    struct usual_owners usual; /* for a watcher: if they are known, we send metadata lines */
+    bool is_aborted;           /* the server is gone, or a top cannot be used */
     /* A watcher's unsent removals and moves, which a question about their paths waits for; or NULL. */
     struct batch *changes;
 };
@@ -102,18 +109,20 @@ void copy_plan_tops(struct copy_plan *);
 /* Fill in an item from its path. False: nothing is there, or an error has set `has_failed`. */
 bool copy_stat_local(struct copy_plan *, struct copy_item *);
 bool copy_stat_remote(struct copy_plan *, struct copy_item *); /* the caller frees `hash` */
+bool copy_stat_row(struct copy_plan *, struct copy_item *);    /* also fills in `attributes` */
+void copy_item_fini(struct copy_item *);                       /* frees these two */
 /* Return true if the item is a special file, is excluded, or belongs to knarr. */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
 /* Return the bytes that the copy of a local file takes on the primary. */
 uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
 /*
  * Compare a local item without its entries, and add the work. An item with `is_blocked` gets no
- * work.
+ * work, and neither does a directory that the server has.
  */
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * List a directory on both sides without reading any file. The callback gets all subdirectories,
- * and the entries that need a full comparison. With `is_extra`, the item is on the server and does
+ * and the entries that need a full comparison or have omissions. With `is_extra`, the item is on the server and does
  * not belong there, because it is gone locally or is excluded.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);

@@ -87,8 +87,7 @@ source_init(struct local_source *self, const char *name, int take_fd)
     if (!is_stdin && S_ISREG(about.st_mode)) {
         if (about.st_size > BLOCK_BYTES)
             self->size = (uint64_t) about.st_size;
-        self->mtime_ns = local_mtime_ns(&about);
-        self->mode = about.st_mode & 0777;
+        self->found = about;
     }
     return true;
 }

@@ -27,8 +27,7 @@ struct local_source {
     int error; /* errno of the failed read, or 0 */
     /* KNARR_SIZE_UNKNOWN unless a large regular file: files in /proc and /sys have wrong sizes */
     uint64_t size;
-    uint32_t mode;       /* permission bits of a regular file, else 0 */
-    uint64_t mtime_ns;   /* of a regular file before the first read, else 0 */
+    struct stat found;   /* of a regular file with a name, before the first read; else zeros */
     uint64_t stamp;      /* local_stamp() before the first read; 0: the stamp may miss a write */
     off_t start, offset; /* of the first byte and the next byte */
     XXH3_state_t *sum;   /* of the bytes between these two; NULL unless a regular file */

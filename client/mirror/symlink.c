@@ -13,8 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { STORED_MODE = 0644 }; /* with a link's own mode, every user could change the stored file */
-
 bool
 symlink_is_marked(const struct knarr_entry *entry)
 {
@@ -48,21 +46,6 @@ symlink_has_hash(struct tree_file link, const char *hash)
     content_hash_free(&sum);
     hex_write(text, bytes, sizeof bytes);
     return strcmp(text, hash) == 0;
-}
-
-ssize_t
-symlink_prepare_write(struct tree_file link, char target[PATH_MAX],
-    struct knarr_write_options *write_options)
-{
-    struct stat found;
-    const ssize_t length = symlink_read(link, target, &found);
-
-    if (length < 0)
-        return -1;
-    write_options->mode = STORED_MODE;
-    write_options->mtime_ns = local_mtime_ns(&found);
-    write_options->attributes = SYMLINK_MARK ": true\n";
-    return length;
 }
 
 /*

@@ -16,6 +16,9 @@
 
 #define SYMLINK_MARK "symlink"
 
+/* With a link's own mode, every user could change the stored file. */
+enum { SYMLINK_STORED_MODE = 0644 };
+
 /* Return true if the entry stands for a link.  The entry must come with its attributes. */
 bool symlink_is_marked(const struct knarr_entry *);
 
@@ -24,13 +27,6 @@ ssize_t symlink_read(struct tree_file, char target[PATH_MAX], struct stat *);
 
 /* Return true if the target of the local link has the hash, which is in hexadecimal. */
 bool symlink_has_hash(struct tree_file, const char *hash);
-
-/*
- * Read a local link, and set the options with which its target must be written. Returns the length
- * of the target. -1: see errno.
- */
-ssize_t symlink_prepare_write(struct tree_file, char target[PATH_MAX],
-    struct knarr_write_options *);
 
 /*
  * Download a link from the named backup, or with NULL like any other file. It replaces a file or a

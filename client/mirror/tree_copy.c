@@ -6,6 +6,7 @@
 #include "base/system/nofollow.h"
 #include "client/batch.h"
 #include "client/change.h"
+#include "client/mirror/copy_metadata.h"
 #include "client/mirror/local.h"
 #include "client/mirror/local_source.h"
 #include "client/mirror/local_target.h"
@@ -116,13 +117,12 @@ end_put(struct tree_copy *self, const char *uri, uint64_t stamp, struct knarr_re
 }
 
 static void
-put_link_alone(struct tree_copy *self, const char *path, const char *uri)
+put_link_alone(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result = { .outcome = KNARR_DONE };
     char target[PATH_MAX];
-    const ssize_t length =
-        symlink_prepare_write(copy_tree_file(self->plan, path), target, &write_options);
+    const ssize_t length = copy_prepare_link(self->plan, item, target, &write_options);
 
     if (length < 0)
         local_refuse(&result, path, "read", errno);
@@ -132,14 +132,14 @@ put_link_alone(struct tree_copy *self, const char *path, const char *uri)
 }
 
 static void
-put_alone(struct tree_copy *self, const struct copy_item *item, const char *path, const char *uri)
+put_alone(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
     struct local_source source;
 
     if (item->is_link) {
-        put_link_alone(self, path, uri);
+        put_link_alone(self, item, path, uri);
         return;
     }
     if (!source_open_in_tree(&source, copy_tree_file(self->plan, path))) {
@@ -147,8 +147,7 @@ put_alone(struct tree_copy *self, const struct copy_item *item, const char *path
         count_file(self, false);
         return;
     }
-    write_options.mode = source.mode;
-    write_options.mtime_ns = source.mtime_ns;
+    copy_prepare_file(self->plan, item, &source, &write_options);
     source.frontend = self->plan->frontend;
     source.is_cancelled = self->plan->is_cancelled;
     (item->has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri,
@@ -198,8 +197,7 @@ add_file(struct tree_copy *self, struct copy_item *item, const char *path, const
         return false;
     source.frontend = self->plan->frontend;
     item->stamp = source.stamp;
-    write_options.mode = source.mode;
-    write_options.mtime_ns = source.mtime_ns;
+    copy_prepare_file(self->plan, item, &source, &write_options);
     appends =
         item->has_grown && source_skip_stored(&source, self->plan->knarr, uri, &write_options);
     bytes = source_read_small(&source, &length);
@@ -220,12 +218,11 @@ add_file(struct tree_copy *self, struct copy_item *item, const char *path, const
 
 /* Add a link to the batch.  False: it cannot be read. */
 static bool
-add_link(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+add_link(struct tree_copy *self, struct copy_item *item, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     char target[PATH_MAX];
-    const ssize_t length =
-        symlink_prepare_write(copy_tree_file(self->plan, path), target, &write_options);
+    const ssize_t length = copy_prepare_link(self->plan, item, target, &write_options);
     struct message request;
     struct body body;
 
@@ -241,7 +238,7 @@ add_link(struct tree_copy *self, struct copy_item *item, const char *path, const
 static void
 put_entry(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
-    if (!(item->is_link ? add_link : add_file)(self, item, path, uri))
+    if (!(item->is_link ? add_link(self, item, uri) : add_file(self, item, path, uri)))
         put_alone(self, item, path, uri);
 }
 
@@ -284,6 +281,7 @@ put_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
         batch_run(self->batch);
     }
     write_options.mode = item->mode;
+    write_options.attributes = item->attributes;
     request = mkdir_message(uri, &write_options);
     add_change(upload, &request, NULL, on_made);
 }
@@ -299,9 +297,10 @@ put_attributes(struct tree_copy *self, struct copy_item *item, const char *path,
     struct message request;
 
     (void) path;
-    if (item->mode == 0 || (!item->has_other_mode && self->times == TIMES_LOST))
+    if (!item->has_other_mode && self->times == TIMES_LOST)
         return;
     write_options.mtime_ns = item->is_directory ? item->mtime_ns : 0;
+    write_options.attributes = item->attributes;
     request = chmod_message(uri, item->mode, &write_options);
     add_change((struct upload){ self, item, "" }, &request, NULL, on_changed);
     if (item->has_other_mode || self->times != TIMES_UNKNOWN)

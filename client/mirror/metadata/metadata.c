@@ -173,9 +173,13 @@ metadata_fini(struct metadata *self)
 uint32_t
 metadata_narrow_mode(const struct metadata *self)
 {
-    const mode_t mode = acl_narrow(&self->access, self->mode) & ACCESSPERMS;
+    mode_t mode = acl_narrow(&self->access, self->mode) & ACCESSPERMS;
 
-    return self->mode & S_ISVTX ? mode & ~(mode_t) (S_IWGRP | S_IWOTH) : mode;
+    if (self->mode & S_ISVTX)
+        mode &= ~(mode_t) (S_IWGRP | S_IWOTH);
+    if (mode == 0)
+        return S_ISDIR(self->mode) ? S_IRUSR | S_IXUSR : S_IRUSR;
+    return mode;
 }
 
 static void
@@ -197,6 +201,17 @@ keep_if_fitting(struct metadata *self, enum metadata_part part, struct bytes *li
     self->omitted |= part;
 }
 
+/* An ACL names the usual owners by their stored numbers, so that a new number changes no row. */
+static void
+use_stored_numbers(struct acl *acl, const struct usual_owners *usual)
+{
+    enum principal_kind kind;
+
+    for (size_t i = 0; i < acl->count; i++)
+        if (acl_entry_is_named(&acl->at[i], &kind) && acl->at[i].named.id == usual->here[kind])
+            acl->at[i].named = usual->stored[kind];
+}
+
 static void
 print_acl(struct metadata *self, struct bytes *lines, const char *name, const struct acl *acl)
 {
@@ -215,12 +230,12 @@ print_acl(struct metadata *self, struct bytes *lines, const char *name, const st
 static void
 print_mode(const struct metadata *self, struct bytes *lines)
 {
+    const mode_t mode = acl_narrow(&self->access, self->mode) & ALLPERMS;
     char line[sizeof MODE_LINE ": 3777\n"];
 
-    if (!(self->mode & DIRECTORY_BITS))
+    if (mode == metadata_narrow_mode(self))
         return;
-    snprintf(line, sizeof line, MODE_LINE ": %04o\n",
-        acl_narrow(&self->access, self->mode) & ALLPERMS);
+    snprintf(line, sizeof line, MODE_LINE ": %04o\n", mode);
     bytes_add_text(lines, line);
 }
 
@@ -249,6 +264,8 @@ metadata_print(struct metadata *self, const struct usual_owners *usual, bool is_
         if (self->owners[kind].id != usual->here[kind])
             print_principal(&lines, owner_lines[kind], &self->owners[kind]);
     print_mode(self, &lines);
+    use_stored_numbers(&self->access, usual);
+    use_stored_numbers(&self->defaults, usual);
     print_acl(self, &lines, ACL_LINE, &self->access);
     print_acl(self, &lines, DEFAULT_ACL_LINE, &self->defaults);
     print_xattrs(self, &lines);
@@ -308,6 +325,16 @@ metadata_has_lines(const char *attributes)
         if (view_begins(name, PREFIX))
             return true;
     return false;
+}
+
+bool
+metadata_relies_on_usual(const char *attributes)
+{
+    const struct view owner = attributes_get(attributes, owner_lines[PRINCIPAL_USER]);
+
+    return !owner.at ||
+        (!view_is(owner, "unknown") &&
+            !attributes_get(attributes, owner_lines[PRINCIPAL_GROUP]).at);
 }
 
 static struct principal
@@ -415,11 +442,11 @@ metadata_parse(const struct knarr_entry *entry, const struct usual_owners *usual
         return self;
     self.omitted = parse_omissions(attributes_get(attributes, OMITTED_LINE));
     parse_acl(&self, &self.access, attributes_get(attributes, ACL_LINE), usual);
-    if (S_ISDIR(type)) {
-        self.mode =
-            type | parse_mode(attributes_get(attributes, MODE_LINE), self.mode & ACCESSPERMS);
+    self.mode = type | parse_mode(attributes_get(attributes, MODE_LINE), self.mode & ACCESSPERMS);
+    if (S_ISDIR(type))
         parse_acl(&self, &self.defaults, attributes_get(attributes, DEFAULT_ACL_LINE), usual);
-    }
+    else
+        self.mode &= ~(mode_t) DIRECTORY_BITS; /* M4 */
     if (self.access.count > 0)
         self.mode = (self.mode & ~(mode_t) ACCESSPERMS) | acl_mode(&self.access);
     parse_xattrs(&self, attributes);

@@ -10,7 +10,7 @@
  *     knarr.usual-group: 1000(ann)
  *     knarr.owner: 999(postgres)     unless it is the usual one. The server may write "unknown"
  *     knarr.group: 999               likewise
- *     knarr.mode: 1777               of a directory that is set-group-id or sticky
+ *     knarr.mode: 1777               if it is set-group-id or sticky, or 0000
  *     knarr.acl: u::rw-,...          see acl.h
  *     knarr.default-acl: u::rwx,...
  *     knarr.xattr: user.tags=cmVk    the name percent-encoded, the value in base64
@@ -20,6 +20,8 @@
  *
  *     M1  The row's own mode is *narrowed*: even without the ACL and the sticky bit, it gives nobody
  *         more than the entry did. So a program that knows nothing of these lines is safe.
+ *         The server takes mode 0 for "default", so the owner then gets the right to read, which
+ *         she could give herself at any time.
  *     M2  An entry with the folder's *usual* owner and group, and with nothing but a mode, has no
  *         lines. The usual ones are those that the top had when we first recorded them.
  *     M3  The top gets its lines last, after a complete comparison. Until then, the lack of lines
@@ -95,6 +97,8 @@ char *metadata_print(struct metadata *, const struct usual_owners *, bool is_top
 bool metadata_lines_match(const char *lines, const char *attributes);
 
 bool metadata_has_lines(const char *attributes);
+/* Return true if a row with these attributes takes its owner or its group from the top. */
+bool metadata_relies_on_usual(const char *attributes);
 /*
  * Parse an entry that has come with its attributes. The usual owners get their numbers on this machine;
  * unless they are known, the entry is unknown, too. Malformed lines count as omitted, or make the owner unknown.

@@ -287,6 +287,8 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
     HASH_FIND_INT(self->watches, &event->wd, watched);
     if (event->mask & IN_Q_OVERFLOW)
         self->compare_ms = 0;
+    if (watched && event->mask & IN_ATTRIB && !path) /* no parent tells of the top or of a mount */
+        owners_queue_directory(self, watched->path);
     if (watched && event->mask & IN_IGNORED && !*watched->path)
         self->identity = 0;
     if (watched && event->mask & IN_IGNORED)

@@ -345,6 +345,14 @@ pace_is_empty(const struct watcher *self)
 }
 
 void
+pace_list_waiting(const struct watcher *self, struct watch_job **into)
+{
+    for (const struct file_group *group = self->groups; group; group = group->hh.next)
+        for (const struct watch_job *job = group->waiting; job; job = job->hh.next)
+            job_add(into, job->path);
+}
+
+void
 pace_close(struct watcher *self)
 {
     while (self->groups)

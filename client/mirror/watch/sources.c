@@ -229,6 +229,12 @@ sources_top_is_bare(struct watcher *self)
 }
 
 bool
+sources_doubt_top(struct watcher *self)
+{
+    return is_in_doubt(source_at(self, ""));
+}
+
+bool
 sources_have_within(const struct watcher *self, const char *directory)
 {
     for (const struct source *source = self->sources; source; source = source->hh.next)

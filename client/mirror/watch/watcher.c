@@ -35,13 +35,15 @@ static bool
 is_idle(const struct watcher *self)
 {
     return self->has_compared && !self->is_comparing && self->compare_ms > 0 && !self->events.at &&
-        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) && absences_are_reviewed(self);
+        work_is_done(self, URGENT) && work_is_done(self, BACKGROUND) &&
+        absences_are_reviewed(self) && !self->owners.is_busy;
 }
 
 static bool
 is_current(const struct watcher *self)
 {
-    return is_idle(self) && !self->failed && !self->protected && !self->absences.paths;
+    return is_idle(self) && !self->failed && !self->protected && !self->absences.paths &&
+        !*self->owners.error.text;
 }
 
 static bool
@@ -112,12 +114,14 @@ follow_top(struct watcher *self)
 
     if (is_same && !self->has_new_server) {
         self->is_unplugged = sources_top_is_bare(self);
+        owners_follow_accounts(self, false);
         return true;
     }
     if (!is_same) {
         leave_top(self);
         work_close(self);
     }
+    owners_close(self);
     self->identity = self->compare_ms = 0;
     self->is_comparing = self->has_compared = self->has_ever_compared = self->has_new_server =
         false;
@@ -128,6 +132,8 @@ follow_top(struct watcher *self)
         self->is_unplugged = sources_top_is_bare(self);
         copy_plan_tops(plan);
         tree_send(plan, &watch_write_options);
+        if (!plan->has_failed)
+            owners_begin(self);
     }
     self->unusable = self->plan.error;
     if (plan->has_failed)
@@ -167,6 +173,7 @@ read_secrets(struct watcher *self)
 static void
 begin_comparison(struct watcher *self)
 {
+    owners_follow_accounts(self, true);
     self->has_compared &= self->compare_ms > 0 && !self->lacks_watches && !self->has_dropped;
     self->compare_ms = clock_ms() + COMPARE_MS;
     self->is_comparing = true;
@@ -188,6 +195,7 @@ end_comparison(struct watcher *self)
     hash_cache_save(&self->plan.hashes, self->plan.frontend);
     bytes_free(&self->plan.hashes.earlier);
     hash_cache_merge(&self->plan.hashes);
+    owners_queue_directory(self, "");
     self->is_comparing = false;
     self->has_compared = self->has_ever_compared = true;
     self->report_ms = 0;
@@ -277,6 +285,11 @@ describe(const struct watcher *self, const struct message_folder_report *m,
     if (first) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%zu %s not sent: %s", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
+        return HEALTH_FOLDER_FAILING;
+    }
+    if (*self->owners.error.text) {
+        snprintf(text, FOLDER_TROUBLE_BYTES, "an owner or a mode is not sent: %.600s",
+            self->owners.error.text);
         return HEALTH_FOLDER_FAILING;
     }
     if (self->lacks_watches) {
@@ -479,6 +492,7 @@ begin_flush(struct watcher *self)
     const uint64_t now_ms = clock_ms();
 
     self->compare_ms = MIN(self->compare_ms, now_ms);
+    self->owners.retry_ms = 0;
     work_retry(self, true);
 }
 
@@ -496,7 +510,7 @@ static uint64_t
 step(struct watcher *self)
 {
     const struct watch_job *first;
-    uint64_t due_ms, review_ms;
+    uint64_t due_ms, review_ms, owners_ms;
 
     if (!follow_top(self)) {
         end_flush(self);
@@ -516,11 +530,12 @@ step(struct watcher *self)
     sources_review(self);
     review_ms = absences_step(self);
     schedule_comparison(self);
+    owners_ms = owners_step(self);
     if (is_current(self) && !self->excluded)
         excluded_confirm(self);
     if (is_idle(self) && count_failed(self, &first) == HASH_COUNT(self->failed))
         end_flush(self);
-    return work_is_ready(self) ? 0 : MIN(due_ms, review_ms);
+    return work_is_ready(self) ? 0 : MIN(due_ms, MIN(review_ms, owners_ms));
 }
 
 static void
@@ -554,6 +569,7 @@ watcher_fini(struct watcher *self)
     struct hash_cache *hashes = &self->plan.hashes;
 
     work_close(self);
+    owners_close(self);
     if (hashes->present.length > 0) {
         bytes_add(&hashes->present, bytes_view(&hashes->earlier));
         hash_cache_save(hashes, self->plan.frontend);

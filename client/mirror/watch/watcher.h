@@ -23,7 +23,8 @@
  *     absences.c   holds the removals if a large part of the files is missing, or a disk of a pool
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
- * Network mounts and snapshots below the top stay out of the copy; see left_out.c.
+ * Network mounts and snapshots below the top stay out of the copy; see left_out.c. The owners and ACLs
+ * of directories wait for the end of a hold; see owners.c.
  *
  * watcher.c has the loop, and reports to the server between its steps, each of which is short. The
  * same thread reads the directory, so a hung disk ends the reports, and the server notices the
@@ -60,14 +61,14 @@ enum priority { URGENT, BACKGROUND, PRIORITIES }; /* from an event; from a compa
 /* A queue is a pointer to its oldest job, and has each path once. */
 struct watch_job {
     UT_hash_handle hh;
-    bool is_deep;           /* a directory also needs a listing */
-    bool is_missing;        /* in `paths` and `large`: the server has lost the content */
-    bool is_cleared;        /* in `paths` and `listings`: what is gone here needs no review */
-    bool is_absent;         /* in `paths`: the server's listing has just lacked the name */
-    bool is_held;           /* in `protected` and `absences`: the path waits for `accept` */
-    bool is_snapshot;       /* in `left_out`; else it is a mount */
-    bool hides_files;       /* in `left_out`: the copy has other files there */
-    bool is_directory;      /* in `absences`, like the next field */
+    bool is_deep;      /* a directory also needs a listing */
+    bool is_missing;   /* in `paths` and `large`: the server has lost the content */
+    bool is_cleared;   /* in `paths` and `listings`: what is gone here needs no review */
+    bool is_absent;    /* in `paths`: the server's listing has just lacked the name */
+    bool is_held;      /* in `protected`, `absences`, `directories`: the path waits for `accept` */
+    bool is_snapshot;  /* in `left_out`; else it is a mount */
+    bool hides_files;  /* in `left_out`: the copy has other files there */
+    bool is_directory; /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
     unsigned failures;      /* in `failed`, like the next fields */
     bool gets_silent_retry; /* the first failure is not reported */
@@ -108,6 +109,17 @@ struct absences {
         struct bytes present, at_new_paths; /* hashes */
         uint64_t began_ms;
     } review;
+};
+
+struct owners {
+    char *top_lines; /* the attributes of the top's row; NULL: it lacks the usual owners */
+    struct watch_job *directories; /* whose metadata may differ from the row's */
+    struct watch_job
+        *uncompared; /* entries of the copy, which we mark before the top gets its lines */
+    struct watch_job *incomplete; /* entries whose rows lack an ACL or an attribute */
+    bool is_marking, is_busy;
+    struct report error; /* of the last step; or "" */
+    uint64_t retry_ms;
 };
 
 /* What a watcher of an external folder knows without the server, which it does not trust. */
@@ -196,6 +208,7 @@ struct watcher {
     struct watch_job *left_out;
 
     struct absences absences;
+    struct owners owners;
 };
 
 /* watcher.c */
@@ -235,6 +248,7 @@ bool pace_holds(struct watcher *, const char *path);        /* the file waits fo
 uint64_t pace_release(struct watcher *, bool releases_all);
 void pace_release_within(struct watcher *, const char *directory); /* whether due or not */
 bool pace_is_empty(const struct watcher *);                        /* no file waits */
+void pace_list_waiting(const struct watcher *, struct watch_job **into);
 void pace_close(struct watcher *);
 
 /* work.c */
@@ -294,6 +308,7 @@ void sources_follow_mounts(struct watcher *); /* cheap if no mount has changed *
 /* Look for the top beside its old path. The caller frees the result, which may be NULL. */
 char *sources_find_renamed_top(struct watcher *);
 bool sources_top_is_bare(struct watcher *); /* another one, and empty, like a mount point */
+bool sources_doubt_top(struct watcher *);   /* it is not the one in the baseline */
 bool sources_is_on_pool(const struct watcher *, const char *path); /* which need not exist */
 void sources_note_pool_loss(struct watcher *, bool has_loss);
 bool sources_have_within(const struct watcher *, const char *directory);
@@ -321,6 +336,17 @@ bool left_out_take(struct watcher *, const char *path); /* True: the path needs 
 bool left_out_look_again(struct watcher *, const char *directory);
 /* Write the first left-out paths, a line each, and return the number of all of them. */
 uint64_t left_out_list(const struct watcher *, char list[FOLDER_LIST_BYTES]);
+
+/* owners.c */
+void owners_begin(struct watcher *); /* with a new top or server. An error is one of the plan */
+/* Notice if the usual owners get other numbers, and then ask for a comparison. */
+void owners_follow_accounts(struct watcher *, bool begins_comparison);
+void owners_queue_directory(struct watcher *, const char *path);
+void owners_note_omissions(struct watcher *, const struct copy_item *compared);
+void owners_follow_move(struct watcher *, const struct copy_item *from,
+    const char *to);                    /* or NULL */
+uint64_t owners_step(struct watcher *); /* returns the next due time */
+void owners_close(struct watcher *);
 
 /* absences.c */
 void absences_add(struct watcher *, const struct copy_item *stored);

@@ -150,6 +150,8 @@ note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
 {
     for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
          item++) {
+        if (*item->path)
+            owners_note_omissions(self, item);
         if (item->is_directory || !item->needs_copy || (has_failed && !is_on_server(self, item)))
             continue;
         if (item->is_new)
@@ -230,6 +232,7 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
             .is_protected = protection_covers(self, path),
             .free_bytes = self->plan.free_bytes,
             .keeps_holes = self->plan.keeps_holes,
+            .usual = self->plan.usual,
             .is_missing = job->is_missing,
             .is_cancelled = &lane->is_cancelled } };
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
@@ -341,6 +344,7 @@ watch_remove(struct watcher *self, const struct copy_item *stored)
 
     removal->watcher = self;
     strcpy(removal->path, stored->path);
+    owners_follow_move(self, stored, NULL);
     batch_settle(self->plan.changes, uri);
     batch_add(self->plan.changes, &request, NULL, on_removed, removal);
     free(uri);
@@ -376,6 +380,7 @@ watch_move(struct watcher *self, const struct copy_item *from, const struct copy
     const struct message request = move_message(old, new, &watch_write_options);
 
     take_absence(self, to->path);
+    owners_follow_move(self, from, to->path);
     batch_settle(self->plan.changes, old);
     batch_settle(self->plan.changes, new);
     batch_add(self->plan.changes, &request, NULL, on_moved, self);
@@ -480,6 +485,8 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
     if (item->is_blocked && clear_path(self, job->path, item))
         copy_plan_item(plan, item);
     plan->is_protected = plan->is_missing = plan->is_absent = false;
+    if (item->is_directory && item->has_other_mode)
+        owners_queue_directory(self, job->path);
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
         job_add(&self->listings[priority], job->path)->is_cleared |=
             job->is_cleared && priority == URGENT;
@@ -639,6 +646,10 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     struct watcher *self = listing->watcher;
     struct watch_job *job;
 
+    if (item->has_omissions && !item->has_other_mode) {
+        owners_note_omissions(self, item);
+        return;
+    }
     if (is_extra && (excluded_take(self, item) || awaits_clearing(listing, item->path)))
         return;
     if (is_extra && !protection_covers(self, item->path) && !left_out_covers(self, item->path) &&
