@@ -247,9 +247,9 @@ static const struct command rescue_commands[] = {
             "--overwrite, and a time at which it was still right; 'knarr versions PATH' lists\n"
             "the times. Nothing is deleted, and what is replaced is named and kept.\n"
             "\n"
-            "In a watched folder, the files go back into that folder, so run the command on its\n"
-            "machine. The server must be running. If a disk or the whole machine is lost, use\n"
-            "'knarr recover'." },
+            "In a watched folder, the files go back into that folder with their owners and ACLs,\n"
+            "so run the command on its machine. The server must be running. If a disk or the\n"
+            "whole machine is lost, use 'knarr recover'." },
     { "recover", "[--location DIR|URL] [[PATH] --to DIR]",
         "Rebuild a lost disk or machine from the backups",
         "knarr recover\n"

@@ -231,57 +231,67 @@ acl_narrow(const struct acl *self, mode_t mode)
     return (mode & ~(mode_t) 077) | group << GROUP_SHIFT | others;
 }
 
-static mode_t
-group_rights(struct permissions self, uint32_t id)
+/* What somebody may do at least and at most. We do not know who is in which group. */
+struct range {
+    mode_t least, most;
+};
+
+static struct range
+rights_of_anybody(struct permissions self)
+{
+    const mode_t narrowed = acl_narrow(self.acl, self.mode);
+
+    return (struct range){ mask_of(narrowed) & narrowed,
+        mask_of(self.mode) | (self.mode & ALL_RIGHTS) };
+}
+
+static struct range
+rights_of_user(struct permissions self, uint32_t id)
+{
+    const struct acl_entry *named = find(self.acl, ACL_USER, id);
+    const mode_t rights = named ? named->rights & mask_of(self.mode) : 0;
+
+    return named ? (struct range){ rights, rights } : rights_of_anybody(self);
+}
+
+/* The members may have more through another group, which is then compared itself. */
+static struct range
+rights_of_group(struct permissions self, uint32_t id)
 {
     const struct acl_entry *named = find(self.acl, ACL_GROUP, id);
     const mode_t own = id == self.group ? rights_of(self.acl, ACL_GROUP_OBJ, ALL_RIGHTS) : 0;
+    const mode_t rights = (own | (named ? named->rights : 0)) & mask_of(self.mode);
 
-    if (!named && id != self.group)
-        return self.mode & ALL_RIGHTS;
-    return (own | (named ? named->rights : 0)) & mask_of(self.mode);
+    if (named || id == self.group)
+        return (struct range){ rights, rights };
+    return (struct range){ rights_of_anybody(self).least, self.mode & ALL_RIGHTS };
 }
 
-/* We do not know the groups of a user. So without an entry, she may have the rights of any of them. */
-static mode_t
-most_user_rights(struct permissions self, uint32_t id)
+static bool
+may_gain(struct range (*rights)(struct permissions, uint32_t), uint32_t id, struct permissions one,
+    struct permissions other)
 {
-    const struct acl_entry *named = find(self.acl, ACL_USER, id);
-
-    return named ? named->rights & mask_of(self.mode)
-                 : mask_of(self.mode) | (self.mode & ALL_RIGHTS);
+    return rights(one, id).most & ~rights(other, id).least;
 }
 
-static mode_t
-least_user_rights(struct permissions self, uint32_t id)
+static bool
+named_may_gain(const struct acl *acl, struct permissions one, struct permissions other)
 {
-    const struct acl_entry *named = find(self.acl, ACL_USER, id);
+    enum principal_kind kind;
 
-    return named ? named->rights & mask_of(self.mode) : self.mode & ALL_RIGHTS;
-}
-
-/* Return the rights that those who are named in `acl` may gain from `other` to `one`. */
-static mode_t
-gained_by_named(const struct acl *acl, struct permissions one, struct permissions other)
-{
-    mode_t gained = 0;
-
-    for (size_t i = 0; i < acl->count; i++) {
-        const uint32_t id = acl->at[i].named.id;
-
-        if (acl->at[i].tag == ACL_USER)
-            gained |= most_user_rights(one, id) & ~least_user_rights(other, id);
-        if (acl->at[i].tag == ACL_GROUP)
-            gained |= group_rights(one, id) & ~group_rights(other, id);
-    }
-    return gained;
+    for (size_t i = 0; i < acl->count; i++)
+        if (acl_entry_is_named(&acl->at[i], &kind) &&
+            may_gain(kind == PRINCIPAL_USER ? rights_of_user : rights_of_group, acl->at[i].named.id,
+                one, other))
+            return true;
+    return false;
 }
 
 bool
 permissions_exceed(struct permissions one, struct permissions other)
 {
-    return (one.mode & ~other.mode & ALL_RIGHTS) ||
-        (group_rights(one, one.group) & ~group_rights(other, one.group)) ||
-        (group_rights(one, other.group) & ~group_rights(other, other.group)) ||
-        gained_by_named(one.acl, one, other) || gained_by_named(other.acl, one, other);
+    return one.mode & ~other.mode & ALL_RIGHTS ||
+        may_gain(rights_of_group, one.group, one, other) ||
+        may_gain(rights_of_group, other.group, one, other) || named_may_gain(one.acl, one, other) ||
+        named_may_gain(other.acl, one, other);
 }

@@ -163,7 +163,7 @@ def scripted(site):
 
 
 def moment_without_watcher(site):
-    site.knarr("write", "beside", "x", "--wait")
+    site.write("beside", "x", "--wait")
     return datetime.datetime.now(datetime.timezone.utc).isoformat()
 
 
