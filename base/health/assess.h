@@ -107,6 +107,7 @@ struct folder_facts {
     bool has_overwrites;      /* the undo of that loss must replace files */
     bool has_vanished_since;  /* the folder was in sync after that loss, and now lacks files */
     uint64_t earlier_loss_ns; /* the time that then undoes an earlier removal; or 0 */
+    bool may_be_work;         /* the loss at `before_loss_ns`; a later one is undone already */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;
     const char *backup; /* that gets these files; or NULL */

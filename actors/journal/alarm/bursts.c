@@ -208,6 +208,7 @@ bursts_count(struct bursts *self, uint64_t lost, bool is_removal)
         subtract(&self->worst.lost, self->lost - lost);
         self->removed = MIN(self->removed, lost);
         self->earlier.lost = MIN(self->earlier.lost, lost);
+        self->deferred.lost = MIN(self->deferred.lost, lost - self->earlier.lost);
     } else if (lost > self->lost && latest->start_ns > 0) {
         extend_latest(self,
             &(struct burst){ latest->start_ns, latest->end_ns, .lost = lost - self->lost });
@@ -227,7 +228,7 @@ gets_own_time(const struct bursts *self, bool is_large)
     const struct burst *latest = &self->latest;
 
     if (self->is_tentative)
-        return is_large && !has_only_removed(latest);
+        return is_large;
     if (has_only_removed(latest))
         return is_large && self->earlier.start_ns == 0 && has_only_removed(&self->worst);
     return (is_large || size_of(latest) >= BURST_LARGE_FILES) && has_only_removed(&self->worst);
@@ -244,13 +245,14 @@ gets_own_time(const struct bursts *self, bool is_large)
  * must not merge its first with the clearing out. So only overwrites get a time of their own again.
  *
  * Many overwrites that are no large loss may be a small attack, and so get their undo. But they may also
- * be work, and so give way to a large loss.
- * Test: an_attack_gets_its_own_time_during_an_unanswered_alarm, in alarm_story.py.
+ * be work, and so give way to a large loss. Once that is undone, the alarm asks the user about them.
+ * Tests: an_attack_gets_its_own_time_during_an_unanswered_alarm, and
+ * a_small_attack_keeps_the_alarm_after_the_undo_of_a_large_one, in alarm_story.py.
  */
 void
 bursts_judge_latest(struct bursts *self, bool is_large)
 {
-    struct burst *earlier = &self->earlier;
+    struct burst *earlier = &self->earlier, *deferred = &self->deferred;
     const struct burst *worst = &self->worst;
 
     if (worst_includes_latest(self) && is_large)
@@ -259,7 +261,11 @@ bursts_judge_latest(struct bursts *self, bool is_large)
         return;
     if (earlier->start_ns == 0)
         earlier->start_ns = worst->start_ns;
-    if (!self->is_tentative) {
+    if (self->is_tentative) {
+        deferred->start_ns = deferred->start_ns > 0 ? deferred->start_ns : worst->start_ns;
+        deferred->lost += worst->lost;
+        deferred->young += worst->young;
+    } else {
         earlier->lost += worst->lost - MIN(worst->lost, worst->overwritten);
         earlier->removed += worst->removed;
     }
@@ -332,16 +338,35 @@ is_undone(const struct burst *burst)
     return is_few(size_of(burst), burst->removed + burst->overwritten);
 }
 
-/* The worst burst keeps its end, because the undo may still be replacing its files. */
+static bool
+worst_is_deferred(const struct bursts *self)
+{
+    return self->is_tentative && self->worst.start_ns == self->deferred.start_ns;
+}
+
+/*
+ * The worst burst keeps its end, because the undo may still be replacing its files. Those few must not
+ * count as files of a deferred burst that are back, so that one waits for them, too.
+ */
 bool
 bursts_end_later(struct bursts *self)
 {
-    if (self->earlier.start_ns == 0 || !is_undone(&self->worst))
+    const struct burst undone = self->worst, deferred = self->deferred;
+
+    if (self->earlier.start_ns == 0 || !is_undone(&undone))
         return false;
-    self->earlier.end_ns = MAX(self->worst.end_ns, self->latest.end_ns);
-    self->worst = self->earlier;
-    self->earlier = self->latest = (struct burst){ 0 };
-    self->is_tentative = false;
+    self->is_tentative = deferred.start_ns > 0 && !worst_is_deferred(self);
+    if (self->is_tentative) {
+        self->worst = (struct burst){ deferred.start_ns, .lost = deferred.lost + undone.lost,
+            .overwritten = size_of(&deferred), .young = deferred.young + undone.young,
+            .young_ns = deferred.start_ns - 1 };
+        self->deferred = (struct burst){ .start_ns = deferred.start_ns };
+    } else {
+        self->worst = self->earlier;
+        self->earlier = self->deferred = (struct burst){ 0 };
+    }
+    self->worst.end_ns = MAX(undone.end_ns, self->latest.end_ns);
+    self->latest = (struct burst){ 0 };
     return true;
 }
 
@@ -373,8 +398,9 @@ bursts_undo(const struct bursts *self, uint64_t alarm)
         is_burst ? worst->overwritten : self->lost - MIN(self->lost, self->removed) + worst->young;
     const uint64_t earlier_ns = is_undone(&self->earlier) ? 0 : self->earlier.start_ns - 1;
 
-    if (is_burst && worst->young > 0 && is_few(awaited(self), alarm))
-        return (struct undo){ worst->young_ns, .overwrites = true, .earlier_ns = earlier_ns };
+    if (worst_is_deferred(self) || (is_burst && worst->young > 0 && is_few(awaited(self), alarm)))
+        return (struct undo){ worst->young_ns, .overwrites = true,
+            .is_doubtful = worst_is_deferred(self), .earlier_ns = earlier_ns };
     return (struct undo){ is_burst ? worst->start_ns - 1 : self->before_loss_ns,
         .overwrites = overwritten > EDITS_MAX || !is_few(overwritten, alarm),
         .earlier_ns = earlier_ns };

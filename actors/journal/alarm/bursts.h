@@ -50,6 +50,7 @@ struct bursts {
     uint64_t is_dated;     /* an alarm has taken its time from `worst`, which therefore stays */
     struct burst earlier;  /* the removals that have raised the alarm before `worst` came */
     uint64_t is_tentative; /* `worst` came after those, but is no large loss by itself */
+    struct burst deferred; /* tentative ones that have given way to a large loss */
     struct burst renames; /* the times of the last run of renames, and of the damage that follows */
     struct burst ended;   /* the times of the attack whose alarm has ended today */
     uint64_t lost,
@@ -71,6 +72,7 @@ struct damage {
 struct undo {
     uint64_t at_ns; /* 0: the time of the snapshot */
     bool overwrites;
+    bool is_doubtful;    /* the burst may be work, and an undo of a later loss has kept it */
     uint64_t earlier_ns; /* of a second undo, which follows this one and replaces no file; or 0 */
     uint64_t ended_ns;   /* a moment after the burst; later changes are another matter */
 };
@@ -101,7 +103,7 @@ bool bursts_need_no_overwrite(const struct bursts *);
 
 /* An alarm begins or grows. Date it from the worst burst, if that holds most of the loss. */
 void bursts_date(struct bursts *);
-/* Return true, and go back to the earlier removals, if the burst that came after them is undone. */
+/* Return true, and go back to the loss before it, if a burst that got its own time is undone. */
 bool bursts_end_later(struct bursts *);
 /* Here and below, `alarm` is the largest number of lost files since the alarm began. */
 bool bursts_are_undone(const struct bursts *, uint64_t alarm);

@@ -89,13 +89,15 @@ lost_hashes_take(struct lost_hashes *self, uint64_t digest)
 void
 lost_hashes_keep_bursts(struct lost_hashes *self, const struct bursts *bursts)
 {
+    const uint64_t kept_from_ns =
+        bursts->deferred.start_ns > 0 ? bursts->deferred.start_ns : bursts->latest.start_ns;
     struct lost_content *content, *next;
 
     HASH_ITER(hh, self->table, content, next)
     {
         const uint64_t at_ns = content->record.at_ns;
 
-        if (!burst_covers(&bursts->worst, at_ns) && at_ns < bursts->latest.start_ns)
+        if (!burst_covers(&bursts->worst, at_ns) && at_ns < kept_from_ns)
             forget(self, content);
     }
 }

@@ -30,7 +30,7 @@ void lost_hashes_add(struct lost_hashes *, uint64_t digest, uint64_t at_ns); /* 
 /* Return when the last file with this content was lost; or 0 if the table has none. */
 uint64_t lost_hashes_time(const struct lost_hashes *, uint64_t digest);
 void lost_hashes_take(struct lost_hashes *, uint64_t digest); /* one file less; there must be one */
-/* Forget what neither the worst nor the latest burst has lost. */
+/* Forget what no undo waits for: the losses outside the worst, a deferred and the latest burst. */
 void lost_hashes_keep_bursts(struct lost_hashes *, const struct bursts *);
 
 struct bytes lost_hashes_save(struct lost_hashes *); /* the caller frees the result */

@@ -759,6 +759,7 @@ facts_of(struct journal *self, struct watched_folder *folder)
         facts.before_loss_ns = undo.at_ns;
         facts.earlier_loss_ns = undo.earlier_ns;
         facts.has_overwrites = undo.overwrites;
+        facts.may_be_work = undo.is_doubtful;
         facts.has_vanished_since = *facts.trouble &&
             (facts.code == HEALTH_FOLDER_UNREADABLE || facts.code == HEALTH_FOLDER_DIFFERS) &&
             last_sync_ns(self, folder) > undo.ended_ns;

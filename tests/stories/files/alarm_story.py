@@ -681,16 +681,48 @@ def test_a_small_attack_during_an_unanswered_alarm_is_undone_too(site):
 
 
 @pytest.mark.slow
-def test_many_edits_that_are_no_large_loss_do_not_date_a_later_attack(site):
+@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_beside])
+def test_many_edits_that_are_no_large_loss_do_not_date_a_later_attack(site, attack):
     others = {"other/%d" % number: b"other %d" % number for number in range(60)}
     make(site, others)
     old, _ = clear_out_and_work(site)
     edit(site, *list(others)[:21])
     before = files(site)
     at(site, 0)
-    encrypt_in_place(site, before)
+    attack(site, before)
     site.knarr(*printed(site))
-    assert files(site) == before and undos(site) == [old]
+    assert has_files(site, before) and undos(site) == [old]
+    site.run(*old)
+    assert undos(site) == [] and has_files(site, {**before, **JUNK})
+    site.knarr(*shlex.split(re.search(r"knarr (folder accept \S+)", check(site))[1]), "--yes")
+    stays_ok(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("are_young, is_hit_again", [(False, False), (False, True), (True, False), (True, True)])
+def test_a_small_attack_keeps_the_alarm_after_the_undo_of_a_large_one(site, are_young, is_hit_again):
+    small = {"small/%d" % number: b"small %d" % number for number in range(21)}
+    make(site, {"other/%d" % number: b"other %d" % number for number in range(60)})
+    make(site, {} if are_young else small)
+    old, _ = clear_out_and_work(site)
+    make(site, small if are_young else {})
+    at(site, 80)
+    encrypt_in_place(site, small)
+    at(site, 50)
+    edit(site, "thesis")
+    before = {**files(site), **small}
+    at(site, 0)
+    edit(site, *(name for name in before if is_hit_again or name not in small))
+    restart(site)
+    site.knarr(*printed(site))
+    assert undos(site) == [old]
+    site.run(*old)
+    restart(site)
+    assert undos(site) == []
+    has(site.knarr(*shlex.split(re.search(r"knarr (versions .*?) ; ", check(site))[1])), "small/20")
+    site.knarr("restore", site.path("source/small"), *re.search(r"own paths, with (.*? --overwrite)", check(site))[1].split())
+    assert files(site) == {**before, **JUNK}
+    stays_ok(site)
 
 
 @pytest.mark.slow
