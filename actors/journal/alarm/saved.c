@@ -61,41 +61,22 @@ static const struct {
 
 enum { UNSAVED_PART = 100 }; /* of the files may grow or move before we write the snapshot again */
 
-static uint64_t
-number_of(struct journal *journal, const struct alarm *self, const char *prefix)
-{
-    char *name = memory_print("%s%s", prefix, self->path);
-    const uint64_t number = catalog_number(journal->catalog, name);
-
-    free(name);
-    return number;
-}
-
-static void
-note_number(struct journal *journal, const struct alarm *self, const char *prefix, uint64_t number)
-{
-    char *name = memory_print("%s%s", prefix, self->path);
-
-    catalog_note_number(journal->catalog, name, number);
-    free(name);
-}
-
 uint64_t
 alarm_lost_files(struct journal *journal, const struct alarm *self)
 {
-    return number_of(journal, self, FOLDER_LOSSES);
+    return journal_folder_number(journal, FOLDER_LOSSES, self->path);
 }
 
 void
 alarm_save_lost_files(struct journal *journal, const struct alarm *self, uint64_t lost)
 {
-    note_number(journal, self, FOLDER_LOSSES, lost);
+    journal_note_folder_number(journal, FOLDER_LOSSES, self->path, lost);
 }
 
 uint64_t
 alarm_saved_snapshot_ns(struct journal *journal, const struct alarm *self)
 {
-    return number_of(journal, self, TAKEN);
+    return journal_folder_number(journal, TAKEN, self->path);
 }
 
 static uint64_t *
@@ -133,7 +114,8 @@ save_bursts(struct journal *journal, struct alarm *self)
 {
     for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
         if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
-            note_number(journal, self, saved_numbers[i].prefix, *number_in(&self->bursts, i));
+            journal_note_folder_number(journal, saved_numbers[i].prefix, self->path,
+                *number_in(&self->bursts, i));
     self->saved_bursts = self->bursts;
     if (self->overwritten.is_unsaved) {
         lost_hashes_keep_bursts(&self->overwritten, &self->bursts);
@@ -149,7 +131,7 @@ alarm_load_bursts(struct journal *journal, struct alarm *self)
     struct bursts *bursts = &self->bursts;
 
     for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
-        *number_in(bursts, i) = number_of(journal, self, saved_numbers[i].prefix);
+        *number_in(bursts, i) = journal_folder_number(journal, saved_numbers[i].prefix, self->path);
     self->saved_bursts = *bursts;
     /* Version 1.0 kept no count. With one that is too high, no burst gets the blame for its loss. */
     if (bursts->lost == 0 && bursts->worst.start_ns == 0 &&
@@ -173,7 +155,7 @@ alarm_save(struct journal *journal, struct alarm *self)
     bytes_add(&saved, bytes_view(&self->taken.all));
     bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
-    note_number(journal, self, TAKEN, self->head.taken_ns);
+    journal_note_folder_number(journal, TAKEN, self->path, self->head.taken_ns);
     self->overwritten.is_unsaved = self->removed.is_unsaved = true;
     save_bursts(journal, self);
     bytes_free(&saved);
@@ -213,7 +195,7 @@ load(struct journal *journal, struct alarm *self)
     char *name = memory_print(SAVED "%s", self->path);
     struct bytes saved = catalog_secret(journal->catalog, name);
 
-    parse(self, bytes_view(&saved), number_of(journal, self, TAKEN));
+    parse(self, bytes_view(&saved), journal_folder_number(journal, TAKEN, self->path));
     alarm_load_bursts(journal, self);
     load_hashes(journal, self, OVERWRITTEN, &self->overwritten);
     load_hashes(journal, self, REMOVED, &self->removed);

@@ -1,8 +1,10 @@
 #include "actors/journal/core/numbers.h"
 
 #include "base/clock.h"
+#include "base/memory.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define RECOVERIES "recoveries"
 #define LAST_RECOVERY RECOVERIES "/last_ns"
@@ -27,6 +29,26 @@ name_for_place(const char *beginning, const char *place_id, char name[ACCEPTED_N
 {
     snprintf(name, ACCEPTED_NAME_BYTES, "%s%s", beginning, place_id);
     return name;
+}
+
+uint64_t
+journal_folder_number(struct journal *self, const char *prefix, const char *path)
+{
+    char *name = memory_print("%s%s", prefix, path);
+    const uint64_t number = catalog_number(self->catalog, name);
+
+    free(name);
+    return number;
+}
+
+void
+journal_note_folder_number(struct journal *self, const char *prefix, const char *path,
+    uint64_t number)
+{
+    char *name = memory_print("%s%s", prefix, path);
+
+    catalog_note_number(self->catalog, name, number);
+    free(name);
 }
 
 void

@@ -40,6 +40,10 @@
 #define NODE_WAS_MEMBER "node/was_member"
 #define PROMOTION "promotion" /* as in FOLLOW */
 
+/* Read or write the number whose name is a prefix and the path of a watched folder's copy. */
+uint64_t journal_folder_number(struct journal *, const char *prefix, const char *path);
+void journal_note_folder_number(struct journal *, const char *prefix, const char *path, uint64_t);
+
 /* Have the next start scan the primary (replay/rebuild.c). The caller commits. */
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);

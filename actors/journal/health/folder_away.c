@@ -13,35 +13,13 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "base/clock.h"
-#include "base/memory.h"
 #include "base/names/patterns.h"
-
-#include <stdlib.h>
 
 /* Each prefix is followed by the path of the folder's copy. */
 #define SENT "folder:sent:"
 #define SENT_SETTINGS "folder:sent-settings:"
 
 enum { SAVE_S = 3600 };
-
-static uint64_t
-load(struct journal *self, const char *prefix, const char *path)
-{
-    char *name = memory_print("%s%s", prefix, path);
-    const uint64_t number = catalog_number(self->catalog, name);
-
-    free(name);
-    return number;
-}
-
-static void
-store(struct journal *self, const char *prefix, const char *path, uint64_t number)
-{
-    char *name = memory_print("%s%s", prefix, path);
-
-    catalog_note_number(self->catalog, name, number);
-    free(name);
-}
 
 static uint64_t
 digest_settings(struct journal *self, const struct conf_folder *conf)
@@ -55,8 +33,8 @@ load_unless_reported(struct journal *self, const struct conf_folder *conf, struc
 {
     if (away->has_reported)
         return;
-    away->sent_s = load(self, SENT, conf->target);
-    away->settings = load(self, SENT_SETTINGS, conf->target);
+    away->sent_s = journal_folder_number(self, SENT, conf->target);
+    away->settings = journal_folder_number(self, SENT_SETTINGS, conf->target);
 }
 
 /* A folder without away_days stores nothing, so that its changes cost no extra commits. */
@@ -65,16 +43,16 @@ folder_away_save(struct journal *self, const struct conf_folder *conf, struct fo
     bool is_exact)
 {
     const uint64_t sent_s = conf->away_days > 0 ? away->sent_s : 0;
-    const uint64_t saved_s = load(self, SENT, conf->target);
+    const uint64_t saved_s = journal_folder_number(self, SENT, conf->target);
     const bool is_close = !is_exact && sent_s > saved_s && sent_s < saved_s + SAVE_S;
 
     if (!away->has_reported || (sent_s == 0 && saved_s == 0))
         return;
     if ((sent_s == saved_s || is_close) &&
-        load(self, SENT_SETTINGS, conf->target) == away->settings)
+        journal_folder_number(self, SENT_SETTINGS, conf->target) == away->settings)
         return;
-    store(self, SENT, conf->target, sent_s);
-    store(self, SENT_SETTINGS, conf->target, sent_s > 0 ? away->settings : 0);
+    journal_note_folder_number(self, SENT, conf->target, sent_s);
+    journal_note_folder_number(self, SENT_SETTINGS, conf->target, sent_s > 0 ? away->settings : 0);
     journal_commit_soon(self);
 }
 
@@ -94,8 +72,8 @@ folder_away_note(struct journal *self, const struct conf_folder *conf, struct fo
 void
 folder_away_forget(struct journal *self, const char *path)
 {
-    store(self, SENT, path, 0);
-    store(self, SENT_SETTINGS, path, 0);
+    journal_note_folder_number(self, SENT, path, 0);
+    journal_note_folder_number(self, SENT_SETTINGS, path, 0);
 }
 
 bool

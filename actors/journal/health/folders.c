@@ -55,7 +55,7 @@ enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no ma
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key, *confirmed_key, *machine_key, *intact_key;
+    char *path, *baseline_key;
     uint64_t excludes_digest;
     struct alarm *alarm;
     struct version_gap version_gap;
@@ -159,7 +159,7 @@ save_baseline(struct journal *self, const struct watched_folder *folder, struct 
 static bool
 are_excludes_confirmed(struct journal *self, const struct watched_folder *folder)
 {
-    return catalog_number(self->catalog, folder->confirmed_key) ==
+    return journal_folder_number(self, CONFIRMED, folder->path) ==
         bind_to_recoveries(self->catalog, folder->excludes_digest);
 }
 
@@ -168,7 +168,7 @@ confirm_excludes(struct journal *self, const struct watched_folder *folder)
 {
     if (are_excludes_confirmed(self, folder))
         return;
-    catalog_note_number(self->catalog, folder->confirmed_key,
+    journal_note_folder_number(self, CONFIRMED, folder->path,
         bind_to_recoveries(self->catalog, folder->excludes_digest));
     journal_commit_soon(self);
 }
@@ -180,7 +180,7 @@ follow_excludes(struct journal *self, struct watched_folder *folder)
     folder->excludes_digest = patterns_digest(folder->conf->excludes);
     alarm_set_excludes(folder->alarm, folder->conf->excludes);
     if (self->conf->cluster.role != AS_STANDBY && !are_excludes_confirmed(self, folder))
-        catalog_note_number(self->catalog, folder->confirmed_key, 0);
+        journal_note_folder_number(self, CONFIRMED, folder->path, 0);
 }
 
 /* ---- the alarm --------------------------------------------------------------------------------- */
@@ -231,9 +231,6 @@ folder_new(struct journal *self, const char *path)
 
     folder->path = memory_print("%s", path);
     folder->baseline_key = memory_print(BASELINE "%s", path);
-    folder->confirmed_key = memory_print(CONFIRMED "%s", path);
-    folder->machine_key = memory_print(MACHINE "%s", path);
-    folder->intact_key = memory_print(INTACT "%s", path);
     folder->alarm = alarm_new(self, folder->path);
     folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
@@ -247,20 +244,8 @@ free_list(struct journal *self, struct watched_folder *folder)
         alarm_free(self, &folder->alarm);
         free(folder->path);
         free(folder->baseline_key);
-        free(folder->confirmed_key);
-        free(folder->machine_key);
-        free(folder->intact_key);
         free(folder);
     }
-}
-
-static void
-set_known(struct journal *self, const struct watched_folder *folder, bool is_known)
-{
-    char *name = memory_print(KNOWN "%s", folder->path);
-
-    catalog_note_number(self->catalog, name, is_known);
-    free(name);
 }
 
 static void
@@ -285,13 +270,13 @@ forget_if_removed(struct journal *self, const char *known_path)
         return;
     folder = folder_new(self, known_path);
     visit_baseline(self, folder, NULL);
-    catalog_note_number(self->catalog, folder->confirmed_key, 0);
-    catalog_note_number(self->catalog, folder->machine_key, 0);
+    journal_note_folder_number(self, CONFIRMED, folder->path, 0);
+    journal_note_folder_number(self, MACHINE, folder->path, 0);
     folder_away_forget(self, folder->path);
-    catalog_note_number(self->catalog, folder->intact_key, 0);
+    journal_note_folder_number(self, INTACT, folder->path, 0);
     alarm_forget(self, folder->alarm);
     note_at_stop(self, folder, false);
-    set_known(self, folder, false);
+    journal_note_folder_number(self, KNOWN, folder->path, 0);
     free_list(self, folder);
 }
 
@@ -331,7 +316,7 @@ folders_follow_conf(struct journal *self)
         follow_excludes(self, folder);
         folder_away_save(self, conf, &folder->away, false);
         if (journal_passed_seq(self->catalog) > 0) /* a recovery: the machine may be another now */
-            catalog_note_number(self->catalog, folder->machine_key, 0);
+            journal_note_folder_number(self, MACHINE, folder->path, 0);
         LL_APPEND(self->health->folders, folder);
     }
     free_list(self, old);
@@ -426,7 +411,7 @@ free_bytes(const struct journal *self)
 static uint64_t
 last_sync_ns(struct journal *self, const struct watched_folder *folder)
 {
-    return MAX(folder->current_ns, catalog_number(self->catalog, folder->intact_key));
+    return MAX(folder->current_ns, journal_folder_number(self, INTACT, folder->path));
 }
 
 static struct bytes
@@ -522,7 +507,7 @@ follow_alarm(struct journal *self, struct watched_folder *folder,
         if (m->flushed > folder->flushed && other->flushed == other->flushes && other->idle_seq > 0)
             other->idle_seq = self->newest_seq + 1;
     if (is_new) {
-        set_known(self, folder, true);
+        journal_note_folder_number(self, KNOWN, folder->path, 1);
         alarm_begin(self, folder->alarm);
         return;
     }
@@ -539,9 +524,9 @@ save_intact_time(struct journal *self, const struct watched_folder *folder)
     const bool is_gone = *folder->trouble && folder->code == HEALTH_FOLDER_UNREADABLE;
     const uint64_t intact_ns = is_gone ? folder->current_ns : 0;
 
-    if (folder->current_ns == 0 || intact_ns == catalog_number(self->catalog, folder->intact_key))
+    if (folder->current_ns == 0 || intact_ns == journal_folder_number(self, INTACT, folder->path))
         return;
-    catalog_note_number(self->catalog, folder->intact_key, intact_ns);
+    journal_note_folder_number(self, INTACT, folder->path, intact_ns);
     journal_commit_soon(self);
 }
 
@@ -567,7 +552,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     follow_alarm(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
     if (is_new) {
-        catalog_note_number(self->catalog, folder->machine_key, m->machine);
+        journal_note_folder_number(self, MACHINE, folder->path, m->machine);
         return;
     }
     folder_away_note(self, folder->conf, &folder->away, m);
@@ -637,7 +622,7 @@ pack_for_operator(struct journal *self, struct watched_folder *folder, struct by
     const struct message_folder extra = {
         .baseline = view_of(""),
         .missing = view_of(""),
-        .machine = catalog_number(self->catalog, folder->machine_key),
+        .machine = journal_folder_number(self, MACHINE, folder->path),
         .before_loss_ns = undo.at_ns,
         .earlier_loss_ns = undo.earlier_ns,
     };
