@@ -89,11 +89,16 @@ connect_again(struct report *report)
     return call.knarr;
 }
 
+/* Many states name the folder themselves. */
 static void
 print_state(const char *folder, const char *state, bool is_healthy)
 {
-    text_advice(stderr, "%sknarr: %s: %s", log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN),
-        folder, state);
+    const char *priority = log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN);
+
+    if (view_begins(view_of(state), folder))
+        text_advice(stderr, "%sknarr: %s", priority, state);
+    else
+        text_advice(stderr, "%sknarr: %s: %s", priority, folder, state);
 }
 
 static enum exit_code

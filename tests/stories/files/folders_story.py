@@ -1291,3 +1291,10 @@ def test_folder_add_resolves_the_path_and_the_watcher_follows_no_link_in_it(site
     needs_root()
     os.lchown(site.path("source"), 65534, 65534)
     has(site.refused("folder", "add", "source", URI), "symbolic link of another user")
+
+
+def test_the_watchers_log_names_the_folder_once(site):
+    watching(site, {"a": b"a"})
+    os.rename(site.path("source"), site.path("moved"))
+    until(lambda: "knarr: %s was renamed" % site.path("source") in site.logged(), "the line begins with the folder")
+    has(site.logged(), "knarr: %s: watching" % site.path("source"))
