@@ -48,12 +48,29 @@ advise_watcher(const struct recovery *self, const struct conf *conf, size_t inde
             service_is_packaged(conf->file) ? "add" : "watch", shell_word(folder->path).text);
 }
 
+/* Only the old settings say which directories of the primary are the copies of folders. */
+static void
+advise_unknown_folders(const struct recovery *self)
+{
+    recovery_say(self,
+        "No folder is watched, because knarr cannot know your folders without the old settings. "
+        "The status does not warn of that. If you had any, create each one if it is gone, add it "
+        "again with its excludes, and bring back the files that it lacks:");
+    recovery_say(self, "    " CMD "knarr folder add DIR" CMD_END);
+    recovery_say(self, "    " CMD "knarr restore DIR" CMD_END);
+    recovery_say(self,
+        "If its copy has another name than DIR, give that name after DIR. To see the copies: " CMD
+        "knarr ls viking://resources" CMD_END);
+}
+
 void
 recovery_advise_folders(const struct recovery *self, const struct conf *conf)
 {
     bool may_be_elsewhere = false;
     char time[MOMENT_BYTES];
 
+    if (conf->folder_count == 0 && self->location && !self->kit.settings && !self->suspect_text)
+        advise_unknown_folders(self);
     if (conf->folder_count == 0)
         return;
     if (self->suspect_text)

@@ -109,6 +109,29 @@ def test_a_recovery_without_the_key_says_that_it_knows_no_other_backup(site):
     assert content_of(site.path("rest", RESOURCES, "letters/1")) == b"one"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("source, is_folder_lost", [("far", True), ("far", False), ("survivor", True)])
+def test_a_recovery_without_the_settings_says_that_no_folder_is_watched(site, source, is_folder_lost):
+    two_backups(site)
+    add_folder_without_a(site)
+    site.stop()
+    os.rename(site.path("machine/data/viking"), site.path("survivor"))
+    shutil.rmtree(site.path("machine"))
+    if is_folder_lost:
+        os.remove(site.path("letters/1"))
+    said = recover(site, "--dir", "files", "--port", "0", source=source)
+    has(said, "No folder is watched")
+    site.start()
+    has(site.knarr(*re.search(r"knarr (ls .*)", said)[1].split()), "letters")
+    add, restore = (command.split() + [site.path("letters")] for command in re.findall(r"knarr (.*) DIR\n", said))
+    site.knarr(*add)
+    site.run("wait")
+    site.knarr(*restore, code=int(not is_folder_lost))
+    assert content_of(site.path("letters/1")) == b"one"
+    replace(site.path("letters/2"), "two")
+    until(lambda: site.run("cat", "letters/2").stdout == b"two", "the folder is watched")
+
+
 # ---- the settings --------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("encrypts", [True, pytest.param(False, marks=pytest.mark.slow)])
