@@ -41,6 +41,18 @@ is_stored_link(struct knarr *knarr, const struct knarr_entry *entry, struct knar
     return is_link;
 }
 
+static void
+get_into_file(struct call *call, const struct knarr_entry *entry, struct tree_file target,
+    const struct knarr_read_options *read_options, const struct frontend *frontend,
+    struct knarr_result *result)
+{
+    const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
+    const struct stored_access access = access_ask(call->knarr, frontend, entry->uri);
+
+    (!is_typed && local_is_link(target.path) ? target_copy : target_get)(call->knarr, entry,
+        &access, target, read_options, frontend, result);
+}
+
 /*
  * Download a file, or with -r recreate a symbolic link.  get follows a path that the user has
  * typed, so such a path never becomes a link.
@@ -64,10 +76,8 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree
         symlink_get(call->knarr, NULL, entry, target, &frontend, result);
     else if (strcmp(target.path, "-") == 0)
         transfer_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
-    else if (!is_typed && local_is_link(target.path))
-        target_copy(call->knarr, entry, target, read_options, &frontend, result);
     else
-        target_get(call->knarr, entry, target, read_options, &frontend, result);
+        get_into_file(call, entry, target, read_options, &frontend, result);
     progress_end(&progress);
 }
 
@@ -195,6 +205,10 @@ run_get(struct call *call)
         code = get_found(call, &found, &read_options);
     else
         code = call_refused(&result);
+    if (access_first_withheld())
+        call_notice("only you can read some private files now, such as %s. Their name or their "
+                    "directory belongs to a user or a group that may have no right to them",
+            access_first_withheld());
     knarr_result_clear(&result);
     call_free_uri(&found);
     return code;

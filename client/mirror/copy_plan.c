@@ -290,6 +290,8 @@ add_remote(void *context, const struct knarr_entry *entry)
     } else {
         item.is_link = symlink_is_marked(entry);
         take_entry(&item, entry);
+        if (!list->plan->is_upload)
+            item.access = access_parse_below(entry->attributes, &list->directory->access);
         item.hash = memory_print("%s", entry->hash);
         if (list->plan->usual.are_known && metadata_has_lines(entry->attributes))
             item.attributes = memory_print("%s", entry->attributes);
@@ -508,6 +510,8 @@ compare_tops(struct copy_plan *self)
         return;
     top = self->is_upload ? local : remote;
     top.path = memory_copy("", 0);
+    if (!self->is_upload)
+        top.access = access_ask(self->knarr, self->frontend, self->uri);
     top.keeps_attributes = has_local && has_remote;
     top.needs_copy = top.has_other_time = !top.keeps_attributes;
     if (self->is_upload && top.needs_copy)

@@ -17,6 +17,7 @@
 
 #include "client/mirror/frontend.h"
 #include "client/mirror/hash_cache.h"
+#include "client/mirror/metadata/access.h"
 #include "client/mirror/metadata/metadata.h"
 #include "client/mirror/own_secrets.h"
 
@@ -33,7 +34,8 @@ struct copy_item {
     uint32_t mode;    /* permission bits */
     struct {
         uint32_t mode, owner, group;
-    } local; /* as in struct stat */
+    } local;                     /* as in struct stat */
+    struct stored_access access; /* in a download */
     bool is_directory;
     bool is_link;       /* symbolic; counts as a file */
     bool replaces_link; /* the target has a link */
@@ -48,6 +50,7 @@ struct copy_item {
     bool has_omissions;    /* the lines lack an ACL or an attribute */
     bool has_other_time;   /* a directory: now, or after the work on its entries */
     bool keeps_attributes; /* leave mode and time alone, as for a top that exists already */
+    bool is_exposed;       /* see access_is_exposed() */
     bool is_failed;        /* cannot be examined; or a directory that cannot be created */
 };
 

@@ -171,11 +171,18 @@ local_inherit_owners(bool inherits)
     inherits_owners = inherits;
 }
 
-static void
-give_owner(int fd, const struct stat *model)
+void
+local_give_owner(int fd, const struct stat *model)
 {
     if (fchownat(fd, "", model->st_uid, model->st_gid, AT_EMPTY_PATH) != 0)
         (void) !fchownat(fd, "", (uid_t) -1, model->st_gid, AT_EMPTY_PATH);
+}
+
+bool
+local_find_owner(int directory, const char *replaced, struct stat *model)
+{
+    return (replaced && fstatat(directory, replaced, model, AT_SYMLINK_NOFOLLOW) == 0) ||
+        (inherits_owners && fstat(directory, model) == 0);
 }
 
 void
@@ -183,9 +190,8 @@ local_keep_owner(int fd, int directory, const char *replaced)
 {
     struct stat model;
 
-    if (fstatat(directory, replaced, &model, AT_SYMLINK_NOFOLLOW) == 0 ||
-        (inherits_owners && fstat(directory, &model) == 0))
-        give_owner(fd, &model);
+    if (local_find_owner(directory, replaced, &model))
+        local_give_owner(fd, &model);
 }
 
 static int
@@ -201,7 +207,7 @@ make_directory(int parent, const char *name, mode_t mode, bool inherits)
     if (fd < 0 && !is_new)
         errno = EEXIST;
     if (fd >= 0 && is_new && inherits && fstat(parent, &model) == 0)
-        give_owner(fd, &model);
+        local_give_owner(fd, &model);
     return fd;
 }
 

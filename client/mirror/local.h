@@ -65,6 +65,9 @@ bool local_set_mode(struct tree_file, uint32_t mode);
 void local_set_mtime(struct tree_file, uint64_t mtime_ns);
 /* Give a new file the owner and the group of the entry that it will replace, if this user may. */
 void local_keep_owner(int fd, int directory, const char *replaced);
+/* The two steps of that. `replaced` may be NULL. False: the new entry stays ours. */
+bool local_find_owner(int directory, const char *replaced, struct stat *model);
+void local_give_owner(int fd, const struct stat *model);
 /*
  * While this is set, an entry that replaces nothing gets the owner and the group of its directory.
  */

@@ -117,15 +117,16 @@ struct temporary {
     int directory; /* or -1 */
     int fd;        /* or -1 */
     char *name;    /* NULL: there is no temporary file */
-    const char *final_name;
+    struct tree_file target;
+    const struct stored_access *access;
     int error; /* errno of the first failure, or 0 */
 };
 
 static struct temporary
-temporary_open(struct tree_file target)
+temporary_open(struct tree_file target, const struct stored_access *access)
 {
-    struct temporary self = { local_open_parent(target), -1, local_temporary_name(""),
-        .final_name = local_name(target.below) };
+    struct temporary self = { local_open_parent(target), -1, local_temporary_name(""), target,
+        .access = access };
 
     if (self.directory >= 0)
         self.fd = openat(self.directory, self.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -150,10 +151,10 @@ temporary_set_attributes(const struct temporary *self, uint32_t mode, uint64_t m
 {
     struct timespec times[2];
 
-    local_keep_owner(self->fd, self->directory, self->final_name);
     if (read->stale_ms == 0)
         futimens(self->fd, local_times(mtime_ns, times));
-    return fchmod(self->fd, mode & 0777) == 0;
+    return access_set_replacement(self->fd, self->directory, self->target, mode & 0777,
+        self->access);
 }
 
 static void
@@ -172,7 +173,7 @@ temporary_publish(struct temporary *self)
 
     self->fd = -1;
     if (close(fd) == 0 &&
-        renameat(self->directory, self->name, self->directory, self->final_name) == 0)
+        renameat(self->directory, self->name, self->directory, local_name(self->target.below)) == 0)
         temporary_forget_name(self);
     else
         self->error = errno;
@@ -219,11 +220,12 @@ store(struct temporary *self, const struct knarr_entry *entry, struct tree_file 
 }
 
 static enum knarr_outcome
-replace_file(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
+replace_file(struct knarr *knarr, const struct knarr_entry *entry,
+    const struct stored_access *access, struct tree_file target,
     const struct knarr_read_options *read_options, const struct frontend *frontend,
     struct knarr_result *result)
 {
-    struct temporary temporary = temporary_open(target);
+    struct temporary temporary = temporary_open(target, access);
     struct local_target self = { temporary.fd, temporary.error, .frontend = frontend };
 
     if (!self.error && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
@@ -304,7 +306,8 @@ find_redirected_stream(struct tree_file target)
 }
 
 enum knarr_outcome
-target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
+target_copy(struct knarr *knarr, const struct knarr_entry *entry,
+    const struct stored_access *access, struct tree_file target,
     const struct knarr_read_options *read_options, const struct frontend *frontend,
     struct knarr_result *result)
 {
@@ -314,13 +317,13 @@ target_copy(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fi
             target.path, read_options, frontend, result);
     if (!frontend_allows(frontend, knarr, entry->uri, target, result))
         return result->outcome;
-    return replace_file(knarr, entry, target, read_options, frontend, result);
+    return replace_file(knarr, entry, access, target, read_options, frontend, result);
 }
 
 enum knarr_outcome
-target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_read_options *read_options, const struct frontend *frontend,
-    struct knarr_result *result)
+target_get(struct knarr *knarr, const struct knarr_entry *entry, const struct stored_access *access,
+    struct tree_file target, const struct knarr_read_options *read_options,
+    const struct frontend *frontend, struct knarr_result *result)
 {
     struct knarr_entry masked = *entry;
     const mode_t mask = umask(0);
@@ -336,7 +339,7 @@ target_get(struct knarr *knarr, const struct knarr_entry *entry, struct tree_fil
             openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC), target.path, read_options,
             frontend, result);
     masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
-    return target_copy(knarr, &masked, target, read_options, frontend, result);
+    return target_copy(knarr, &masked, access, target, read_options, frontend, result);
 }
 
 /* ---- batches ----------------------------------------------------------------------------- */
@@ -365,7 +368,7 @@ temporary_write(const struct target_file *file, const struct knarr_file *read)
         self.directory = local_open_parent(file->target);
         self.error = self.directory < 0 ? errno : 0;
     } else {
-        self = temporary_open(file->target);
+        self = temporary_open(file->target, &file->access);
     }
     if (self.fd >= 0 &&
         (disk_append_sparse(self.fd, read->bytes, size, 0) != 0 ||

@@ -17,22 +17,26 @@
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
 #include "client/mirror/local.h"
+#include "client/mirror/metadata/access.h"
 
 /*
  * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout,
  * is followed.  An error of the local file becomes the result's reason.
  */
-enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *, struct tree_file,
-    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
+enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *,
+    const struct stored_access *, struct tree_file, const struct knarr_read_options *,
+    const struct frontend *, struct knarr_result *);
 
-/* Fetch a file of a tree: the mode is exact, and a link is never followed. */
-enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *, struct tree_file,
-    const struct knarr_read_options *, const struct frontend *, struct knarr_result *);
+/* Fetch a file of a tree: the umask does not apply, and a link is never followed. */
+enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *,
+    const struct stored_access *, struct tree_file, const struct knarr_read_options *,
+    const struct frontend *, struct knarr_result *);
 
 struct target_file {
     struct tree_file target;
-    bool is_link;   /* the content is the link's target, and has a NUL behind it */
-    bool is_new;    /* it may replace nothing */
+    bool is_link; /* the content is the link's target, and has a NUL behind it */
+    bool is_new;  /* it may replace nothing */
+    struct stored_access access;
     bool is_stored; /* the result */
 };
 

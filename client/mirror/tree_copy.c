@@ -420,7 +420,8 @@ get_alone(struct tree_copy *self, const struct target_file *file, const struct k
     if (file->is_link)
         symlink_get(plan->knarr, NULL, &entry, file->target, plan->frontend, &result);
     else
-        target_copy(plan->knarr, &entry, file->target, self->read_options, plan->frontend, &result);
+        target_copy(plan->knarr, &entry, &file->access, file->target, self->read_options,
+            plan->frontend, &result);
     count_file(self, copy_check_result(plan, &result));
 }
 
@@ -509,7 +510,7 @@ get_entry(struct tree_copy *self, struct copy_item *item, const char *path, cons
 {
     struct downloads *batch = self->downloads;
     struct target_file file = { copy_tree_file(self->plan, path), item->is_link,
-        .is_new = item->is_new };
+        .is_new = item->is_new, .access = item->access };
     struct knarr_file read = { uri, NULL, (size_t) item->size, item->mode,
         .mtime_ns = item->mtime_ns };
 
@@ -529,9 +530,10 @@ get_entry(struct tree_copy *self, struct copy_item *item, const char *path, cons
 
 /* Create a directory in this parent, and open it.  The next sync covers the new name. */
 static int
-make_in(struct downloads *batch, int parent, const char *name, mode_t mode)
+make_in(struct downloads *batch, int parent, const char *name, const struct copy_item *item,
+    const char *path)
 {
-    const int fd = local_make_directory(parent, name, mode);
+    const int fd = access_make_directory(parent, name, path, item->mode | S_IRWXU, &item->access);
 
     if (fd >= 0)
         shared_sync_add(batch->sync, parent, &batch->sync_error);
@@ -540,14 +542,14 @@ make_in(struct downloads *batch, int parent, const char *name, mode_t mode)
 
 /* Create the missing top, and open it for all that follows. */
 static bool
-make_top(struct tree_copy *self, mode_t mode)
+make_top(struct tree_copy *self, const struct copy_item *item)
 {
     struct copy_plan *plan = self->plan;
     char *above = memory_print("%s", plan->directory), *name = memory_print("%s", plan->directory);
     const int parent = local_open_top(dirname(above));
 
     if (parent >= 0) {
-        plan->top_fd = make_in(self->downloads, parent, basename(name), mode);
+        plan->top_fd = make_in(self->downloads, parent, basename(name), item, plan->directory);
         close(parent);
     }
     free(above);
@@ -557,8 +559,7 @@ make_top(struct tree_copy *self, mode_t mode)
 
 /* Make the entry a real directory.  No later rename can replace a directory with a link. */
 static bool
-make_directory(struct tree_copy *self, const struct copy_item *item, struct tree_file file,
-    mode_t mode)
+make_directory(struct tree_copy *self, const struct copy_item *item, struct tree_file file)
 {
     const int parent = local_open_parent(file);
     const char *name = local_name(file.below);
@@ -568,9 +569,19 @@ make_directory(struct tree_copy *self, const struct copy_item *item, struct tree
         return false;
     if (item->replaces_link && readlinkat(parent, name, &(char){ 0 }, 1) > 0)
         unlinkat(parent, name, 0);
-    fd = make_in(self->downloads, parent, name, mode);
+    fd = make_in(self->downloads, parent, name, item, file.path);
     close(parent);
     return fd >= 0 && close(fd) == 0;
+}
+
+/* The user has chosen the top, so it need not have the stored owner, as long as nobody has planted it. */
+static bool
+is_exposed(const struct copy_item *item, struct tree_file file, bool has_failed_chmod)
+{
+    const struct stored_access unstated = access_parse(NULL);
+
+    return access_is_exposed(file, item->mode, &item->access, has_failed_chmod) &&
+        (!item->keeps_attributes || access_is_exposed(file, item->mode, &unstated, false));
 }
 
 /*
@@ -582,21 +593,25 @@ get_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
 {
     const struct tree_file file = copy_tree_file(self->plan, path);
     const mode_t mode = item->mode | S_IRWXU;
+    bool has_mode = true;
 
     item->is_failed = refuses_alias(self, item->is_new, path, uri);
     if (item->is_failed)
         return;
     if (item->needs_copy &&
-        !(*item->path ? make_directory(self, item, file, mode) : make_top(self, mode))) {
+        !(*item->path ? make_directory(self, item, file) : make_top(self, item))) {
         copy_report_errno(self->plan, path, "made");
         item->is_failed = true;
         return;
     }
-    if (item->needs_copy)
-        item->has_other_mode = true; /* because of the umask */
-    else if (!item->keeps_attributes &&
-        (item->has_other_mode || (item->has_other_time && mode != item->mode)))
-        item->has_other_mode |= local_set_mode(file, mode);
+    if (item->needs_copy) {
+        item->has_other_mode = true;
+    } else if (!item->keeps_attributes &&
+        (item->has_other_mode || (item->has_other_time && mode != item->mode))) {
+        has_mode = access_set_existing(file, mode, &item->access);
+        item->has_other_mode |= has_mode;
+    }
+    item->is_exposed = is_exposed(item, file, !has_mode);
 }
 
 /*
@@ -612,8 +627,20 @@ get_attributes(struct tree_copy *self, struct copy_item *item, const char *path,
     shared_sync_add_path(self->downloads->sync, file, &self->downloads->sync_error);
     if (item->is_directory)
         local_set_mtime(file, item->mtime_ns);
-    if (item->has_other_mode && !local_set_mode(file, item->mode))
+    if (item->has_other_mode && !access_set_existing(file, item->mode, &item->access))
         copy_report_errno(self->plan, path, "given its mode");
+}
+
+/* Close an item to all but us, because its directory no longer protects it. */
+static void
+close_item(struct copy_item *item, const char *path)
+{
+    if (item->is_link)
+        return;
+    item->mode &= S_IRWXU;
+    item->access.owner = ACCESS_NOBODY;
+    item->has_other_mode |= item->is_directory;
+    access_note_withheld(path);
 }
 
 static const struct direction from_server = { get_directory, get_entry, get_batch, get_attributes };
@@ -623,6 +650,8 @@ static const struct direction from_server = { get_directory, get_entry, get_batc
 static void
 begin_item(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
+    if (self->plan->items.at[item->parent].is_exposed)
+        close_item(item, path);
     if (self->plan->items.at[item->parent].is_failed)
         item->is_failed = true; /* the directory's error is enough */
     else if (item->is_directory)

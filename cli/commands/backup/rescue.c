@@ -191,6 +191,7 @@ download(const struct rescue *self, const struct knarr_entry *entry,
     struct knarr *knarr = self->call->knarr;
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
+    const struct stored_access access = { ACCESS_ANYBODY, .group = ACCESS_UNSTATED };
     struct tree_file target;
     const int error = choose_target(self, below, path_origin(entry->uri), &target);
 
@@ -201,7 +202,7 @@ download(const struct rescue *self, const struct knarr_entry *entry,
         symlink_get(knarr, self->backup, entry, target, &frontend, result) != KNARR_DONE) {
         knarr_result_clear(result); /* a disk without links gets a file with the link's target */
         progress_begin(&progress, local_name(entry->uri), entry->size);
-        target_copy(knarr, entry, target, &from_place, &frontend, result);
+        target_copy(knarr, entry, &access, target, &from_place, &frontend, result);
         progress_end(&progress);
     }
     if (result->outcome == KNARR_DONE)

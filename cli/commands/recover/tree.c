@@ -21,6 +21,7 @@
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
 #include "base/system/rights.h"
+#include "client/mirror/metadata/access.h"
 #include "client/mirror/symlink.h"
 #include "conf/places.h"
 
@@ -37,6 +38,7 @@ struct pending {
     struct pending *next;
     char *path;
     uint32_t mode;
+    struct stored_access access;
     uint64_t mtime_ns;
 };
 
@@ -299,12 +301,38 @@ make_link(const struct tree *self, const struct catalog_row *row, const struct s
     return 0;
 }
 
+static struct stored_access
+access_of(const struct catalog_row *row)
+{
+    char *attributes = view_dup(row->attributes);
+    const struct stored_access access = access_parse(attributes);
+
+    free(attributes);
+    return access;
+}
+
+/* The file has got its group, and perhaps an ACL, from the user's directory. */
+static void
+narrow_file(const struct tree *self, const struct catalog_row *row)
+{
+    const int fd = disk->openat(self->primary_fd, row->path + 1, O_PATH | O_CLOEXEC, 0);
+    const struct stored_access access = access_of(row);
+    struct stat found;
+
+    if (fd < 0)
+        return;
+    if (disk->stat(fd, &found) == 0)
+        access_set_new(fd, found.st_mode & 0777, &access);
+    disk->close(fd);
+}
+
 /* Network and FUSE file systems may not know RENAME_NOREPLACE. The caller has just looked. */
 static int
 move_file(const struct tree *self, const struct catalog_row *row, const struct spot *spot)
 {
     const char *from = row->path + 1;
 
+    narrow_file(self, row);
     if (renameat2(self->primary_fd, from, spot->parent, spot->name, RENAME_NOREPLACE) == 0)
         return 0;
     return errno == EINVAL && renameat(self->primary_fd, from, spot->parent, spot->name) == 0
@@ -349,13 +377,13 @@ deliver_file(struct tree *self, const struct catalog_row *row, const struct spot
 }
 
 static void
-set_mode(const struct spot *directory, uint32_t mode)
+set_mode(const struct spot *directory, uint32_t mode, const struct stored_access *access)
 {
     const int fd =
         disk->openat(directory->parent, directory->name, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
 
     if (fd >= 0) {
-        disk->chmod(fd, mode);
+        access_set_new(fd, mode, access);
         disk->close(fd);
     }
 }
@@ -363,6 +391,7 @@ set_mode(const struct spot *directory, uint32_t mode)
 static int
 deliver_directory(struct tree *self, const struct catalog_row *row, const struct spot *spot)
 {
+    const struct stored_access access = access_of(row);
     struct pending *pending;
     struct stat found;
 
@@ -371,10 +400,11 @@ deliver_directory(struct tree *self, const struct catalog_row *row, const struct
     if (disk->statat(spot->parent, spot->name, &found) != 0 || !S_ISDIR(found.st_mode))
         return EEXIST;
     if ((found.st_mode & 0700) != 0700) /* an earlier run has closed it */
-        set_mode(spot, (found.st_mode & 07777) | 0700);
+        set_mode(spot, (found.st_mode & 0777) | 0700, &access);
     pending = memory_new(sizeof *pending);
     *pending = (struct pending){ .path = view_dup(view_of(row->path)),
-        .mode = (found.st_mode & 07000) | directory_mode(self, row->path, row->mode),
+        .mode = directory_mode(self, row->path, row->mode),
+        .access = access,
         .mtime_ns = row->mtime_ns ? row->mtime_ns : row->changed_ns };
     LL_PREPEND(self->pending, pending);
     return 0;
@@ -414,7 +444,7 @@ finish_directories(struct tree *self)
         struct spot spot = spot_open(self, entry->path, false);
 
         utimensat(spot.parent, spot.name, local_times(entry->mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-        set_mode(&spot, entry->mode | (self->has_all ? 0 : 0700));
+        set_mode(&spot, entry->mode | (self->has_all ? 0 : 0700), &entry->access);
         spot_close(&spot);
         free(entry->path);
         free(entry);
