@@ -169,3 +169,13 @@ def test_a_mac_vouches_for_files_and_directories(site):
     site.in_sync()
     same((unvouched(site, *words, "--from", "far"), counted(restore(site, *words))), ([], 0))
     same(content_of(source(site, "cron.d/zy")), NOTE)
+
+
+def test_an_owner_counts_like_content(site):
+    watched_at_a_worker(site, {"d/given away": b"g", "d/same": b"s"})
+    words = [source(site), "--at", moment(site), "--overwrite"]
+    for name in "d", "d/given away":
+        os.chown(source(site, name), 12345, -1)
+    site.in_sync()
+    same(unvouched(site, *words), ["d", "d/given away"])
+    same((counted(restore(site, *words)), os.stat(source(site, "d/given away")).st_uid), (2, 0))
