@@ -176,6 +176,36 @@ availability_of(struct manifest *manifest, const struct message_item *row)
     return history_availability(manifest, row);
 }
 
+static bool
+has_same_write(const struct message_item *one, const struct message_item *other)
+{
+    return one->hash.length > 0 && view_equal(one->hash, other->hash) &&
+        one->mtime_ns == other->mtime_ns;
+}
+
+/*
+ * Return true if the old row `other` takes one of the day's places from `own`. The rows of one write
+ * differ only in mode or metadata lines. They compete with each other, but against another write
+ * only the last of them counts. Otherwise a few `chown -R` would push out the day's contents.
+ *
+ * Test: changes_of_the_owner_push_out_no_content, in backup_history_test.c.
+ */
+static bool
+counts_as_version(struct backup *self, const char *path, const struct message_item *other,
+    const struct message_item *own)
+{
+    struct item next = { .path = NULL };
+    bool counts;
+
+    if (has_same_write(other, own))
+        return true;
+    if (!history_row_after(&self->manifest, path, other->arrival, &next))
+        manifest_get(&self->manifest, path, &next);
+    counts = !has_same_write(other, &next.row);
+    item_fini(&next);
+    return counts;
+}
+
 /*
  * Return true if the version is one of the first or the last of its day, depending on `next`. If we
  * meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces only
@@ -216,7 +246,8 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
         }
         if (other.row.seq == row->seq && own_rows < OWN_ROWS_MAX)
             own_rows++;
-        else if (availability_of(&self->manifest, &other.row) >= own)
+        else if (counts_as_version(self, path, &other.row, row) &&
+            availability_of(&self->manifest, &other.row) >= own)
             count++;
     }
     item_fini(&other);

@@ -39,6 +39,30 @@ a_version_with_a_new_key_keeps_its_place_in_the_day(void)
 }
 
 static void
+write_and_change_owners(const char *content)
+{
+    for (int i = 0; i < 5; i++) {
+        struct message_item row = row_at(++position, "/a", PUT);
+
+        row.attributes = view_of(i % 2 ? "knarr.owner: 1\n" : "knarr.owner: 2\n");
+        offer_row(row, content, i == 0 ? inlined : plain);
+        check(result_of(position) == DONE);
+    }
+}
+
+/* The day keeps the same contents as without these changes. See counts_as_version(). */
+static void
+changes_of_the_owner_push_out_no_content(void)
+{
+    begin();
+    for (char content[] = "a"; *content <= 'j'; content[0]++)
+        write_and_change_owners(content);
+    pass_days(3);
+    check(keeps("a b g h i old"));
+    end_backup();
+}
+
+static void
 a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point(void)
 {
     begin();
@@ -697,6 +721,7 @@ static const struct test tests[] = {
         a_busy_path_keeps_its_first_and_last_versions_and_an_hourly_point },
     { "a version with a new key keeps its place in the day",
         a_version_with_a_new_key_keeps_its_place_in_the_day },
+    { "changes of the owner push out no content", changes_of_the_owner_push_out_no_content },
     { "a jump of the clock and a lower setting end no version",
         a_jump_of_the_clock_and_a_lower_setting_end_no_version },
     { "a repeated seq and forged fields do not rewrite the past",
