@@ -301,3 +301,12 @@ rules_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_
         .is_quorum_reduced = conf_quorum_needs_memory(conf),
         .max_lag_ms = conf->settings.max_lag_s * 1000 };
 }
+
+struct view
+rules_unknown_metadata(const struct conf *conf, const char *path)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (path_is_under(view_of(path), view_of(conf->folders[i].target)))
+            return view_of(METADATA_UNKNOWN);
+    return view_of("");
+}

@@ -76,6 +76,12 @@ uint64_t rules_redirect_targets(const struct conf *, const char *path, uint64_t 
 /* Return true if the rename of a directory may bring a file under another rule. */
 bool rules_differ_after_rename(const struct conf *, const char *directory, const char *to);
 
+/*
+ * Return the attributes for a row that no watcher has described. In a watched folder, an entry without
+ * metadata lines has the usual owner, so there they say that the owner is unknown.
+ */
+struct view rules_unknown_metadata(const struct conf *, const char *path);
+
 struct renamed_file {
     const char *path, *to;
     uint64_t size;

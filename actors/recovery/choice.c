@@ -14,6 +14,7 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
+#include "actors/encryption/form.h"
 #include "actors/journal/notes.h"
 #include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
@@ -47,17 +48,51 @@ has_same_content(const struct message_item *a, const struct message_item *b)
     return is_same_write || view_equal(a->hash, b->hash);
 }
 
-/* If an excluded row lacks its attributes, take them from the best row with the same content. */
-static void
-complete_attributes(const struct choice *self, struct message_item *row)
+/* Return the best row that has the attributes of an excluded one, or NULL. */
+static const struct message_item *
+find_included(const struct choice *self, const struct message_item *row)
 {
-    if (!row->excluded || row->attributes.length > 0 || row->hash.length == 0)
+    for (const struct candidate *other = self->all; other < self->end; other++) {
+        const bool is_same = row->kind == MKDIR
+            ? other->row.kind == MKDIR && other->row.seq == row->seq
+            : row->hash.length > 0 && has_same_content(&other->row, row);
+
+        if (is_same && !other->row.excluded)
+            return &other->row;
+    }
+    return NULL;
+}
+
+/*
+ * If an excluded row lacks its attributes, take them from the best row with the same content. The
+ * metadata lines count only from the same change. And a version that stands in for a newer one may
+ * date from before the folder's usual owner, so without lines, its owner is unknown.
+ */
+static void
+complete_attributes(const struct choice *self, struct candidate *candidate)
+{
+    const struct conf *conf = self->attempt.run->conf;
+    const struct form plain = form_plain(conf->keys);
+    const char *const path = self->attempt.path;
+    struct message_item *row = &candidate->row;
+    const struct message_item *included = row->excluded ? find_included(self, row) : NULL;
+    const bool stands_in = row->seq != self->all->row.seq;
+    struct attributes own, other;
+
+    if (!included && !stands_in)
         return;
-    for (const struct candidate *other = self->all; other < self->end; other++)
-        if (!other->row.excluded && has_same_content(&other->row, row)) {
-            row_take_attributes(row, other->row.attributes);
-            return;
-        }
+    form_attributes(&plain, path, row->attributes, &own);
+    if (included && attributes_ordinary(attributes_view(&own)).length == 0) {
+        form_attributes(&plain, path, included->attributes, &other);
+        attributes_combine(&own, attributes_view(&other),
+            attributes_view(included->seq == row->seq ? &other : &own));
+    }
+    if (stands_in && !attributes_have_metadata(attributes_view(&own)))
+        attributes_combine(&own, attributes_view(&own), rules_unknown_metadata(conf, path));
+    if (own.length == 0)
+        return;
+    candidate->completed = view_dup(attributes_view(&own));
+    row_take_attributes(row, view_of(candidate->completed));
 }
 
 /*
@@ -135,13 +170,16 @@ bring_newest(struct choice *self)
         if (is_removed_before_base(self, candidate))
             continue;
         if (has_become_directory(self, candidate))
-            candidate->row =
-                (struct message_item){ .seq = candidate->row.seq, .kind = MKDIR, .mode = 0755 };
+            candidate->row = (struct message_item){ .seq = candidate->row.seq,
+                .kind = MKDIR,
+                .mode = 0755,
+                .attributes = rules_unknown_metadata(attempt->run->conf, attempt->path) };
         attempt->version = &candidate->row;
+        if (candidate->row.kind != MKDIR)
+            complete_hash(self, &candidate->row);
+        complete_attributes(self, candidate);
         if (candidate->row.kind == MKDIR)
             return candidate;
-        complete_hash(self, &candidate->row);
-        complete_attributes(self, &candidate->row);
         if (candidate->row.kind == REMOVE)
             continue;
         if (failed_hash.length > 0 && view_equal(failed_hash, candidate->row.hash))
@@ -178,8 +216,10 @@ choice_init(struct choice *self)
 static void
 choice_fini(struct choice *self)
 {
-    for (struct candidate *candidate = self->all; candidate < self->end; candidate++)
+    for (struct candidate *candidate = self->all; candidate < self->end; candidate++) {
         free(candidate->packed);
+        free(candidate->completed);
+    }
     free(self->all);
     free(self->attempt.refusal);
 }

@@ -329,7 +329,8 @@ keep_right_file(struct attempt *attempt, const struct lookup *here)
         attempt->etag = here->entry.version;
     if (is_right &&
         (here->entry.mode != row->mode || here->entry.mtime_ns != row->mtime_ns ||
-            !view_equal(attributes_view(here->attributes), attempt_stored_attributes(attempt))))
+            !view_equal(attributes_ordinary(attributes_view(here->attributes)),
+                attempt_stored_attributes(attempt))))
         return limits_check(attempt,
             change_primary(attempt->run, attempt->fiber,
                 (struct change){ .kind = CHMOD,

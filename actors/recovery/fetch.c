@@ -12,6 +12,7 @@
 
 #include "actors/encryption/mac.h"
 #include "actors/encryption/stream.h"
+#include "actors/policy/rules.h"
 #include "actors/recovery/decide.h"
 #include "backends/read_ahead.h"
 
@@ -36,12 +37,32 @@ struct transfer {
 };
 
 static void
-take_attributes(struct attempt *attempt, struct view stored)
+take_row_attributes(struct attempt *attempt, struct view stored)
 {
     const struct form plain = form_plain(attempt->run->conf->keys);
 
     form_attributes(&plain, attempt->path, stored, &attempt->attributes);
     attempt->row.attributes = attributes_if_valid(&attempt->attributes);
+    if (stored.length > 0 && attempt->row.attributes.length == 0) /* we lack their key */
+        attempt->row.attributes = rules_unknown_metadata(attempt->run->conf, attempt->path);
+}
+
+/* Take the ordinary attributes from a copy. Any metadata lines on it may be out of date. */
+static void
+take_copy_attributes(struct attempt *attempt, struct view stored)
+{
+    const struct form plain = form_plain(attempt->run->conf->keys);
+    struct attributes found;
+
+    form_attributes(&plain, attempt->path, stored, &found);
+    attributes_combine(&attempt->attributes, attributes_if_valid(&found), attempt->row.attributes);
+    attempt->row.attributes = attributes_view(&attempt->attributes);
+}
+
+static bool
+lacks_ordinary_attributes(const struct attempt *attempt)
+{
+    return attributes_ordinary(attempt->row.attributes).length == 0;
 }
 
 void
@@ -58,7 +79,7 @@ attempt_fill_row(struct attempt *attempt)
         .mode = version->mode & 0777 };
     if (!attempt->run->conf->keys)
         content_hash_from(attempt->row.hash, version->hash);
-    take_attributes(attempt, version->attributes);
+    take_row_attributes(attempt, version->attributes);
 }
 
 /* ---- one copy ------------------------------------------------------------------------------ */
@@ -128,8 +149,9 @@ open_copy(struct transfer *self, struct report *report)
     self->left = row->size = row->size == SIZE_UNKNOWN ? size : row->size;
     if (!recovery_copy_may_fit(row, has_hash, size, entry->mtime_ns))
         return refuse(self, report);
-    if (self->attempt->version->excluded && row->attributes.length == 0 && is_believed(self))
-        take_attributes(self->attempt, attributes_view(&self->attributes));
+    if (self->attempt->version->excluded && lacks_ordinary_attributes(self->attempt) &&
+        is_believed(self))
+        take_copy_attributes(self->attempt, attributes_view(&self->attributes));
     self->stream = stream_new(&(struct stream_args){ .pool = host_pool(self->attempt->run->host),
         .fiber = self->attempt->fiber,
         .path = row->path,
@@ -365,7 +387,8 @@ fetch_from(struct attempt *attempt, const struct copy_address *copy)
         note_failure(&self, copy->is_recorded, &report);
     else if (!has_hash && self.source->backup)
         summary_note(attempt->run, NOTE_UNVERIFIED, attempt->path, self.source->name);
-    else if (attempt->writes && self.attributes.length > 0 && attempt->row.attributes.length == 0)
+    else if (attempt->writes && attributes_ordinary(attributes_view(&self.attributes)).length > 0 &&
+        attempt->row.attributes.length == 0)
         summary_note(attempt->run, NOTE_ATTRIBUTES, attempt->path, self.source->name);
     self.source->has_supplied |= outcome == DONE;
     return outcome == DONE;
@@ -428,7 +451,7 @@ fetch_kept(struct attempt *attempt, unsigned index)
     attempt->version = &version;
     attempt_fill_row(attempt);
     /* If we cannot decrypt the row's attributes, take the copy's, as for an excluded row. */
-    if (version.label != 0 && attempt->row.attributes.length == 0)
+    if (version.label != 0 && lacks_ordinary_attributes(attempt))
         row_exclude(&version);
     for (struct view rest = bytes_view(&found); !is_done && item_next(&rest, &item);) {
         if (takes_other_forms)

@@ -134,7 +134,8 @@ enum rank {
  */
 struct candidate {
     struct message_item row;
-    char *packed; /* owns the views */
+    char *packed;    /* owns the views */
+    char *completed; /* owns the attributes instead, which are then plain; or NULL */
     unsigned source;
     enum rank rank;
 };
@@ -390,8 +391,9 @@ run_wants_point(const struct recovery_run *self, struct view path)
 static inline struct view
 attempt_stored_attributes(const struct attempt *self)
 {
-    return self->run->destination->extraction || self->substitute ? view_of("")
-                                                                  : self->row.attributes;
+    return self->run->destination->extraction || self->substitute
+        ? view_of("")
+        : attributes_ordinary(self->row.attributes);
 }
 
 /* Return the path of the file or tree that the run is limited to, which is "/" if it wants all. */

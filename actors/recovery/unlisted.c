@@ -1,6 +1,7 @@
 /* unlisted - searches a backup for files that no manifest lists. */
 #include "actors/recovery/recovery_internal.h"
 
+#include "actors/policy/rules.h"
 #include "backends/place/aside.h"
 #include "backends/place/walk.h"
 #include "base/names/uri.h"
@@ -29,7 +30,10 @@ handle_file(struct recovery_run *self, struct recovery_source *source, const cha
 
     if (takes && (!is_listed || source->has_gap))
         source_add_row(self, source,
-            (struct message_item){ .path = view_of(path), .size = SIZE_UNKNOWN, .excluded = true },
+            (struct message_item){ .path = view_of(path),
+                .size = SIZE_UNKNOWN,
+                .attributes = rules_unknown_metadata(self->conf, path),
+                .excluded = true },
             ROLE_UNLISTED, COPY_POSSIBLE, path);
     if (takes || is_listed || path_is_in_snapshot(view_of(path)) ||
         strstr(strrchr(path, '/'), ASIDE_INFIX))
@@ -51,7 +55,8 @@ handle_primary_entry(struct recovery_run *self, struct recovery_source *source,
             (struct message_item){ .path = view_of(walk->path),
                 .kind = MKDIR,
                 .mode = walk->entry.mode,
-                .mtime_ns = walk->entry.mtime_ns },
+                .mtime_ns = walk->entry.mtime_ns,
+                .attributes = rules_unknown_metadata(self->conf, walk->path) },
             ROLE_UNLISTED, COPY_ABSENT, NULL);
     else
         handle_file(self, source, walk->path);

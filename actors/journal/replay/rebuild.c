@@ -17,6 +17,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "backends/openviking/state.h"
 #include "backends/place/walk.h"
 #include "backends/shorthand.h"
@@ -77,7 +78,8 @@ note_entry(struct journal *self, struct walk *walk, enum scan scan)
             .changed_ns = clock_wall_ns(),
             .kind = entry->is_directory ? MKDIR : PUT,
             .size = entry->size,
-            .mode = entry->mode };
+            .mode = entry->mode,
+            .attributes = rules_unknown_metadata(self->conf, walk->path) };
     row.mtime_ns = entry->mtime_ns;
     if (!entry->is_directory || !entry->is_dated_late) /* a bucket lists no directory's mode */
         row.mode = entry->mode;
@@ -91,14 +93,16 @@ void
 rebuild_released_row(struct journal *self, const struct catalog_redirected *file,
     struct view attributes)
 {
+    struct attributes found;
     struct catalog_row row;
 
+    attributes_combine(&found, attributes, rules_unknown_metadata(self->conf, file->path));
     if (!catalog_row_get(self->catalog, file->path, &row) || row.kind == MKDIR ||
         row.size != file->size || !mtime_is_near(file->mtime_ns, row.mtime_ns))
         row = (struct catalog_row){ .path = file->path,
             .kind = PUT,
             .size = file->size,
-            .attributes = attributes };
+            .attributes = attributes_view(&found) };
     row.mtime_ns = file->mtime_ns;
     row.mode = file->mode;
     rows_renew(self, row);

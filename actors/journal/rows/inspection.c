@@ -13,6 +13,7 @@
 #include "actors/journal/core/decide.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -231,6 +232,8 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
         finding_note(self, 0, row->path, is_file ? FINDING_DAMAGED : FINDING_MISSING, row->size);
         return;
     }
+    if (action == INSPECTION_NEW_VERSION && is_other) /* its lines describe another entry */
+        row->attributes = rules_unknown_metadata(self->conf, row->path);
     attributes_combine(&attributes, found->attributes,
         found->kind == REMOVE ? view_of("") : row->attributes);
     if (is_other || row->mtime_ns != version.mtime_ns || !is_file)

@@ -22,6 +22,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/unverified.h"
+#include "actors/policy/rules.h"
 #include "base/clock.h"
 
 #include <stdio.h>
@@ -124,6 +125,7 @@ put_with_parents(struct journal *self, const struct op *op, struct catalog_row r
             (struct catalog_row){ .path = path,
                 .kind = MKDIR,
                 .mode = PARENT_MODE,
+                .attributes = rules_unknown_metadata(self->conf, path),
                 .is_uncertain = old.is_uncertain });
     }
     put(self, op, row);
