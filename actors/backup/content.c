@@ -220,7 +220,7 @@ content_change(struct job *job, uint64_t stored_size)
         .mode = row_copy_mode(row),
         .mtime_ns = copy_mtime_ns(row->mtime_ns),
         .as_of = row->seq,
-        .attributes = row->attributes,
+        .attributes = row_copy_attributes(row),
         .is_encrypted = !is_plain(job),
         .await_flush = job->fiber ? await_round : NULL,
         .context = job->real ? job->real : job,
@@ -401,7 +401,8 @@ content_rewrite_as_it_is(struct job *job, struct report *report)
     return write_unchecked(job, &found, job->item.path,
         (struct message_item){ .mode = found.entry.mode,
             .mtime_ns = found.entry.mtime_ns,
-            .attributes = attributes_view(&attributes) },
+            .attributes = attributes_view(&attributes),
+            .label = LABEL_UNKNOWN },
         report);
 }
 

@@ -264,7 +264,7 @@ redo_one(struct redoing *self, const struct record *record, struct report *repor
         .size = record->content.length,
         .mode = (uint32_t) m->mode,
         .mtime_ns = copy_mtime_ns(m->mtime_ns),
-        .attributes = m->attributes,
+        .attributes = row_copy_attributes(m),
     };
     enum outcome outcome;
 

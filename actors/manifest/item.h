@@ -100,6 +100,13 @@ row_copy_mode(const struct message_item *row)
     return (uint32_t) row->mode | (row->holds ? 0400 : 0);
 }
 
+/* Return the attributes of a row's copy. The label tells if encrypted ones are only metadata lines. */
+static inline struct view
+row_copy_attributes(const struct message_item *row)
+{
+    return row->label == 0 ? view_of("") : attributes_ordinary(row->attributes);
+}
+
 bool copy_has(const struct copy *, struct view hash);
 bool copy_is_known(const struct copy *); /* false: we cannot tell which row the bytes belong to */
 bool copy_is_plain(const struct copy *);

@@ -47,14 +47,6 @@ check_attribute_support(struct router *self, struct report *report)
         "extended attributes. Use ext4, XFS, btrfs or ZFS for the workspace.");
 }
 
-/* Return true if the change stores ordinary attributes with the file, or removes them. */
-static bool
-sets_ordinary(const struct request *r, struct view text)
-{
-    return attributes_ordinary(text).length > 0 ||
-        (r->change.how == HOW_ATTRIBUTES && !r->session->is_watcher);
-}
-
 static enum outcome
 check_attributes(struct request *r, struct view text, struct report *report)
 {
@@ -63,8 +55,8 @@ check_attributes(struct request *r, struct view text, struct report *report)
 
     if (attributes_validate(text, report) != DONE)
         return REFUSED;
-    if (!sets_ordinary(r, text))
-        return DONE;
+    if (attributes_ordinary(text).length == 0 && r->change.how != HOW_ATTRIBUTES)
+        return DONE; /* the primary stores no metadata lines */
     if (!writes_whole_file)
         return report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT,
             "only a write of the whole file can set attributes");
@@ -97,16 +89,21 @@ take_attributes(struct request *r, struct view text)
     return true;
 }
 
-void
-keep_metadata(struct request *r, const struct attributes *old)
+enum outcome
+lookup_keeping_metadata(struct request *r, struct entry *old, struct report *report)
 {
     const struct attributes *given = r->conditions.attributes;
-    struct attributes both;
+    struct attributes kept;
 
-    if (r->conditions.sets_metadata)
-        return;
-    attributes_combine(&both, given ? attributes_view(given) : view_of(""), attributes_view(old));
-    request_set_attributes(r, attributes_view(&both));
+    *old = (struct entry){ 0 };
+    if (!r->conditions.sets_metadata) {
+        if (request_row_attributes(r, &kept, report) == RETRY)
+            return RETRY;
+        attributes_combine(&kept, given ? attributes_view(given) : view_of(""),
+            attributes_view(&kept));
+        request_set_attributes(r, attributes_view(&kept));
+    }
+    return request_lookup(r, r->path, old, report);
 }
 
 enum outcome

@@ -171,13 +171,10 @@ patch(struct request *r, const struct entry *old, uint64_t head, bool tail)
 enum outcome
 check_write(struct request *r, struct entry *old, struct report *report)
 {
-    struct attributes attributes;
     const bool changes_old_file = r->change.how != REPLACE && r->change.how != CREATE;
-    enum outcome outcome =
-        request_lookup_attributes(r, old, changes_old_file ? &attributes : NULL, report);
+    enum outcome outcome = changes_old_file ? lookup_keeping_metadata(r, old, report)
+                                            : request_lookup(r, r->path, old, report);
 
-    if (outcome == DONE && changes_old_file)
-        keep_metadata(r, &attributes);
     if (outcome == DONE && old->is_directory)
         return report_set(report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI is not writable as a file: %.400s.", r->uri);
@@ -289,14 +286,12 @@ granted_truncate(struct request *r)
 {
     struct report report;
     struct entry old;
-    struct attributes attributes;
-    enum outcome outcome = request_lookup_attributes(r, &old, &attributes, &report);
+    enum outcome outcome = lookup_keeping_metadata(r, &old, &report);
 
     if (outcome != DONE) {
         request_failed(r, outcome, &report);
         return;
     }
-    keep_metadata(r, &attributes);
     if (old.is_directory) {
         report_set(&report, REFUSED, CAUSE_IS_A_DIRECTORY,
             "Directory URI has no size to be set: %.400s", r->uri);
@@ -523,15 +518,13 @@ static void
 granted_mode(struct request *r)
 {
     struct report report;
-    struct attributes attributes;
-    const enum outcome outcome = request_lookup_attributes(r, &r->locked.old, &attributes, &report);
+    struct entry old;
+    enum outcome outcome = lookup_keeping_metadata(r, &old, &report);
 
-    if (outcome != DONE) {
+    r->locked.old = old;
+    if (outcome != DONE)
         request_failed(r, outcome, &report);
-        return;
-    }
-    keep_metadata(r, &attributes);
-    if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
+    else if (!verify_promoted_first(r)) /* the scan passes over a file that changes */
         change_commit(r, CHMOD);
 }
 

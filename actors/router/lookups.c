@@ -100,6 +100,7 @@ describe_unreplicated(struct request *r)
         return;
     }
     entry_add_details(&message, r->path, &found.entry, &attributes);
+    message.entry.attributes = attributes_ordinary(message.entry.attributes);
     send_entry(r, &message);
 }
 

@@ -242,8 +242,8 @@ void on_recalled(void *, struct envelope *);
 void request_expect_version(struct request *, uint64_t version); /* 0: any */
 /* Keep those of the client's attributes that count. False: the request was refused and answered. */
 bool take_attributes(struct request *, struct view);
-/* Add the metadata lines of the old entry, unless the client sets them. */
-void keep_metadata(struct request *, const struct attributes *old);
+/* Like request_lookup(). The change keeps the entry's metadata lines, unless the client sets them. */
+enum outcome lookup_keeping_metadata(struct request *, struct entry *old, struct report *);
 void request_set_attributes(struct request *, struct view);
 /* Check that the file is as the request expects. `old` is NULL if there is no file. */
 enum outcome check_conditions(struct request *, const struct entry *old, struct report *);
@@ -276,6 +276,8 @@ void request_run(struct request *, void (*step)(struct request *));
 enum outcome request_lookup(struct request *, const char *path, struct entry *, struct report *);
 enum outcome request_lookup_attributes(struct request *, struct entry *, struct attributes *,
     struct report *);
+/* Read the attributes of the path's row, or none. The primary's file need not be readable. */
+enum outcome request_row_attributes(struct request *, struct attributes *, struct report *);
 /* Find out whether the directory at the request's path has an entry. */
 enum outcome request_has_children(struct request *, bool *has_names, struct report *);
 /* Look on the primary itself, for a file that has no row. */

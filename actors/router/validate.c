@@ -75,6 +75,16 @@ request_lookup_attributes(struct request *r, struct entry *entry, struct attribu
 }
 
 enum outcome
+request_row_attributes(struct request *r, struct attributes *attributes, struct report *report)
+{
+    struct catalog *catalog = r->router->args->catalog;
+    struct file file;
+
+    return resume(r, files_find(catalog, suspend(r).fiber, r->path, &file, attributes, report),
+        report);
+}
+
+enum outcome
 request_lookup_stored(struct request *r, struct lookup *lookup, struct report *report)
 {
     return resume(r, blocking_lookup(suspend(r), lookup, report), report);

@@ -159,7 +159,8 @@ session_send_admit(struct hub *self, const struct body *peer, const struct sessi
                 .reason = view_of(plain),
                 .nodes = bytes_view(&nodes),
                 .knows_marks = session != NULL,
-                .knows_blocks = session != NULL },
+                .knows_blocks = session != NULL,
+                .knows_metadata = session != NULL },
         });
     free(plain);
     bytes_free(&nodes);

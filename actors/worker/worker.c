@@ -44,8 +44,8 @@ struct worker {
     struct link link;     /* without a session until the server answers the HELLO */
     uint64_t received_ms; /* the connect, or the last message from the server; clock_boot_ms() */
     uint64_t heartbeat_ms, connect_ms;
-    uint64_t warn_ms;               /* earliest time to log the next refusal */
-    bool knows_marks, knows_blocks; /* as in the ADMIT */
+    uint64_t warn_ms;                               /* earliest time to log the next refusal */
+    bool knows_marks, knows_blocks, knows_metadata; /* as in the ADMIT */
 };
 
 /* ---- the session --------------------------------------------------------------------------- */
@@ -209,6 +209,7 @@ on_admit(struct worker *self, const struct message_admit *m, int connection)
     self->warn_ms = 0;
     self->knows_marks = m->knows_marks;
     self->knows_blocks = m->knows_blocks;
+    self->knows_metadata = m->knows_metadata;
     link_begin(&self->link, m->session, self->args->rate, connection);
     LOG(INFO, "admitted", "server=%s backup=%s", servers_current(&self->servers),
         self->args->backup);
@@ -321,10 +322,14 @@ change_server(struct worker *self, struct view endpoint)
 }
 
 static void
-send_server(struct worker *self, const struct message *message, struct body *take)
+send_server(struct worker *self, struct message answer, struct body *take)
 {
-    struct envelope *plain = self->knows_marks ? NULL : marks_remove(&message, &take);
+    const struct message *message = &answer;
+    struct envelope *plain;
 
+    if (answer.tag == FOLLOW)
+        answer.follow.knows_metadata = self->knows_metadata;
+    plain = self->knows_marks ? NULL : marks_remove(&message, &take);
     link_send(&self->link, zsock_resolve(self->server), NULL, message, take);
     envelope_close(&plain);
 }
@@ -338,7 +343,7 @@ pass_answers(struct worker *self)
         if (envelope_message(envelope)->tag == LEADER)
             change_server(self, envelope_message(envelope)->leader.endpoint);
         else if (self->link.session)
-            send_server(self, envelope_message(envelope), envelope_body(envelope));
+            send_server(self, *envelope_message(envelope), envelope_body(envelope));
         envelope_close(&envelope);
     }
 }

@@ -287,11 +287,12 @@ static bool
 has_attributes(const struct job *job, const struct inspection *here)
 {
     const struct message_item *row = &job->item.row;
+    const struct view wanted = row_copy_attributes(row);
     const bool has_label = job->old.copy.exists && here->existing.copy.label == row->label;
     const bool may_differ_by_encryption = is_encrypting(&job->backup->args.backend.encrypted) &&
-        here->attributes.length == row->attributes.length && !job->offer.checks;
+        here->attributes.length == wanted.length && !job->offer.checks;
 
-    if (view_equal(attributes_view(&here->attributes), row->attributes))
+    if (view_equal(attributes_ordinary(attributes_view(&here->attributes)), wanted))
         return true;
     return (has_label || row_precedes_demotion(&job->facts)) &&
         (here->attributes.are_unsupported || may_differ_by_encryption);

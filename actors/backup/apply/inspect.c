@@ -131,7 +131,7 @@ look_up_in_index(const struct job *job, struct inspection *here)
         .size = copy->stored.size,
         .mtime_ns = copy_mtime_ns(copy->mtime_ns),
         .version = copy->etag };
-    attributes_fill(&here->attributes, row->attributes);
+    attributes_fill(&here->attributes, row_copy_attributes(row));
 }
 
 /* ---- the file at the path -------------------------------------------------------------------- */
@@ -375,7 +375,8 @@ inspect_path(struct job *job, struct inspection *here, struct report *report)
 {
     enum outcome outcome = DONE;
 
-    if (backup_is_bucket(job->backup) && row_is_left_to_scan(&job->facts))
+    if (backup_is_bucket(job->backup) &&
+        (row_is_left_to_scan(&job->facts) || row_changes_only_metadata(&job->facts)))
         look_up_in_index(job, here);
     else if (needs_lookup(job))
         outcome = inspect_look_up(job, here, report);

@@ -162,6 +162,23 @@ row_is_done(const struct row_facts *f)
     return row_has_applied_predecessor(f) && is_same_row && !needs_work;
 }
 
+/* Return true if the manifest shows that the object or the directory already is as the row wants. */
+static bool
+is_recorded_as_wanted(const struct row_facts *f)
+{
+    const struct message_item *row = f->row, *old = &f->old->row;
+    const struct copy *copy = &f->old->copy;
+    const bool is_ordinary = !is_repair(f) && !f->offer->lost && f->demoted_seq == 0 &&
+        !row->excluded && !row->holds && !old->excluded && !old->holds;
+    const bool has_same_row =
+        old->state == ITEM_APPLIED && old->kind == row->kind && old->mode == row->mode;
+    const bool has_same_copy = copy->etag != 0 && copy_has(copy, row->hash) &&
+        copy->mtime_ns == row->mtime_ns && copy->label == row->label;
+
+    return is_ordinary && has_same_row &&
+        (row->kind == MKDIR || (row->kind == PUT && has_same_copy));
+}
+
 /*
  * Only the first pass of a comparison qualifies, because a scan follows it. That scan finds a
  * missing or replaced object in the listing.
@@ -170,18 +187,21 @@ bool
 row_is_left_to_scan(const struct row_facts *f)
 {
     const struct message_item *row = f->row, *old = &f->old->row;
-    const struct copy *copy = &f->old->copy;
     const bool is_first_comparison =
         f->head->compares && row->position <= f->head->since && old->series != f->head->series;
-    const bool is_ordinary = !is_repair(f) && !f->offer->lost && f->demoted_seq == 0 &&
-        !row->excluded && !row->holds && !old->excluded && !old->holds;
-    const bool has_same_row =
-        old->state == ITEM_APPLIED && old->kind == row->kind && old->mode == row->mode;
-    const bool has_same_copy = copy->etag != 0 && copy_has(copy, row->hash) &&
-        copy->mtime_ns == row->mtime_ns && copy->label == row->label;
 
-    return is_first_comparison && is_ordinary && has_same_row &&
-        (row->kind == MKDIR || (row->kind == PUT && has_same_copy));
+    return is_first_comparison && is_recorded_as_wanted(f);
+}
+
+bool
+row_changes_only_metadata(const struct row_facts *f)
+{
+    const struct message_item *row = f->row, *old = &f->old->row;
+    const bool is_next_change =
+        row_has_applied_predecessor(f) && row->seq > old->seq && f->offer->previous_seq == old->seq;
+
+    return is_next_change && row->kind == PUT && !view_equal(row->attributes, old->attributes) &&
+        is_recorded_as_wanted(f);
 }
 
 /* ---- identifying the existing entry -------------------------------------------------------- */

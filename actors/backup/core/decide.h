@@ -81,6 +81,8 @@ bool row_is_done(const struct row_facts *);
 bool row_repairs_excluded_copy(const struct row_facts *);
 /* In a bucket: the manifest shows that the path already equals the row, so it needs no lookup. */
 bool row_is_left_to_scan(const struct row_facts *);
+/* Likewise, for a file whose change has only brought other metadata lines. */
+bool row_changes_only_metadata(const struct row_facts *);
 
 enum identification {
     IDENTIFY_NOT,         /* the answer would change nothing */

@@ -195,14 +195,15 @@ examine(struct job *job, struct item *file, const struct entry *entry, struct re
 static bool
 has_attributes(struct job *job, const char *path)
 {
-    const struct view wanted = job->item.row.attributes;
+    const struct view wanted = row_copy_attributes(&job->item.row);
     struct attributes found;
     struct report ignored;
 
     if (blocking_lookup(job_place(job), &(struct lookup){ .path = path, .attributes = &found },
             &ignored) != DONE)
         return false;
-    return found.are_unsupported || view_equal(attributes_view(&found), wanted) ||
+    return found.are_unsupported ||
+        view_equal(attributes_ordinary(attributes_view(&found)), wanted) ||
         (is_encrypting(&job->backup->args.backend.encrypted) && found.length == wanted.length);
 }
 

@@ -245,7 +245,7 @@ expect_row(const struct backup *self, const struct item *item, struct expected *
     expected->mode = row_copy_mode(&item->row);
     expected->compares =
         is_encrypting(&self->args.backend.encrypted) ? SAME_LENGTH : SAME_ATTRIBUTES;
-    attributes_fill(&expected->attributes, item->row.attributes);
+    attributes_fill(&expected->attributes, row_copy_attributes(&item->row));
 }
 
 /*

@@ -116,11 +116,15 @@ is_same_file(const struct message_item *old, const struct message_item *new)
         old->excluded == new->excluded;
 }
 
-/* Return true if the row only repeats the old row. A lost catalog knows no seq. */
+/*
+ * Return true if the row only repeats the old row. A lost catalog knows no seq, and no
+ * metadata lines. The old row must not lose these, and their length shows even under encryption.
+ */
 static bool
 is_same_version(const struct message_item *old, const struct message_item *new)
 {
-    const bool is_same_change = new->seq == old->seq || new->seq == 0;
+    const bool is_same_change =
+        new->seq == old->seq || (new->seq == 0 && new->attributes.length == old->attributes.length);
     const bool has_same_time = old->mtime_ns == new->mtime_ns || old->kind == MKDIR;
 
     return is_same_change && has_same_time && is_same_file(old, new);

@@ -85,6 +85,26 @@ is_new_in_known_directory(struct journal *self, const struct op *op)
 }
 
 /*
+ * Return true if the change concerns only the row. A CHMOD would make a bucket copy the object. A
+ * directory on a disk may also get a time, and in a replay, the primary may differ from the row.
+ */
+static bool
+changes_only_metadata(struct journal *self, const struct op *op)
+{
+    struct attributes changed;
+    struct catalog_row row;
+
+    if (op->kind != CHMOD || op->sets_attributes || self->replay ||
+        (op->is_directory && primary_is_atomic(self)))
+        return false;
+    if (!catalog_row_get(self->catalog, op->path, &row) || row.is_uncertain || row.mode != op->mode)
+        return false;
+    op_decrypt_attributes(self, op, &changed);
+    attributes_combine(&changed, row.attributes, attributes_view(&changed));
+    return !view_equal(attributes_view(&changed), row.attributes);
+}
+
+/*
  * Pass the change to the primary's backend. A stage is published by a link, which a replay can
  * repeat.
  */
@@ -123,7 +143,7 @@ op_apply(struct journal *self, struct step *step)
     pins_keep(self, step);
     if (op->content_id != 0)
         return op->kind == CHMOD ? DONE : apply_to_released(self, step, op);
-    outcome = apply_to_stored(self, step, op);
+    outcome = changes_only_metadata(self, op) ? DONE : apply_to_stored(self, step, op);
     fault_point("ack");
     if (outcome == DONE || (!op->is_directory && !op->only_if_empty))
         return outcome;

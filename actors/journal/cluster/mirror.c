@@ -46,7 +46,8 @@ struct own_file {
     bool is_intact;      /* the file fits the row, and has no finding */
     bool is_outdated;    /* as in encrypted_examine() */
     bool has_content;    /* the row has the leader's hash */
-    bool has_attributes; /* and the leader's attributes and time */
+    bool has_attributes; /* and the leader's ordinary attributes and time */
+    bool has_metadata;   /* the row has all of the leader's lines */
 };
 
 /* ---- content ------------------------------------------------------------------------------- */
@@ -138,7 +139,8 @@ read_own_row(struct mirror *self, const char *path, struct own_file *own)
     catalog_row_get(self->journal->catalog, path, &own->row);
     own->has_content = view_equal(content_hash_view(own->row.hash), row->hash);
     own->has_attributes = own->has_content && own->row.mtime_ns == row->mtime_ns &&
-        view_equal(own->row.attributes, row->attributes);
+        view_equal(attributes_ordinary(own->row.attributes), attributes_ordinary(row->attributes));
+    own->has_metadata = view_equal(own->row.attributes, row->attributes);
     own->is_intact = !own->row.is_uncertain &&
         catalog_finding_at(self->journal->catalog, 0, path) == FINDING_KINDS;
 }
@@ -377,7 +379,7 @@ has_row(const struct own_file *own, const struct op *op)
         own->row.position == op->leader_row.position && own->row.seq == op->leader_row.seq;
     const bool has_state = op->kind == REMOVE_TREE
         ? own->row.kind == REMOVE
-        : own->has_attributes && own->row.mode == op->mode;
+        : own->has_attributes && own->has_metadata && own->row.mode == op->mode;
 
     if (op->leader_row.position == 0)
         return own->row.position == 0;

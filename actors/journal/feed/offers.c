@@ -46,6 +46,27 @@ feed_is_named(const struct journal *self, unsigned b, const struct catalog_redir
     return (holders | rules_redirect_targets(self->conf, file->path, file->size)) >> b & 1;
 }
 
+/* Return the attributes for a backup that must not learn them. It still learns that it lacks some. */
+static struct view
+withheld_attributes(const struct catalog_row *row)
+{
+    return view_of(attributes_have_metadata(row->attributes) ? METADATA_UNKNOWN : "");
+}
+
+/*
+ * Return the part of a file's attributes that its copy gets, and that the label therefore covers. A
+ * backup has no key, so it can store encrypted attributes only whole or not at all.
+ */
+static struct view
+attributes_of_copy(const struct feed *feed, const struct form *form, struct view plain)
+{
+    const struct view ordinary = attributes_ordinary(plain);
+
+    if (feed->session.copies_metadata || (form->encrypts && ordinary.length > 0))
+        return plain;
+    return ordinary;
+}
+
 static void
 pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     struct bytes *packed)
@@ -60,8 +81,10 @@ pack_item(const struct journal *self, unsigned b, const struct catalog_row *row,
     const bool is_holder = is_redirected && catalog_is_holder(file.holders, self->ids[b]);
     /* A recovery believes only signed attributes, and an excluded row may be the last one left. */
     const bool gets_attributes = !is_excluded || is_holder || form.encrypts;
-    const struct view plain = gets_attributes ? row->attributes : view_of("");
-    const uint64_t label = form_label(&form, row->path, plain);
+    const struct view plain = gets_attributes ? row->attributes : withheld_attributes(row);
+    const uint64_t label = is_file
+        ? form_label(&form, row->path, attributes_of_copy(&self->feeds->at[b], &form, plain))
+        : 0;
     struct message message;
 
     memcpy(version.hash, row->hash, sizeof row->hash);

@@ -12,7 +12,8 @@ from support.zmtp import next_answer
 TOP = "home"
 UNKNOWN = "knarr.owner: unknown\n"
 USUAL = "knarr.usual-owner: 1000(ann)\nknarr.usual-group: 1000(ann)\n"
-APPEND, ONLY_ATTRIBUTES = 1, 5
+APPEND = 1
+ABSENT = 2  # in PAST_ENTRY
 
 
 def owner(name):
@@ -58,6 +59,16 @@ class Client:
 
     def move(self, name, to):
         self.change("MOVE", uri(name), uri(to), CONFIGURED, 0, 0)
+
+    def described(self, name):
+        """Return the attributes at a URI, from a STAT."""
+        return (self.ask("STAT", name, 1)[1] + [b""] * 2)[8].decode()
+
+    def attributes_at(self, at_ns):
+        """Like attributes(), from the backups' history."""
+        path = "/default/resources/" + TOP
+        found = [entry for scope in (0, 2) for entry in self.ask("LIST_PAST", path, "", "", scope, 0, at_ns, 0, b"")]
+        return {entry[1][len(path) + 1:]: entry[6].decode() for entry in found if entry[0] == "PAST_ENTRY" and entry[2] != ABSENT}
 
     def attributes(self):
         """Return {name: attributes} of the folder's entries. The top has the name ""."""
