@@ -106,7 +106,7 @@ send_write(const struct client *client, const struct step *step, uint64_t id, st
             .offset = step->offset,
             .size = step->streams ? UINT64_MAX : step->size,
             .acks = UINT64_MAX,
-            .attributes = attributes_of_action(id) },
+            .attributes = attributes_with_metadata(id) },
     };
 
     pieces_write(peer_of(client), &message, step->size);
@@ -137,12 +137,16 @@ send_step(const struct client *client, const struct step *step, uint64_t id)
             m = (struct message){ DELETE_EMPTY, .delete_empty = { id, uri, acks, false, 0 } };
         break;
     case OP_RENAME: m = (struct message){ MOVE, .move = { id, uri, to, acks, false, 0 } }; break;
-    case OP_MKDIR: m = (struct message){ MAKE, .make = { id, uri, 0, acks, false, 0 } }; break;
+    case OP_MKDIR:
+        m = (struct message){ MAKE,
+            .make = { id, uri, 0, acks, .attributes = attributes_with_metadata(id) } };
+        break;
     case OP_KINDS:
-        m = (struct message){ MODE, .mode = { id, uri, step->mode, acks, false, 0 } };
+        m = (struct message){ MODE,
+            .mode = { id, uri, step->mode, acks, .attributes = attributes_with_metadata(id) } };
         if (attributes_of_action(id).length > 0)
             m = (struct message){ WRITE,
-                .write = { id, uri, 5, .acks = acks, .attributes = attributes_of_action(id) } };
+                .write = { id, uri, 5, .acks = acks, .attributes = attributes_with_metadata(id) } };
         break;
     }
     if (m.tag != MESSAGE_TAGS)
@@ -445,7 +449,9 @@ clients_on_reply(struct view peer, struct envelope *envelope)
 static void
 act(struct client *client)
 {
-    const struct message greeting = { .tag = GREET, .greet = { .protocol = 1 } };
+    const bool is_watcher = world->script.settings.has_metadata;
+    const struct message greeting = { .tag = GREET,
+        .greet = { .protocol = 1, .is_watcher = is_watcher, .revision = is_watcher ? 2 : 0 } };
 
     switch (client->state) {
     case DISCONNECTED:

@@ -30,6 +30,18 @@ attributes_of_action(uint64_t id)
     return view_of(text);
 }
 
+struct view
+attributes_with_metadata(uint64_t id)
+{
+    static char text[192];
+    const struct view ordinary = attributes_of_action(id);
+
+    if (!world->script.settings.has_metadata || id % 5 == 0)
+        return ordinary;
+    snprintf(text, sizeof text, "%.*s" METADATA_PREFIX "owner: %" PRIu64 "\n", VIEW(ordinary), id);
+    return view_of(text);
+}
+
 static bool
 has_written(uint64_t id, const struct step *step, const struct snapshot_entry *file)
 {
@@ -60,6 +72,7 @@ attributes_check_file(const char *who, const struct snapshot_entry *file, struct
 {
     uint64_t writer = 0;
 
+    attributes = attributes_ordinary(attributes);
     if (file->size < UNIQUE_BYTES || (attributes.length == 0 && world->lacks_attributes))
         return;
     for (uint64_t id = 1; id <= world->script.count; id++) {
@@ -88,11 +101,14 @@ check_copy(unsigned place, const struct snapshot_entry *file, const struct snaps
 
     snprintf(who, sizeof who, "place %u", place);
     inspect_attributes(place, file->path, &found);
+    if (attributes_have_metadata(attributes_view(&found)) && !world->settings.encrypts)
+        world_fail("attributes", "%s has %s with metadata lines", who, file->path);
     attributes_check_file(who, file, attributes_view(&found));
     if (!same || strcmp(same->hash, file->hash) != 0)
         return;
     inspect_attributes(0, file->path, &other);
-    if (!view_equal(attributes_view(&found), attributes_view(&other)))
+    if (!view_equal(attributes_ordinary(attributes_view(&found)),
+            attributes_ordinary(attributes_view(&other))))
         world_fail("attributes", "%s has %s with \"%.*s\", and the primary with \"%.*s\"", who,
             file->path, VIEW(attributes_view(&found)), VIEW(attributes_view(&other)));
 }

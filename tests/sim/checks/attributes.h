@@ -18,7 +18,9 @@
  * call.
  */
 struct view attributes_of_action(uint64_t id);
-/* Check the attributes that `who` has for a file. */
+/* Return those attributes, followed by the action's metadata lines. Valid until the next call. */
+struct view attributes_with_metadata(uint64_t id);
+/* Check the ordinary attributes that `who` has for a file. */
 void attributes_check_file(const char *who, const struct snapshot_entry *, struct view attributes);
 /* Check the files on all disks and in all buckets, after the last run. */
 void attributes_check_places(void);

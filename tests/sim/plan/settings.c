@@ -399,6 +399,7 @@ settings_choose_machine(struct settings *s, uint64_t seed, uint64_t workers_per_
     choose_second_workers(s, seed);
     random_seed(&random, seed, 'A');
     s->has_attributes = random_chance(&random, 400);
+    s->has_metadata = s->has_attributes && random_chance(&random, 400);
 }
 
 /*
@@ -461,5 +462,7 @@ settings_print(const struct settings *s, FILE *out)
                         : "",
         s->in_buckets & 1 ? "; the primary in a bucket" : "",
         s->in_buckets >> 1 ? "; some backups in buckets" : "",
-        s->has_attributes ? "; attributes" : "");
+        s->has_metadata         ? "; attributes and owners"
+            : s->has_attributes ? "; attributes"
+                                : "");
 }

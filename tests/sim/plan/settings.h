@@ -70,6 +70,7 @@ struct settings {
     unsigned forgetful;
     int64_t drift_ppm;   /* of the wall clock */
     bool has_attributes; /* see checks/attributes.h */
+    bool has_metadata;   /* the clients are watchers, and add metadata lines */
     bool has_openviking; /* between two runs OpenViking may run */
     uint64_t fault_ns;   /* the extra time of each call at a disk with any fault */
     bool has_promotions, promotes_at_rest;
