@@ -310,10 +310,25 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
 
 /* ---- what must go --------------------------------------------------------------------------- */
 
+/* Return true if the next row of the path has only another mode, or other metadata lines. */
+static bool
+keeps_its_write(struct manifest *manifest, const char *path, const struct message_item *row)
+{
+    struct item next = { .path = NULL };
+    bool is_kept;
+
+    if (!history_row_after(manifest, path, row->arrival, &next))
+        manifest_get(manifest, path, &next);
+    is_kept = row->hash.length > 0 && view_equal(row->hash, next.row.hash) &&
+        row->mtime_ns == next.row.mtime_ns;
+    item_fini(&next);
+    return is_kept;
+}
+
 /*
  * Count the path's versions from this version on that end on its day, and belong to no point. An
  * append whose bytes have not arrived takes no other version's place, so a few of those are free.
- * The rows that new keys have made of one change count once.
+ * The rows that new keys have made of one change count once, and so do the rows of one write.
  */
 static unsigned
 count_loose_versions(struct manifest *manifest, const struct message_item *first)
@@ -328,7 +343,8 @@ count_loose_versions(struct manifest *manifest, const struct message_item *first
         const bool is_in_point = history_point_from(manifest, old.row.arrival, &point) &&
             point.row.arrival < old.row.end_arrival;
 
-        if (old.row.kind < REMOVE && !is_in_point && old.row.seq != last_seq) {
+        if (old.row.kind < REMOVE && !is_in_point && old.row.seq != last_seq &&
+            !keeps_its_write(manifest, path, &old.row)) {
             last_seq = old.row.seq;
             count++;
             doubtful +=
