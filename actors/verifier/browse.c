@@ -52,8 +52,8 @@ pack(const struct browse *self, const struct found *found, char *page, size_t *u
 
     if (self->asked->detailed)
         entry_add_details(&message, found->path, &found->lookup.entry, found->lookup.attributes);
-    message.entry.attributes =
-        attributes_ordinary(message.entry.attributes); /* a copy's may be old */
+    /* Metadata lines on a copy may be out of date. */
+    message.entry.attributes = attributes_ordinary(message.entry.attributes);
     length = message_pack(&message, page + *used, PAGE_BYTES_MAX - *used);
     *used += length;
     return length > 0;

@@ -117,8 +117,8 @@ is_same_file(const struct message_item *old, const struct message_item *new)
 }
 
 /*
- * Return true if the row only repeats the old row. A lost catalog knows no seq, and no
- * metadata lines. The old row must not lose these, and their length shows even under encryption.
+ * Return true if the row only repeats the old row. A lost catalog knows no seq, nor the metadata
+ * lines, which the history must keep. Under encryption, we can compare only their length.
  */
 static bool
 is_same_version(const struct message_item *old, const struct message_item *new)

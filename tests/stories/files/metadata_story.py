@@ -6,19 +6,23 @@ import io
 import os
 import shutil
 import signal
+import struct
 import time
 import zipfile
 
+import msgpack
 import pytest
+import zmq
 
 from services import Ceph
-from support import ROOT, TIMEOUT_SECONDS, backup, gateway, has, needs_root, ovpack, same, until
+from support import LINK_PROTOCOL, ROOT, TIMEOUT_SECONDS, backup, gateway, has, needs_root, ovpack, s3_api, same, until
 from support.attributes import CONFIGURED, write
 from support.buckets import store
 from support.cluster import in_cluster, with_encryption
 from support.costs import Meter
 from support.damage import PRIMARY, repair, rot
 from support.encryption import SECRET, configure as encrypt, finds_nothing
+from support.folders import MANY, await_ok, watching
 from support.metadata import APPEND, TOP, UNKNOWN, USUAL, Client, folder, owner, uri
 from support.recovery import lose_primary
 from support.redirects import ZIP
@@ -139,6 +143,18 @@ def test_other_clients_neither_set_nor_copy_nor_show_the_lines(site):
          {"forged": "etag: 1\n", "link": LINK, "copy": "", "made": ""})
 
 
+def test_s3_neither_shows_nor_copies_the_lines(site):
+    s3, watcher = s3_api.with_bucket(site), Client(site)
+    watcher.change("WRITE", "s3://photos/a", 0, 0, 1, 0, CONFIGURED, 0, 0, 0, 0, b"", body=b"x")
+    etag = s3.do("HEAD", "/photos/a").headers["ETag"]
+    watcher.change("MODE", "s3://photos/a", 0o644, CONFIGURED, 0, 0, 0, owner(SECRET).encode())
+    same(s3.do("HEAD", "/photos/a").headers["ETag"], etag)
+    for reply in s3.do("GET", "/photos/a"), s3.do("GET", "/photos/a", query={"tagging": ""}), s3.do("GET", "/photos"):
+        assert SECRET.encode() not in reply.body and SECRET not in str(reply.headers)
+    s3.do("PUT", "/photos/b", headers={"x-amz-copy-source": "/photos/a"})
+    assert "knarr." not in watcher.described("s3://photos/b")
+
+
 def test_the_lines_stay_when_the_folder_is_no_longer_watched(site):
     site.configure(knarr=folder())
     site.start()
@@ -180,18 +196,49 @@ def test_new_lines_are_a_version_but_touch_no_file(site, encrypts):
     site.knarr("drill", "b")
 
 
+@pytest.mark.parametrize("is_old", (False, True))
+def test_the_label_covers_the_lines_only_for_a_worker_that_puts_them_on_its_copies(site, is_old):
+    """Otherwise a worker of 1.1 would append to a copy with old lines, and its scan would find that copy damaged."""
+    site.configure([FAR])
+    site.start()
+    Client(site).write("a", b"x", owner("a"))
+    with zmq.Context() as context, context.socket(zmq.DEALER) as worker:
+        def receive(tag):
+            while True:
+                message = msgpack.unpackb((worker.recv_multipart() + [b"\x91\x00"])[1])
+                if message[0] == tag:
+                    return message
+
+        worker.linger, worker.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
+        worker.connect("ipc://" + site.path("data/.knarr/workers.sock"))
+        worker.send_multipart([bytes(32), msgpack.packb(["HELLO", LINK_PROTOCOL, "story", "far", 1, 0])])
+        link = receive("ADMIT")[2]
+        _, serial, session, *_ = receive("ASSIGN")
+        follow = ["FOLLOW", serial, session + 1, "0" * 32, 0, 0, 0] + ([] if is_old else [0, 0, 0, 0, 1])
+        worker.send_multipart([struct.pack("<4Q", link, 1, 0, 0), msgpack.packb(follow)])
+        receive("FEED")
+        is_open = ["PROGRESS", serial, session + 1, 2, "", *[0] * 13, "", "", ""]
+        worker.send_multipart([struct.pack("<4Q", link, 2, 0, 0), msgpack.packb(is_open)])
+        item = [""] * 2
+        while not item[1].endswith("/a"):
+            item = msgpack.unpackb(receive("OFFER")[3])
+    same((item[10].decode(), item[11] != 0), (owner("a"), is_old))
+
+
 def test_a_file_with_lines_grows_in_place(site):
-    site.configure(knarr=folder())
+    site.configure([kept(site, "b")], knarr=folder())
     site.start()
     watcher = Client(site)
     fill(watcher)
     restart(site)
-    before = [inode for inode, _ in states(site, PRIMARY, "b1")]
+    before = [inode for inode, _ in states(site, PRIMARY, "b")]
     for who in "ab":
         watcher.write("d/large", b"more", owner(who), how=APPEND)
         in_sync(site)
-    same([inode for inode, _ in states(site, PRIMARY, "b1")], before)
-    same(watcher.attributes()["d/large"], owner("b"))
+        watcher.mode("d/large", owner(who.upper()))
+        in_sync(site)
+    same([inode for inode, _ in states(site, PRIMARY, "b")], before)
+    same(watcher.attributes()["d/large"], owner("B"))
     is_healthy(site)
 
 
@@ -319,6 +366,21 @@ def test_a_recovery_marks_the_entries_whose_lines_are_lost(site):
     restart(site, lambda: (shutil.rmtree(site.path("data/.knarr")), write_unknown_file()))
     in_sync(site)
     same(watcher.attributes(), {**expected, "usual.zip": "", "a.iso": UNKNOWN, "late": UNKNOWN, "late/file": UNKNOWN})
+
+
+def test_changed_owners_raise_no_alarm_and_come_back_after_the_loss_of_catalog_and_folder(site):
+    needs_root()
+    watching(site, MANY)
+    for name in "d0", *MANY:
+        os.chown(site.path("source", name), 4242, 4243)
+    site.in_sync()
+    await_ok(site)
+    same(site.stop(), 0)
+    shutil.rmtree(site.path("source"))
+    site.rebuild_catalog()
+    site.start()
+    site.knarr("restore", site.path("source"))
+    same({os.stat(site.path("source", name))[4:6] for name in ("d0", *MANY)}, {(4242, 4243)})
 
 
 def test_a_new_catalog_knows_no_owner_but_the_history_does(site):
