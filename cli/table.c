@@ -335,7 +335,7 @@ static const struct command file_commands[] = {
     { "tree", "[PATH]", "Print a directory with its subdirectories", "knarr tree photos -L 2",
         TAKES_PATHS | IS_MINOR, 0, 1, .run = run_tree, .options = tree_options },
     { "stat", "PATH...", "Print the attributes of files or directories", "knarr stat photos/a.jpg",
-        TAKES_PATHS | IS_MINOR, 1, MANY, .run = run_stat, .options = json_option },
+        TAKES_PATHS | IS_MINOR, 1, MANY, .run = run_stat, .options = stat_options },
     { "du", "[PATH...]", "Add up the sizes of the files below a directory",
         "knarr du -h -d 1 photos", TAKES_PATHS | IS_MINOR, 0, MANY, .run = run_du,
         .options = du_options },

@@ -123,6 +123,7 @@ extern const struct poptOption promote_options[], recover_options[];
 extern const struct poptOption restore_options[];
 extern const struct poptOption rm_options[];
 extern const struct poptOption share_options[];
+extern const struct poptOption stat_options[];
 extern const struct poptOption status_options[];
 extern const struct poptOption tree_options[];
 extern const struct poptOption truncate_options[];

@@ -34,13 +34,17 @@ entry_name(const struct knarr_entry *entry, const char *base)
 
 /* Write the mode as "drwxr-xr-x". */
 static const char *
-mode_text(const struct knarr_entry *entry, char into[11])
+mode_text(const struct knarr_entry *entry, uint32_t mode, char into[11])
 {
     static const char letters[] = "rwxrwxrwx";
 
     into[0] = entry->is_directory ? 'd' : '-';
     for (unsigned i = 0; i < 9; i++)
-        into[1 + i] = entry->mode >> (8 - i) & 1 ? letters[i] : '-';
+        into[1 + i] = mode >> (8 - i) & 1 ? letters[i] : '-';
+    if (mode & S_ISGID)
+        into[6] = mode & S_IXGRP ? 's' : 'S';
+    if (mode & S_ISVTX)
+        into[9] = mode & S_IXOTH ? 't' : 'T';
     into[10] = '\0';
     return into;
 }
@@ -51,18 +55,18 @@ entry_line(const struct knarr_entry *entry, const char *base, bool has_units, co
     char mode[11], size[TEXT_FIELD_BYTES];
 
     snprintf(size, sizeof size, "%" PRIu64, entry->size);
-    printf("%s %12s  %s  ", mode_text(entry, mode), has_units ? size_text(entry->size, size) : size,
-        time);
+    printf("%s %12s  %s  ", mode_text(entry, entry->mode, mode),
+        has_units ? size_text(entry->size, size) : size, time);
     entry_name(entry, base);
 }
 
-/* Print to `json`, or with NULL as lines of a sheet. */
+/* Print the ordinary lines to `json`, or with NULL as lines of a sheet. */
 static void
 print_attributes(struct json *json, const char *attributes)
 {
     struct view found, value;
 
-    while (attributes_next(&attributes, &found, &value)) {
+    while (attributes_next(&attributes, &found, &value) && !view_begins(found, METADATA_PREFIX)) {
         char *name = view_dup(found), *text = view_dup(value);
 
         if (json) {
@@ -76,7 +80,7 @@ print_attributes(struct json *json, const char *attributes)
 }
 
 void
-entry_details(const struct knarr_entry *entry)
+entry_details(const struct knarr_entry *entry, uint32_t true_mode)
 {
     char mode[11], when[TEXT_FIELD_BYTES];
 
@@ -85,7 +89,7 @@ entry_details(const struct knarr_entry *entry)
         entry->is_directory            ? "directory"
             : symlink_is_marked(entry) ? "symbolic link"
                                        : "file");
-    printf("mode      %04o %s\n", entry->mode, mode_text(entry, mode));
+    printf("mode      %04o %s\n", true_mode, mode_text(entry, true_mode, mode));
     printf("size      %" PRIu64 "\n", entry->size);
     printf("modified  %s\n", text_moment(entry->mtime_ns, when));
     print_attributes(NULL, entry->attributes);
@@ -116,7 +120,7 @@ entry_json_members(struct json *json, const struct knarr_entry *entry)
     json_mtime(json, "mtime_ns", entry->mtime_ns);
     json_flag(json, "isDir", entry->is_directory);
     json_text(json, "uri", entry->uri);
-    if (entry->attributes && *entry->attributes) {
+    if (entry->attributes && attributes_ordinary(view_of(entry->attributes)).length > 0) {
         json_open(json, "attributes", '{');
         print_attributes(json, entry->attributes);
         json_close(json, '}');

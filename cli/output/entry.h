@@ -15,7 +15,7 @@
 void entry_name(const struct knarr_entry *, const char *base);
 /* `has_units` prints a size as "1.5 GiB". `time` is the text for the column of the time. */
 void entry_line(const struct knarr_entry *, const char *base, bool has_units, const char *time);
-void entry_details(const struct knarr_entry *);
+void entry_details(const struct knarr_entry *, uint32_t true_mode);
 void entry_json(struct json *, const char *key, const struct knarr_entry *);
 void entry_json_members(struct json *, const struct knarr_entry *); /* into an open object */
 
