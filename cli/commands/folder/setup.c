@@ -11,6 +11,7 @@
 #include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
+#include "cli/commands/folder/unkept.h"
 
 #include "base/memory.h"
 #include "base/names/patterns.h"
@@ -57,6 +58,7 @@ struct contents {
     uint64_t files, bytes;
     char unreadable[PATH_MAX]; /* the first such path; or "" */
     bool leaves_out;           /* a network mount or a snapshot */
+    struct unkept unkept;
     bool is_complete;
 };
 
@@ -109,6 +111,7 @@ count_entry(void *context, const struct copy_item *item)
         copy_list_local(&count->plan, item->path, count_entry, count);
     } else {
         contents->files++;
+        unkept_examine(&contents->unkept, path);
         contents->bytes += copy_space_for(&count->plan, item);
     }
     free(path);
@@ -419,7 +422,7 @@ print_added(const struct conf *conf, const struct new_folder *folder)
         text_advice(stdout,
             "That does not count network mounts and snapshots. To see which are left out: " CMD
             "knarr status" CMD_END);
-    puts("Note that knarr does not keep owners, extended attributes or hard links.");
+    unkept_print(&folder->contents.unkept);
     if (is_external)
         text_advice(stdout, "Now start its watcher: " CMD "knarr folder watch %s" CMD_END,
             shell_word(folder->directory).text);

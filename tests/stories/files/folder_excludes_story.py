@@ -31,7 +31,7 @@ def test_exclude_from_reads_rsyncs_format_once_and_names_a_wrong_line(site):
     has(site.knarr("put", "-r", "source", URI, "--exclude-from", "list", "--exclude", "more"), "3 files: 3 sent")
     has(site.knarr("get", "-r", URI, "back", "--exclude-from", "-", stdin=b"d/\n"), "2 files: 2 fetched")
     has(site.knarr("folder", "add", "source", URI, "--exclude", "more", "--exclude-from", "list"),
-        "does not keep owners, extended attributes or hard links")
+        "Added the folder")
     os.remove(site.path("list"))
     with stopped(site):
         make(site, {"b.tmp": b"x"})
