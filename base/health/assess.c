@@ -666,6 +666,11 @@ assess_watcher(const struct folder_facts *folder, size_t index, struct health *h
     if (names)
         add_for_folder(health, folder, HEALTH_FOLDER_LEFT_OUT, left_out_remedy(folder, index),
             "network mounts and snapshots are left out: %s", names);
+    if (folder->incomplete > 0)
+        add_for_folder(health, folder, HEALTH_FOLDER_METADATA_OMITTED, NULL,
+            "the copy lacks an ACL or an extended attribute of %" PRIu64 " %s %s/%s",
+            folder->incomplete, folder->incomplete == 1 ? "path:" : "paths, such as",
+            folder->directory[1] ? folder->directory : "", folder->incomplete_path);
     free(names);
 }
 

@@ -74,6 +74,8 @@ struct watched_folder {
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     uint64_t left_out;
     char left_out_paths[FOLDER_LIST_BYTES];
+    uint64_t incomplete;
+    char incomplete_path[FOLDER_TROUBLE_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
     char unit[UNIT_NAME_BYTES];
 };
@@ -549,6 +551,9 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->left_out = m->left_out;
     snprintf(folder->left_out_paths, sizeof folder->left_out_paths, "%.*s",
         VIEW(m->left_out_paths));
+    folder->incomplete = m->incomplete;
+    snprintf(folder->incomplete_path, sizeof folder->incomplete_path, "%.*s",
+        VIEW(m->incomplete_path));
     follow_alarm(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
     if (is_new) {
@@ -732,6 +737,8 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .is_away = is_away(self, folder),
         .left_out = state == WATCHER_ALIVE ? folder->left_out : 0,
         .left_out_in = folder->left_out_paths,
+        .incomplete = state == WATCHER_ALIVE ? folder->incomplete : 0,
+        .incomplete_path = folder->incomplete_path,
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 

@@ -403,6 +403,8 @@ add_newer_fields(const struct watcher *self, struct message_folder_report *m,
     m->is_unplugged = self->is_unplugged && !self->has_left_changes;
     m->left_out = left_out_list(self, left_out);
     m->left_out_paths = view_of(left_out);
+    m->incomplete = HASH_COUNT(self->owners.incomplete);
+    m->incomplete_path = view_of(self->owners.incomplete ? self->owners.incomplete->path : "");
 }
 
 static void
