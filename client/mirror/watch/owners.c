@@ -25,7 +25,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-enum { RETRY_MS = 5000 };
+enum { RETRY_MS = 2000 };
 
 /* ---- the usual owners ------------------------------------------------------------------------ */
 
@@ -218,30 +218,32 @@ send_slice(struct watcher *self, struct watch_job **queue,
 
 /* ---- rows that were not compared ------------------------------------------------------------- */
 
-static void
-add_uncompared(struct watcher *self, const struct watch_job *queue, bool is_deep)
+/* Return true if the comparison has not seen what is below this path. */
+static bool
+is_unseen(const struct watcher *self, const char *path)
 {
-    for (const struct watch_job *job = queue; job; job = job->hh.next)
-        job_add(&self->owners.uncompared, job->path)->is_deep |= is_deep;
+    return job_covering(self->protected, path) || job_covering(self->absences.paths, path) ||
+        job_covering(self->failed, path) || job_covering(self->excluded, path) ||
+        job_covering(self->left_out, path);
 }
 
 static void
 begin_marking(struct watcher *self)
 {
+    const struct watch_job *const queues[] = { self->protected, self->absences.paths, self->failed,
+        self->excluded, self->left_out, self->owners.directories };
+
     self->owners.is_marking = true;
-    add_uncompared(self, self->protected, true);
-    add_uncompared(self, self->absences.paths, true);
-    add_uncompared(self, self->failed, true);
-    add_uncompared(self, self->excluded, true);
-    add_uncompared(self, self->left_out, true);
-    add_uncompared(self, self->owners.directories, false);
+    for (size_t i = 0; i < sizeof queues / sizeof *queues; i++)
+        for (const struct watch_job *job = queues[i]; job; job = job->hh.next)
+            job_add(&self->owners.uncompared, job->path);
     pace_list_waiting(self, &self->owners.uncompared);
 }
 
 static void
 queue_stored(void *context, const struct copy_item *stored)
 {
-    job_add(&((struct watcher *) context)->owners.uncompared, stored->path)->is_deep = true;
+    job_add(&((struct watcher *) context)->owners.uncompared, stored->path);
 }
 
 /* The plan's listing would skip just the entries that no comparison sees. */
@@ -280,7 +282,7 @@ mark(struct watcher *self, struct watch_job *job)
     if (copy_stat_row(&self->plan, &stored) && !self->plan.has_failed) {
         if (needs_mark(self, &stored))
             send_mode(self, &stored, METADATA_UNKNOWN);
-        if (stored.is_directory && job->is_deep)
+        if (stored.is_directory && is_unseen(self, job->path))
             queue_entries(self, job->path);
     }
     copy_item_fini(&stored);
@@ -340,13 +342,13 @@ send_directory(struct watcher *self, struct watch_job *job)
 
 /* ---- the top's first lines ------------------------------------------------------------------- */
 
-/* A top that is new, and lacks files of the copy, tells nothing about their owners. */
+/* A top that is new, and is unreadable or lacks files of the copy, tells nothing about their owners. */
 static bool
 may_record_usual(struct watcher *self)
 {
     return self->plan.usual.are_known && !self->owners.top_lines && self->has_compared &&
         !self->is_comparing && !self->has_dropped && work_is_done(self, URGENT) &&
-        work_is_done(self, BACKGROUND) &&
+        work_is_done(self, BACKGROUND) && !protection_covers(self, "") &&
         !(sources_doubt_top(self) && protection_hash_held(self) != 0);
 }
 
@@ -377,13 +379,26 @@ record_usual(struct watcher *self)
     return true;
 }
 
+/* The first failure is not reported, because it may pass. Returns the time of the retry. */
+static uint64_t
+note_failure(struct watcher *self)
+{
+    struct owners *owners = &self->owners;
+
+    if (owners->has_failed && !self->plan.is_aborted)
+        owners->error = self->plan.error;
+    owners->has_failed = true;
+    owners->is_busy = !*owners->error.text;
+    owners->retry_ms = clock_ms() + RETRY_MS;
+    return owners->retry_ms;
+}
+
 uint64_t
 owners_step(struct watcher *self)
 {
     struct owners *owners = &self->owners;
     bool is_done = true;
 
-    owners->is_busy = false;
     if (self->compare_ms == 0 || self->paths[BACKGROUND] || self->listings[BACKGROUND] ||
         self->listings[URGENT] || self->plan.is_aborted)
         return UINT64_MAX;
@@ -396,8 +411,10 @@ owners_step(struct watcher *self)
     }
     if (is_done && may_record_usual(self))
         is_done = record_usual(self);
-    owners->error = self->plan.has_failed ? self->plan.error : (struct report){ .text = "" };
-    owners->retry_ms = self->plan.has_failed ? clock_ms() + RETRY_MS : 0;
-    owners->is_busy = !is_done && !self->plan.has_failed;
-    return is_done && !self->plan.has_failed ? UINT64_MAX : owners->retry_ms;
+    if (self->plan.has_failed)
+        return note_failure(self);
+    owners->has_failed = false;
+    owners->error.text[0] = '\0';
+    owners->is_busy = !is_done;
+    return is_done ? UINT64_MAX : 0;
 }

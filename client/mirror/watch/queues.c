@@ -55,7 +55,6 @@ jobs_move(struct watch_job **queue, const char *from, const char *to)
             char *path = memory_print("%s%s", to, job->path + strlen(from));
             struct watch_job *moved = job_add(queue, path);
 
-            moved->is_deep = job->is_deep;
             moved->is_held = job->is_held;
             moved->is_directory = job->is_directory;
             free(path);

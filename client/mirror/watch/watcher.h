@@ -117,8 +117,10 @@ struct owners {
     struct watch_job
         *uncompared; /* entries of the copy, which we mark before the top gets its lines */
     struct watch_job *incomplete; /* entries whose rows lack an ACL or an attribute */
-    bool is_marking, is_busy;
-    struct report error; /* of the last step; or "" */
+    bool is_marking;
+    bool is_busy;        /* a flush must wait for the next step */
+    bool has_failed;     /* the last step */
+    struct report error; /* of a step that has failed again; or "" */
     uint64_t retry_ms;
 };
 

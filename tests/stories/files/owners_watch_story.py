@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import struct
 
 import pytest
@@ -292,3 +293,19 @@ def test_folder_add_warns_only_of_what_it_finds(site):
     said = site.knarr("folder", "add", "source")
     has(said, "Hard links come back from a restore as separate files. That affects 2 files", "set-user-id", site.path("source/program"))
     assert "capabilities" not in said
+
+
+@pytest.mark.slow
+def test_exfat_that_is_mounted_for_another_user_changes_no_row(site):
+    needs_private_mounts()
+    if not shutil.which("mount.exfat-fuse"):
+        raise LeftOut("needs exfat-fuse")
+    site.disk("exfat", site.path("source"))
+    watching(site, {"a": b"a", "dir/b": b"b"})
+    site.knarr("wait")
+    before = rows(site)
+    with stopped(site):
+        run("umount", site.path("source"))
+        run("mount", "-t", "exfat-fuse", "-o", "loop,uid=54321,gid=54322", site.path("source.image"), site.path("source"))
+    site.knarr("wait")
+    assert os.stat(site.path("source/a")).st_uid == 54321 and rows(site) == before
