@@ -177,9 +177,7 @@ metadata_narrow_mode(const struct metadata *self)
 
     if (self->mode & S_ISVTX)
         mode &= ~(mode_t) (S_IWGRP | S_IWOTH);
-    if (mode == 0)
-        return S_ISDIR(self->mode) ? S_IRUSR | S_IXUSR : S_IRUSR;
-    return mode;
+    return mode | (S_ISDIR(self->mode) ? S_IRUSR | S_IXUSR : S_IRUSR);
 }
 
 static void

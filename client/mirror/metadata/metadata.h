@@ -10,7 +10,7 @@
  *     knarr.usual-group: 1000(ann)
  *     knarr.owner: 999(postgres)     unless it is the usual one. The server may write "unknown"
  *     knarr.group: 999               likewise
- *     knarr.mode: 1777               if it is set-group-id or sticky, or 0000
+ *     knarr.mode: 1777               if it is set-group-id, sticky or closed to the owner
  *     knarr.acl: u::rw-,...          see acl.h
  *     knarr.default-acl: u::rwx,...
  *     knarr.xattr: user.tags=cmVk    the name percent-encoded, the value in base64
@@ -20,8 +20,8 @@
  *
  *     M1  The row's own mode is *narrowed*: even without the ACL and the sticky bit, it gives nobody
  *         more than the entry did. So a program that knows nothing of these lines is safe.
- *         The server takes mode 0 for "default", so the owner then gets the right to read, which
- *         she could give herself at any time.
+ *         Only the owner always gets the right to read, which she could give herself at any time:
+ *         a server without root needs it for its copy, and takes mode 0 for "default".
  *     M2  An entry with the folder's *usual* owner and group, and with nothing but a mode, has no
  *         lines. The usual ones are those that the top had when we first recorded them.
  *     M3  The top gets its lines last, after a complete comparison. Until then, the lack of lines

@@ -62,13 +62,14 @@ def inodes(site, *names):
 
 
 def test_the_first_copy_stores_what_is_unusual(site):
-    make(site, {"mine": b"m", "theirs": b"t", "large": LARGE, "dir/shared": b"s", "drop/tagged": b"t", "closed": b"c"})
+    make(site, {"mine": b"m", "theirs": b"t", "large": LARGE, "dir/shared": b"s", "drop/tagged": b"t", "closed": b"c", "sink": b"s"})
     os.symlink("mine", site.path("source/link"))
     give_away(site, "theirs", "large", "link", "dir")
     share(site, "dir/shared")
     set_xattr(site, "drop/tagged", "user.tags", b"red")
     os.chmod(site.path("source/drop"), 0o1777)
     os.chmod(site.path("source/closed"), 0)
+    os.chmod(site.path("source/sink"), 0o220)
     watching(site, {})
     site.knarr("wait")
     assert rows(site) == {
@@ -81,6 +82,7 @@ def test_the_first_copy_stores_what_is_unusual(site):
         "dir/shared": (0o600, SHARED),
         "drop": (0o755, "knarr.mode: 1777\n"),
         "drop/tagged": (0o644, "knarr.xattr: user.tags=cmVk\n"),
+        "sink": (0o620, "knarr.mode: 0220\n"),
         "closed": (0o400, "knarr.mode: 0000\n")}
     before = changes(site)
     assert changes(site) == before
