@@ -606,7 +606,7 @@ def test_the_watcher_sends_a_file_again_if_the_server_has_lost_its_content(site)
 def test_the_watcher_and_import_leave_knarrs_secrets_out_also_later_ones(site):
     """The folder is the home, which has ov.conf, and is added through a link."""
     os.symlink(".", site.path("link"))
-    make(site, {"ov.conf.from-backup": b"kit", "tls.pem": b"a key of the future",
+    make(site, {"ov.conf.from-backup": b"kit", "ov.conf.replaced": b"old settings", "tls.pem": b"a key of the future",
                 "notes/ov.conf": b"harmless", "notes/my_secret": b"harmless"}, ".")
     encrypt(site, keeping(site), on=False)
     site.start()
