@@ -34,6 +34,7 @@ struct known_directory {
     ino_t inode;  /* 0: it is not checked yet */
     bool is_exposed;
     bool is_at_fault;    /* for that, rather than a directory above it */
+    bool is_previewed;   /* a dry run has listed its correction */
     bool has_new_owners; /* from us */
     uid_t former_owner;
     gid_t former_group;
@@ -147,8 +148,12 @@ correct(struct job *self)
 {
     struct known_directory *known = know(&self->restore->folder, view_of(self->path));
     const struct stat before = self->existing.found;
-    const enum update update = job_update_metadata(self);
+    enum update update;
 
+    if (known->is_previewed)
+        return true;
+    known->is_previewed = self->restore->rollback.is_dry;
+    update = job_update_metadata(self);
     if (update == UPDATE_DONE && !self->restore->rollback.is_dry)
         finish_later(self, 0);
     if (update == UPDATE_DONE && self->metadata.is_known &&

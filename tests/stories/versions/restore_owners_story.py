@@ -92,6 +92,8 @@ def test_a_mistaken_chown_and_setfacl_are_undone(site):
     has(restore(site, *words), "has changed since then", "--overwrite")
     listed = json.loads(site.knarr("restore", *words, "--overwrite", "--dry-run", "--json"))["files"]
     same(({file["result"] for file in listed}, all_metadata(source(site))), ({"owner", "grown"}, damaged))
+    previewed = restore(site, *words, "--overwrite", "--dry-run").splitlines()
+    same(sorted(previewed), sorted(set(previewed)))
     has(restore(site, *words, "--overwrite"), "Given the earlier owner")
     same(all_metadata(source(site)), before)
     same((content_of(source(site, "drop/log")), os.stat(source(site, "salaries")).st_ino), (b"one\ntwo\n", inode))
