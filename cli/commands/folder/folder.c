@@ -295,6 +295,29 @@ watch_flush(struct knarr *knarr, const char *uri, uint64_t timeout_ms)
     return code;
 }
 
+static bool
+is_watcher_silent(struct knarr *knarr, const char *uri)
+{
+    struct folders found = { NULL, 0 };
+    struct knarr_result result;
+    bool is_silent;
+
+    folders_ask(knarr, uri, FOLDER_LIST, &found, &result);
+    is_silent = found.count == 1 && found.at->state.watcher == WATCHER_SILENT;
+    knarr_result_clear(&result);
+    folders_fini(&found);
+    return is_silent;
+}
+
+void
+watch_await_watcher(struct knarr *knarr, const char *uri)
+{
+    const uint64_t until_ms = clock_ms() + FOLDER_SILENCE_MS;
+
+    while (is_watcher_silent(knarr, uri) && clock_ms() < until_ms)
+        usleep(POLL_MS * 1000);
+}
+
 /* ---- accept ---------------------------------------------------------------------------------- */
 
 /* Print the lines with an indent. Returns their number. */

@@ -28,6 +28,8 @@ bool watch_is_named(const char *word, const char *directory, const char *uri);
  * primary.
  */
 enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms);
+/* Wait while the server takes the folder's watcher for stopped, at most FOLDER_SILENCE_MS. */
+void watch_await_watcher(struct knarr *, const char *uri);
 
 /* setup.c */
 /* Find the folder with this directory. The configuration may be NULL. */

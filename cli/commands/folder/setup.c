@@ -465,6 +465,20 @@ change_excludes(struct revision *revision, const struct conf *old, const struct 
             before->path);
 }
 
+/*
+ * Start the watcher of a folder that the server already knows, and may have given up waiting for.
+ * Until the first report, `knarr wait` would claim that the watcher is not running.
+ */
+static enum exit_code
+revive_watcher(const struct revision *revision, const char *directory, const char *uri, uid_t user)
+{
+    const enum exit_code code = unit_enable(directory, user);
+
+    if (code == EXIT_DONE && revision->server.knarr)
+        watch_await_watcher(revision->server.knarr, uri);
+    return code;
+}
+
 /* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
 static void
 add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
@@ -485,7 +499,8 @@ add_again(struct revision *revision, const struct conf *old, const struct conf_f
         revision->code = call_failed("%s is missing. Mount its disk, or bring its files back: " CMD
                                      "knarr restore %s" CMD_END ". Then repeat this command",
             before->path, shell_word(before->path).text);
-    else if (stat_top(before->path, &top) && unit_enable(before->path, top.st_uid) == EXIT_DONE)
+    else if (stat_top(before->path, &top) &&
+        revive_watcher(revision, before->path, before->uri, top.st_uid) == EXIT_DONE)
         text_line(stdout, "The folder %s is %s, and its watcher runs.", before->path, before->uri);
     else
         revision->code = EXIT_FAILED;
@@ -541,7 +556,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
     text_line(stdout, "The folder %s is now in %s.", before->path, directory);
     if (has_unit &&
         (unit_disable(before->path) != EXIT_DONE ||
-            unit_enable(directory, top.st_uid) != EXIT_DONE))
+            revive_watcher(revision, directory, before->uri, top.st_uid) != EXIT_DONE))
         revision->code = EXIT_FAILED;
     if (before->is_external && !has_unit)
         text_advice(stdout, "Now start its watcher: " CMD "knarr folder watch %s" CMD_END,

@@ -205,6 +205,16 @@ def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
     run_ok(shell, "knarr wait && knarr status --check")
 
 
+def test_wait_finds_the_watcher_that_folder_add_has_started_again(machine, shell):
+    """The watcher is slow to start, as on a busy machine."""
+    shell.compare(beginning)
+    run_ok(shell, "sudo knarr folder add ~/photos mine && knarr wait && sudo systemctl stop 'knarr-folder@*'")
+    until(lambda: "stopped" in run_ok(shell, "knarr folder list"), "the server misses the watcher")
+    machine.shell("cd /etc/systemd/system/knarr-folder@home-ann-photos.service.d; "
+                  "printf '[Service]\\nExecStart=\\nExecStart=sh -c \"sleep 2; exec knarr folder watch %%f\"\\n' >slow.conf")
+    run_ok(shell, "sudo knarr folder add ~/photos && knarr wait")
+
+
 def test_a_paused_disk_can_be_ejected(shell):
     shell.compare(beginning)
     run_ok(shell, "knarr backup pause disk && sudo umount /mnt/usb && plug usb && knarr backup resume disk")
