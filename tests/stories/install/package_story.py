@@ -17,7 +17,7 @@ from support.machine import machine_of
 from support.transcript import Shell, steps_of
 
 USERS = """
-useradd ann; usermod -aG knarr ann; useradd --create-home bob
+useradd ann; useradd --create-home bob
 echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
 echo "127.0.0.1 localhost storage.example.com files.example.com $(hostname)" >/etc/hosts
 mkdir /disks; mount -t tmpfs none /disks
@@ -26,10 +26,12 @@ mkdir /disks; mount -t tmpfs none /disks
 INSTALL = """
 dpkg --purge knarr
 umount -lq /mnt/* || true
-rm -rf /var/lib/knarr /etc/knarr /etc/openviking /mnt/* /srv/* /disks/* /home/ann
+rm -rf /var/lib/knarr /etc/knarr /etc/openviking /mnt/* /srv/* /disks/* /home/ann /home/carl /var/lib/docker /etc/.knarr
+for user in carl avahi; do userdel $user 2>/dev/null || true; done
 install -d -m 700 -o ann /home/ann
 journalctl --rotate --vacuum-time=1us
 dpkg --install /knarr.deb
+usermod -aG knarr ann
 """
 
 LOGIN = """cd; umask 022; export LC_ALL=C.UTF-8
@@ -39,6 +41,21 @@ burn() { # leaves a new installation, the disks, and the workers
     sudo systemctl kill -s KILL knarr; sudo systemctl stop knarr
     sudo rm -rf /var/lib/knarr /etc/knarr/root/master.key /etc/knarr/workers
     sudo install -m 644 /usr/share/knarr/ov.conf /etc/openviking/ && sudo systemctl start knarr
+}
+list_system() { sudo sh -c 'find /home/carl /var/lib/docker/volumes/app /etc/app -printf "%p %U %G %m\\n" | sort; cat /etc/motd'; }
+populate_system() {
+    sudo sh -ec 'useradd --uid 1500 carl; echo old >/etc/motd
+        install -d -m 700 -o carl -g carl /home/carl /home/carl/mail; install -m 600 -o carl /etc/motd /home/carl/mail/1
+        install -d /etc/app; install -m 640 -g carl /etc/motd /etc/app/secret
+        install -d -m 710 /var/lib/docker; cd /var/lib/docker; install -d -m 700 -o 70 volumes/app volumes/db
+        install -m 600 -o 70 /etc/motd volumes/app/upload'
+    list_system >system
+}
+burn_system() { # the new machine lacks all that, and has other numbers, also for knarr
+    sudo sh -ec 'systemctl stop knarr "knarr-folder@*"; find /etc/systemd/system -name "knarr-folder@*" -prune -exec rm -r {} +
+        systemctl daemon-reload; rm -rf /home/carl /var/lib/docker /etc/app /root/.cache; echo new >/etc/motd
+        userdel carl; useradd --system --uid 70 avahi; usermod --uid $(($(id -u knarr) - 100)) knarr; chown -R knarr /etc/knarr/*'
+    burn
 }"""
 
 # Every command of the manual's synopsis, in an order that works.  A command with "sudo" must ask for sudo.
@@ -203,6 +220,31 @@ def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
     machine.shell("echo b >>/srv/all/ann/a")
     until(lambda: run_ok(shell, "knarr cat all/ann/a").split() == ["a", "b"], "the change arrives")
     run_ok(shell, "knarr wait && knarr status --check")
+
+
+def test_the_recipe_for_etc_keeps_members_keys_and_thieves_out(machine, shell):
+    def readers_of(path):
+        """Return the ways in which somebody gets the copy of /etc/shadow. Each command has a new login."""
+        webdav = "curl -s http://127.0.0.1:1933/webdav/" + path
+        ways = {"socket": ("ann", "knarr cat viking://" + path), "primary": ("ann", "cat /var/lib/knarr/viking/default/" + path),
+                "stranger": ("bob", "knarr cat viking://%s; %s" % (path, webdav)), "no key": ("ann", webdav),
+                "key": ("ann", webdav + ' -u "ann:$(cat ~ann/ann.key)"'), "thief": ("root", "cat /mnt/usb/knarr/default/" + path)}
+        return {way for way, (user, command) in ways.items()
+                if "daemon:*:" in machine.run("sh", "-c", command, user=user, errors="replace").stdout}
+
+    shell.compare(beginning)
+    run_ok(shell, "sudo knarr folder add /etc && knarr wait")
+    assert readers_of("resources/etc/shadow") == {"socket", "primary", "no key", "key", "thief"}
+    run_ok(shell, "sudo knarr access add ann >ann.key")
+    until(lambda: readers_of("resources/etc/shadow") == {"socket", "primary", "key", "thief"}, "HTTP asks for a key")
+    run_ok(shell, "sudo knarr folder remove /etc")  # its copy stays
+
+    shell.compare(next(recipe for recipe in recipes if recipe.startswith("Protect /etc")).split("A deleted directory")[0])
+    until(lambda: readers_of("resources/etc/shadow") == {"key"}, "the key reads what is not below user/root")
+    has(run_ok(shell, "sudo knarr cat /etc/shadow"), "daemon:*:")
+    assert readers_of("user/root/etc/shadow") == set()
+    for secret in "/etc/knarr/root/master.key", "/etc/openviking/ov.conf":
+        has(shell.run("sudo knarr cat " + secret)[1], "NOT_FOUND")
 
 
 def test_wait_finds_the_watcher_that_folder_add_has_started_again(machine, shell):
