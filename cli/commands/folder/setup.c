@@ -184,13 +184,15 @@ static enum exit_code
 check_rights(const struct contents *contents, const char *directory, uid_t user)
 {
     const struct passwd *entry = getpwuid(user);
+    char number[TEXT_FIELD_BYTES]; /* a container's user has no name here */
 
+    snprintf(number, sizeof number, "%u", (unsigned) user);
     if (!contents->is_complete)
         return call_failed("%s cannot be examined", directory);
     if (*contents->unreadable)
         return call_failed("the watcher's user %s cannot read %s. Change its permissions, leave it "
                            "out with --exclude, or add --external and run the watcher yourself",
-            entry ? entry->pw_name : "", contents->unreadable);
+            entry ? entry->pw_name : number, contents->unreadable);
     return EXIT_DONE;
 }
 

@@ -247,6 +247,11 @@ def test_the_recipe_for_etc_keeps_members_keys_and_thieves_out(machine, shell):
         has(shell.run("sudo knarr cat " + secret)[1], "NOT_FOUND")
 
 
+def test_a_refusal_names_a_containers_user_by_its_number(shell):
+    run_ok(shell, "populate_system")
+    has(shell.run("sudo knarr folder add /var/lib/docker/volumes/app")[1], "user 70 cannot read")
+
+
 def test_wait_finds_the_watcher_that_folder_add_has_started_again(machine, shell):
     """The watcher is slow to start, as on a busy machine."""
     shell.compare(beginning)
