@@ -342,7 +342,10 @@ contradicts_point(const struct past_rows *rows)
     return rows->next && row_since_ns(rows->next) + SECOND_NS < rows->span->point.since_ns;
 }
 
-/* Choose a view. All backups that agree with it may add their certainty, or a more complete row. */
+/*
+ * Choose a view. All backups that agree with it may add their certainty, or a more complete row. Of
+ * equally complete rows, the first backup's counts, because the server's own disks come first.
+ */
 static struct past_version
 merge_views(const struct past_rows *all, size_t count, const struct history_query *query)
 {
@@ -362,7 +365,9 @@ merge_views(const struct past_rows *all, size_t count, const struct history_quer
         if (!views_agree(live, version.row))
             continue;
         version.is_certain |= is_certain(&all[i], query->at_ns);
-        if (live && has_more_detail(live, version.row)) {
+        if (live &&
+            (i < version.backup ? !has_more_detail(version.row, live)
+                                : has_more_detail(live, version.row))) {
             version.row = live;
             version.backup = i;
         }
