@@ -88,15 +88,10 @@ note_unsent_in(struct restore *self, const char *directory)
 
 /* ---- their history --------------------------------------------------------------------------- */
 
-/* For each file of the time that was removed later, we note its path and its rename_key(). */
-struct removal_key {
-    UT_hash_handle hh;
-    char text[];
-};
-
 struct history {
     struct restore *restore;
-    struct removal_key *removals;
+    /* For each file of the time that was removed later: its path, and its rename_key(). */
+    struct text_set *removals;
 
     char path[PATH_BYTES_MAX + 1]; /* whose changes are arriving, the newest first */
     struct newer_file *file;       /* at that path, until we have its first version; or NULL */
@@ -110,36 +105,11 @@ rename_key(uint64_t size, uint64_t mtime_ns, uint64_t at_ns)
     return memory_print("%" PRIu64 " %" PRIu64 " %" PRIu64, size, mtime_ns, at_ns / MTIME_SECOND);
 }
 
-static bool
-has_removal(const struct history *self, const char *text)
-{
-    const struct removal_key *key;
-
-    HASH_FIND_STR(self->removals, text, key);
-    return key;
-}
-
 static void
 add_removal(struct history *self, char *take_text)
 {
-    if (!has_removal(self, take_text)) {
-        struct removal_key *key = memory_new(sizeof *key + strlen(take_text) + 1);
-
-        strcpy(key->text, take_text);
-        HASH_ADD_STR(self->removals, text, key);
-    }
+    text_set_add(&self->removals, take_text);
     free(take_text);
-}
-
-static void
-history_fini(struct history *self)
-{
-    while (self->removals) {
-        struct removal_key *first = self->removals;
-
-        HASH_DEL(self->removals, first);
-        free(first);
-    }
 }
 
 static bool
@@ -194,11 +164,11 @@ stands_for_removed_file(const struct history *self, const struct newer_file *fil
 {
     char *key = rename_key(file->size, file->mtime_ns, file->versions.first_ns);
     char *stem = memory_print("%s", file->path), *name = strrchr(stem, '/');
-    bool is_found = has_removal(self, key);
+    bool is_found = text_set_has(self->removals, key);
 
     for (char *dot = strrchr(name, '.'); dot && !is_found; dot = strrchr(name, '.')) {
         *dot = '\0';
-        is_found = has_removal(self, stem);
+        is_found = text_set_has(self->removals, stem);
     }
     free(stem);
     free(key);
@@ -239,6 +209,6 @@ restore_list_newer(struct restore *self)
         HASH_DEL(folder->newer, file);
         free(file);
     }
-    history_fini(&history);
+    text_set_clear(&history.removals);
     bytes_free(&folder->listed);
 }

@@ -29,7 +29,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <uthash.h>
 
 bool
 restore_is_within(const char *path, const char *top)
@@ -216,42 +215,16 @@ restore_older_version(struct restore_task *self, const struct earlier_entry *wan
     return fallback.has_restored;
 }
 
-struct seen_path {
-    UT_hash_handle hh;
-    char path[];
-};
-
 bool
 restore_has_seen(const struct restore *self, const char *path)
 {
-    const struct seen_path *found;
-
-    HASH_FIND_STR(self->seen, path, found);
-    return found;
-}
-
-static void
-forget_seen(struct restore *self)
-{
-    while (self->seen) {
-        struct seen_path *first = self->seen;
-
-        HASH_DEL(self->seen, first);
-        free(first);
-    }
+    return text_set_has(self->seen, path);
 }
 
 bool
 restore_is_first(struct restore *self, const char *path)
 {
-    struct seen_path *seen;
-
-    if (restore_has_seen(self, path))
-        return false;
-    seen = memory_new(sizeof *seen + strlen(path) + 1);
-    strcpy(seen->path, path);
-    HASH_ADD_STR(self->seen, path, seen);
-    return true;
+    return text_set_add(&self->seen, path);
 }
 
 void
@@ -792,7 +765,7 @@ run_restore(struct call *call)
     code = restore_named(&self, uri, period);
     restore_folder_close(&self);
     folders_fini(&self.folders);
-    forget_seen(&self);
+    text_set_clear(&self.seen);
     free(self.copies);
     knarr_close(&self.reader.knarr);
     return code;

@@ -25,6 +25,7 @@
  */
 
 #include "base/names/moment.h"
+#include "cli/commands/restore/text_set.h"
 #include "cli/line/call.h"
 #include "cli/output/json.h"
 #include "cli/output/progress.h"
@@ -72,7 +73,7 @@ struct restore {
     char (*copies)[PATH_BYTES_MAX + 1];
     struct restore_folder folder;
     char top[PATH_BYTES_MAX + 1]; /* the named path; or "" */
-    struct seen_path *seen;       /* in a folder: the paths that we have dealt with */
+    struct text_set *seen;        /* in a folder: the paths that we have dealt with */
     bool asks_backups;            /* false: only the primary has files to offer */
     bool is_file;                 /* the named path, at the time */
     bool is_uncertain;            /* no backup reaches the time, so paths may be missing */

@@ -22,17 +22,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <uthash.h>
 
 #define WARNING "%s may be forged by a worker or a bucket"
 
-struct unvouched_path {
-    UT_hash_handle hh;
-    char path[];
-};
-
 struct unvouched {
-    struct unvouched_path *paths;
+    struct text_set *paths;
     struct summary *list; /* if the restore has no summary; or NULL */
 };
 
@@ -59,8 +53,8 @@ begin_list(struct restore *self)
     struct unvouched *all = self->unvouched;
 
     all->list = summary_new(self);
-    for (const struct unvouched_path *each = all->paths; each; each = each->hh.next)
-        add_to_list(self, all->list, each->path);
+    for (const struct text_set *each = all->paths; each; each = each->hh.next)
+        add_to_list(self, all->list, each->text);
 }
 
 static void
@@ -73,21 +67,6 @@ print_warning(struct restore *self, const char *path)
     free(name);
 }
 
-/* False: we have the path already. */
-static bool
-add_path(struct unvouched *all, const char *path)
-{
-    struct unvouched_path *added;
-
-    HASH_FIND_STR(all->paths, path, added);
-    if (added)
-        return false;
-    added = memory_new(sizeof *added + strlen(path) + 1);
-    strcpy(added->path, path);
-    HASH_ADD_STR(all->paths, path, added);
-    return true;
-}
-
 void
 restore_note_unvouched(struct restore *self, const char *path)
 {
@@ -96,7 +75,7 @@ restore_note_unvouched(struct restore *self, const char *path)
     if (!self->unvouched)
         self->unvouched = memory_new(sizeof *self->unvouched);
     all = self->unvouched;
-    if (!add_path(all, path) || options.json)
+    if (!text_set_add(&all->paths, path) || options.json)
         return;
     if (self->summary || all->list)
         add_to_list(self, self->summary ? self->summary : all->list, path);
@@ -109,11 +88,11 @@ restore_note_unvouched(struct restore *self, const char *path)
 static void
 print_json(struct restore *self)
 {
-    const struct unvouched_path *each = self->unvouched ? self->unvouched->paths : NULL;
+    const struct text_set *each = self->unvouched ? self->unvouched->paths : NULL;
 
     json_open(&self->json, "unvouched", '[');
     for (; each; each = each->hh.next) {
-        char *name = restore_name(self, each->path);
+        char *name = restore_name(self, each->text);
 
         json_text(&self->json, NULL, name);
         free(name);
@@ -146,12 +125,7 @@ restore_end_unvouched(struct restore *self)
         return;
     summary_end(&all->list);
     print_count(self);
-    while (all->paths) {
-        struct unvouched_path *first = all->paths;
-
-        HASH_DEL(all->paths, first);
-        free(first);
-    }
+    text_set_clear(&all->paths);
     free(all);
     self->unvouched = NULL;
 }
