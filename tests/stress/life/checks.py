@@ -6,6 +6,8 @@ A check uses exit statuses and files, never the time that something takes.
 import os
 import re
 
+import folder
+import owners
 from installation import poll
 
 BUSY_STATES = {"filling", "syncing", "behind"}
@@ -65,6 +67,7 @@ def backups_restore_the_model(life):
         code, text = clone.run("recover")
         clone.start()
         found, modes = clone.files(), clone.modes()
+        metadata = folder.restore_after_fire(life, clone) if folder.is_watched(life) and not life.has_outage() else {}
     # The recovery point follows a removal after a moment. Until then, a recovery brings the file back, and names the file.
     returned = text.partition("removed after the last recovery point")[2].split()
     extra = {path for path in found if path not in life.model.files and "viking://resources/" + path in returned}
@@ -72,6 +75,9 @@ def backups_restore_the_model(life):
     if not life.has_outage():
         expected = life.real.modes()
         compare(life, "restored mode differs", expected, modes, {*optional, *modes.keys() - expected})
+        for path, difference in owners.differences(folder.metadata(life.real), metadata).items():
+            if path not in optional:
+                life.fail("restored metadata differs", "%s is %s" % (path, difference))
     if code != 0 and not optional and not names_a_paused_new_place(life, text) and not misses_only_rows_without_content(life, text):
         life.fail("complete recovery fails", text)
 

@@ -7,12 +7,15 @@ import contextlib
 import os
 import re
 import shutil
+import stat
 
+import owners
 import user
 from support import image
 from installation import files_below, poll
 from model import ROOT, Files, is_within
 from support import tree
+from support.owners import on_machine
 
 import knarr
 
@@ -20,6 +23,7 @@ TOP = "folder"
 EXCLUDED = ".cache"
 ALARM_FILES = 20  # fewer removals raise no alarm
 PHOTOS = 24
+CAROL = owners.USERS[1]
 
 
 def local(life, path=TOP):
@@ -46,6 +50,42 @@ def add(life):
     settle(life)
 
 
+def metadata(real):
+    return owners.on_disk(real.site.directory, TOP)
+
+
+def restore_after_fire(life, real):
+    """The new machine lacks the folder, and one of its numbers is Carol's there, so the user must confirm that.
+    Returns the metadata of what comes back."""
+    def run(*words):
+        code, text = on_machine(real.site, {"carol": CAROL}, *words) if life.allows_images else real.run(*words)
+        real.note("on the new machine, knarr %s: %d" % (" ".join(words), code), text.splitlines())
+        return text
+
+    confirmation = re.search("anyway: knarr (restore .* --yes)", run("restore", real.site.path(TOP)))
+    if life.allows_images and any(CAROL in (entry.owner, entry.group) for entry in metadata(real).values()):
+        life.fail("a restore gives more access", "Carol has got files without --yes")
+    if confirmation:
+        run(*user.words_of(confirmation[1]))
+    return metadata(real)
+
+
+def settle_metadata(life):
+    """Whoever knows nothing of the rows' lines takes their mode, which must therefore give nobody more."""
+    def has_metadata():
+        differences = expected.differences(owners.in_rows(life.real, TOP))
+        if differences:
+            life.real.note("waiting for the metadata of " + min(differences), [])
+        return not differences
+
+    expected = metadata(life.real)
+    poll(has_metadata, "the primary has the folder's metadata")
+    modes = life.real.modes()
+    for path, entry in expected.items():
+        if owners.gives_more(entry._replace(mode=stat.S_IMODE(modes[path]), acl=""), entry):
+            life.fail("a row gives more access", "%s has %o instead of %s" % (path, modes[path], entry))
+
+
 def has_arrived(life):
     def stamp(path):
         found = os.stat(local(life, path))
@@ -69,6 +109,7 @@ def settle(life, may_be_held=False):
     if not is_watched(life):
         return
     poll(is_mirrored, "the primary has the folder's state")
+    settle_metadata(life)
     others = {path: content for path, content in life.model.files.items() if not is_within(path, TOP)}
     life.model.files = Files({**others, **{TOP + "/" + path: content for path, content in files_below(local(life)).items()}})
     life.recent.append(Files(life.model.files))

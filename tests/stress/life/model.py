@@ -97,6 +97,7 @@ class Mark:
     steps: int  # before that time
     model: Model
     modes: Files
+    metadata: Files  # of the watched folder; see owners.py
     witnesses: set  # the backups that had caught up at that time, and still have the same disk
     missing: dict  # as in Life, at that time
 

@@ -7,18 +7,23 @@
                        hidden row ends, it belongs to the past: the command may deliver it, or name it and end with 1
 """
 
+import os
 import re
 import shutil
 
 import day
 import folder
+import owners
 import race
+import user
 from installation import files_below, modes_below
 from model import ROOT, Files, is_within
 
 UNCOVERED = re.compile("no backup reaches|no backup's history covers|nothing can be recovered|keeps no versions")
 LOSSES = ("recover", "recover_consistent", "take_over", "promote_after_loss", "lose_catalog", "lose_in_outage", "burn_after_move")
 LOSSES_WITH_LAG = ("recover_torn", "burn_while_away", "return_fresher")
+DAYS = ("bad_day", "clear_out")
+DAILY_VERSIONS = 3  # as in actors/manifest/thinning.h
 
 
 def is_announced(path, text):
@@ -44,9 +49,10 @@ def may_change(step, path):
 def count_changes(steps, path):
     """Returns how often these steps may have changed the path."""
     races = sum(step[0] in ("overwrite", "fill_primary") or "racing" in step for step in steps)
-    days = sum(step[0] in ("bad_day", "clear_out") for step in steps)
+    days = sum(step[0] in DAYS for step in steps)
+    shares = sum(step[0] in ("share", "mistake", "undo_folder") for step in steps)
     return (sum(may_change(step, path) for step in steps) + races * race.WRITES * is_within(path, race.TOP)
-            + days * 2 * is_within(path, day.HOME))
+            + days * 2 * is_within(path, day.HOME) + shares * 2 * is_within(path, folder.TOP))
 
 
 def may_lose_tombstones(steps):
@@ -68,13 +74,20 @@ def has_only_fair_doubts(life, mark, text):
         count_changes(later, path) > 1 or ("undone_removal", path) in later for path in doubted)
 
 
+def may_be_thinned(life, mark):
+    """Returns the entries of the folder that have changed so often that their version may not have outlasted a night."""
+    later = life.done[mark.steps:]
+    has_night = any(step[0] in DAYS for step in later)
+    return {path for path in mark.metadata if has_night and count_changes(later, path) > DAILY_VERSIONS}
+
+
 def is_right_or_says_so(life, mark, result, found, differences):
     code, text = result
     differences = {path: how for path, how in differences.items() if found.get(path) not in mark.missing.get(path, ())}
     has_witness = mark.witnesses & life.model.backups
     unrecoverable = mark.unrecoverable(life.model.backups) | {
         path for path, content in mark.model.files.items() if content and any(lost.startswith(content) for lost in life.endangered)}
-    unrecoverable |= {path for path in mark.missing if is_announced(path, text)}
+    unrecoverable |= {path for path in {*mark.missing, *may_be_thinned(life, mark)} if is_announced(path, text)}
     for path, difference in differences.items():
         # A download cannot look into a directory that it doubts and lacks, so it names only that directory.
         missing_parents = [other for other in differences if differences[other] == "missing" and is_within(path, other)]
@@ -93,8 +106,13 @@ def differences_from(mark, files, modes):
 def download(life, mark):
     target = life.real.site.path("past")
     result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
-    files = files_below(target)
-    is_right_or_says_so(life, mark, result, files, differences_from(mark, files, modes_below(target)))
+    files, modes, metadata = files_below(target), modes_below(target), owners.on_disk(target, folder.TOP)
+    shared = metadata.keys() & mark.metadata
+    for path in shared:  # with another group, the mode may be narrower
+        if mark.metadata[path].group != metadata[path].group and not modes[path] & ~mark.modes[path]:
+            modes[path] = mark.modes[path]
+    wider = {path: "open to more people" for path in shared if owners.gives_more(metadata[path], mark.metadata[path])}
+    is_right_or_says_so(life, mark, result, files, {**wider, **differences_from(mark, files, modes)})
     shutil.rmtree(target, ignore_errors=True)
 
 
@@ -114,6 +132,23 @@ def restore_in_place(life, mark):
     is_right_or_says_so(life, mark, result, life.model.files, {**modes.differences(real.modes()), **files.differences(life.model.files)})
 
 
+def restore_folder(life, mark, top, *flags):
+    """Newer files stay, and so does a file that has only grown. Until the restore is complete, what it has created in `top` is closed."""
+    def check_closed():
+        for path, entry in folder.metadata(life.real).items():
+            if os.path.dirname(path) == top and path not in before and entry.mode & 0o077:
+                life.fail("a restore gives more access", "%s is %s" % (path, entry))
+
+    before = folder.metadata(life.real)
+    answer = user.complete(life, "restore", folder.local(life, top), "--at", mark.time, *flags, meanwhile=check_closed)
+    folder.settle(life)
+    found, expected = life.model.files, Files({path: mark.model.files[path] for path in mark.model.files.within(top)})
+    grown = {path for path, content in expected.items() if found.get(path, b"").startswith(content) and found.get(path, content) != content}
+    differences = {**owners.differences(mark.metadata, folder.metadata(life.real)), **expected.differences(found)}
+    differences = {path: how for path, how in differences.items() if is_within(path, top) and how != "extra" and path not in grown}
+    is_right_or_says_so(life, mark, (answer.code, answer.text.replace(life.real.site.directory, ROOT)), found, differences)
+
+
 def recover_without_primary(life, mark):
     """The model does not follow, so the life must end afterwards."""
     real = life.real
@@ -121,8 +156,9 @@ def recover_without_primary(life, mark):
     folder.unplug(life)
     real.erase("all")
     result = real.run("recover", "--at", mark.time)
-    files = modes = {}
+    files = modes = metadata = {}
     if not re.search("nothing can be recovered|keeps no versions", result[1]):
         real.start()
         files, modes = real.files(), real.modes()
-    is_right_or_says_so(life, mark, result, files, differences_from(mark, files, modes))
+        metadata = folder.restore_after_fire(life, real) if mark.metadata else {}
+    is_right_or_says_so(life, mark, result, files, {**owners.differences(mark.metadata, metadata), **differences_from(mark, files, modes)})

@@ -1,7 +1,7 @@
 """rescue - follow the advice after an accident in the watched folder (day.py), and judge the result by the folder's bytes.
 
-    the lost files are back    each as it was just before the accident. If no backup had caught up with a file, the command says so,
-                               and gives the content that a backup has. Only then may the user have to give files up
+    the lost files are back    each as it was just before the accident, with its metadata. If no backup had caught up with a file, the
+                               command says so, and gives the content that a backup has. Only then may the user have to give files up
     earlier work stays         a file that the accident has spared is as before, and no deleted file returns
     later work stays           unless the command has --overwrite, and names the file. Logs and new files always stay
     no content is gone         whatever the folder held before the undo is still there, set aside, or a version on a backup
@@ -16,6 +16,7 @@ import time
 
 import folder
 import healing
+import owners
 import past
 import user
 from checks import BUSY_STATES
@@ -36,6 +37,7 @@ class Rescue:
         self.caught_up = 0  # the last pause at which a backup had caught up
         self.states = []  # the files at each pause to which the undo may go back
         self.before = {}  # the last of these
+        self.metadata = {}  # of the folder, just before the accident
         self.victims = set()
         self.damaged, self.damaged_at = {}, None  # the files just before the undo
         self.outputs = []  # of the commands
@@ -49,7 +51,7 @@ class Rescue:
             poll(lambda: all(self.real.states()[name] == "idle" for name in self.life.available()), "the available backups catch up")
             self.caught_up = len(self.day.states) - 1
         self.states = self.day.states[0 if self.twist == "slow" else self.caught_up:]
-        self.before = self.states[-1]
+        self.before, self.metadata = self.states[-1], folder.metadata(self.real)
 
     def any_alarm(self):
         """Returns the advice for the folder's problem, or None."""
@@ -76,7 +78,7 @@ class Rescue:
 
     def run(self, words):
         self.may_overwrite |= "--overwrite" in words
-        code, text = self.real.run(*words)
+        code, text, _ = user.complete(self.life, *words)
         self.outputs.append(text + whole_list(text))
         return code
 
@@ -186,6 +188,12 @@ class Rescue:
         if damaged is not None and (must_stay or not is_named):
             self.life.fail("later work is taken back", path)
 
+    def check_metadata(self, found):
+        back = [path for path in self.victims if found.get(path) == self.before[path] != b"" and self.is_backed_up(path)]
+        for path, difference in owners.differences(self.metadata, folder.metadata(self.real)).items():
+            if any(is_within(file, path) for file in back):
+                self.life.fail("metadata is not back", "%s is %s" % (path, difference))
+
     def versions(self):
         """Returns the contents that the backups give for the time just before the undo."""
         target = self.real.site.path("past")
@@ -198,6 +206,7 @@ class Rescue:
         found = self.day.files()
         for path in sorted({*self.before, *self.damaged, *found}):
             (self.check_victim if path in self.victims else self.check_work)(path, found.get(path))
+        self.check_metadata(found)
         kept = {b"", *self.versions(), *(content_of(os.path.join(parent, name))
                                          for parent, _, names in os.walk(folder.local(self.life)) for name in names)}
         for path, content in self.damaged.items():

@@ -8,6 +8,7 @@ import random
 
 from day import ACCIDENTS
 from model import MIB, RULES, Files
+from owners import MISTAKES
 from table import IMAGE_THEMES, STEPS
 from upload import STYLES
 
@@ -22,7 +23,7 @@ BACKUPS = ["ab", "ab", "aw", "aw", "abw", "abw", "az", "z"]  # a letter for each
 BACKUPS_WITH_BUCKETS = ["as", "av", "sw", "sv", "avw"]
 THEMES = sorted({row.theme for row in STEPS} - {"clients", "checks"})
 SHARES = {"clients": 55, "checks": 11, "later": 12, "themes": 28}
-FIRST_WRITES = 5
+FIRST_WRITES, FIRST_SAVES = 5, 4
 RECOVERY_STEPS = 150  # about as many as a small recovery has
 STEPS_MAX = {"begin_upload": 2, "bad_day": 2, "clear_out": 1, "drop_primary": 1, "return_fresher": 2, "burn_after_move": 1,
              "burn_while_away": 2}  # these are costly, or give every later check much more to read
@@ -31,7 +32,8 @@ STEPS_MAX = {"begin_upload": 2, "bad_day": 2, "clear_out": 1, "drop_primary": 1,
 TOUR = """
     begin abw plain; write mail/1.txt 300; write work/3.zip 70000; append mail/1.txt 10; copy mail home; add_cache;
     mkdir mail/empty; chmod mail 750; chmod mail/1.txt 700; mark; pause a; remove mail; mark_at_once; check; resume a; undo 0;
-    save folder/a/1.txt 300; save folder/a/2.txt 10 killed; rename folder/a folder/b; delete folder/b/2.txt;
+    save folder/a/1.txt 300; save folder/a/2.txt 10 killed; share folder 1; rename folder/a folder/b;
+    mistake folder chown; mistake folder/b replaced; delete folder/b/2.txt; share folder 2 killed; undo_folder 0;
     dump dump.sql running; dump dump-2.sql killed; tidy running; mount_excluded folder/b/1.txt 10; mount_disk;
     detach b; move home old; kill_server; attach b; kill_worker;
     add_backup c; remove_backup c; damage primary old/1.txt flip; repair; prune a; restart; replace_disk b; lose_catalog;
@@ -105,12 +107,12 @@ def parse(text):
 
 def draw_themes(chance, seed):
     """Consecutive seeds cover all themes. Rules meet outages in every third life, because that mix is the hardest.
-    Every second life has a watched folder."""
+    Every second life has a watched folder, and most of these folders have several owners."""
     themes = [THEMES[seed % len(THEMES)], *chance.sample(THEMES, chance.randint(1, 4))]
     if seed % 3 == 0:
         themes += [chance.choice(["redirects", "excludes"]), chance.choice(["pauses", "outages"])]
     if seed % 2 == 0:
-        themes += 2 * ["folders"]
+        themes += 2 * ["folders"] + ["owners"] * (seed % 3 != 1)
     return themes
 
 
@@ -124,6 +126,8 @@ def draw_values(chance, backups, files, saved):
         "saved": chance.choice(sorted(saved) or [watched]),
         "album": chance.choice(ALBUMS),
         "other_album": chance.choice(ALBUMS),
+        "used_album": os.path.dirname(chance.choice(sorted(saved) or [watched])),
+        "mistake": chance.choice(list(MISTAKES)),
         "path": path,
         "file": file,
         "parent": os.path.dirname(file) or file,
@@ -185,7 +189,7 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     backups = chance.choice(BACKUPS_WITH_BUCKETS if has_buckets else BACKUPS)
     if "full_disks" in themes and not has_buckets and chance.random() < 0.3:
         backups = "z"  # no other backup can hide what a full one loses
-    elif "accidents" in themes or "two_troubles" in themes:
+    elif {"accidents", "two_troubles", "owners"}.intersection(themes):
         backups = backups.replace("z", "b")  # a folder needs versions
     script, later, files, saved = [], [], Files(), Files()
     extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
@@ -194,6 +198,10 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))
     for _ in range(FIRST_WRITES):
         add("write {path} {size}".format(**draw_values(chance, backups, files, saved)))
+    if "owners" in themes:
+        for _ in range(FIRST_SAVES):
+            add("save {watched} {size}".format(**draw_values(chance, backups, files, saved)))
+        add("share folder %d" % chance.randrange(10))
     for source in chance.choices(list(SHARES), SHARES.values(), k=chance.randint(20, 45)):
         if source == "later" and later:
             add(later.pop(chance.randrange(len(later))))

@@ -21,6 +21,7 @@ import time
 import checks
 import day
 import folder
+import owners
 import past
 import healing
 import user
@@ -299,6 +300,47 @@ def delete(life, path):
     folder.settle(life)
 
 
+def share(life, top, seed, server="running"):
+    """Most entries at and below `top` get other owners, modes, ACLs and attributes, and nothing else changes."""
+    require(top == folder.TOP or os.path.exists(folder.local(life, top)))
+    chance = random.Random("%s %d" % (seed, len(life.done)))
+    with daily_change(life, server):
+        for path in owners.entries(folder.local(life, top)):
+            if chance.random() < 0.8:
+                owners.vary(path, chance)
+
+
+def mistake(life, top, kind):
+    """The user makes one of owners.MISTAKES in a whole tree, or has "removed" it, and then restores it.
+    Before that, a stranger may have "replaced" it with a directory that is open to all."""
+    place = folder.local(life, top)
+    require(os.path.isdir(place))
+    heal(life)
+    watch(life)
+    mark(life)
+    if kind in owners.MISTAKES:
+        for path in owners.entries(place):
+            owners.MISTAKES[kind](path)
+    else:
+        delete(life, top)
+    if kind == "replaced":
+        os.mkdir(place)
+        owners.hand_over(place)
+        owners.open_up(place)
+    folder.settle(life)
+    is_empty = len(life.marks[-1].metadata.within(top)) == 1
+    past.restore_folder(life, life.marks[-1], top, *["--overwrite"] * (kind in owners.MISTAKES or is_empty))
+
+
+def undo_folder(life, number):
+    """After a bad day, so many files would change that the alarm may ring."""
+    marks = [earlier for earlier in life.marks if earlier.metadata]
+    require(marks and not life.has_done("bad_day") and not life.has_done("clear_out"))
+    heal(life)
+    watch(life)
+    past.restore_folder(life, marks[int(number) % len(marks)], folder.TOP, "--overwrite")
+
+
 # ---- a bad day -------------------------------------------------------------------------------
 
 
@@ -311,6 +353,8 @@ def begin_day(life, seed, has_archive=False):
     today.add_old_files()
     if has_archive:
         today.add_archive()
+    for path in owners.entries(today.local(day.HOME)) if life.has_done("share") else ():
+        owners.vary(path, today.chance, may_be_sticky=False)  # fs.protected_regular would keep even root from writing
     today.settle()
     heal(life)
     life.real.pass_night()
@@ -511,8 +555,9 @@ def prune(life, name):
 
 def mark_at_once(life, witnesses=()):
     """Notes the time and the files, for --at. The backups may never see this state."""
-    modes = life.real.modes()
-    life.marks.append(Mark(life.real.now(), len(life.done), life.model.snapshot(), modes, set(witnesses) - {NO_VERSIONS}, dict(life.missing)))
+    modes, metadata = life.real.modes(), folder.metadata(life.real)
+    life.marks.append(Mark(life.real.now(), len(life.done), life.model.snapshot(), modes, metadata, set(witnesses) - {NO_VERSIONS},
+                           dict(life.missing)))
 
 
 def mark(life):

@@ -3,7 +3,7 @@
     the status has problems   she runs its first command, whatever the problem. Only if that stays does she go on to the next one
     a command says "give up"  she runs it when no other remedy is left. But in some lives she is hasty, and begins with a prune
     a command shows a list    and offers --yes, so she adds that
-    a command fails           she runs its first advice, and tries again
+    a command fails           she runs its first advice, and tries again. But a restore names the command that completes it
 
 She would also cure a false alarm, and so hide it. That is why she waits while the status has a problem that no fault justifies: the
 server may not have noticed yet that a fault is over. Unless that problem passes by itself, the life fails.
@@ -21,6 +21,7 @@ REPEATS_MAX = 4  # of a command that fails
 LOOKS = 3  # at the same status, before she believes that a command has not helped
 PLACEHOLDER = re.compile("[A-Z_]+")
 GIVES_UP = re.compile(r"\bgive\b[^.:]*\bup\b")
+INCOMPLETE = "the restore is not complete"
 AT_WORKER = re.compile(r"knarr-worker --config \S+ --versions-before \w+")  # the status lists no command for another machine
 
 # These never pass by themselves.
@@ -95,6 +96,18 @@ def insist(life, *words, is_expected=lambda advice: True):
             return answer
         follow(life, *advice)
     return life.fail("advice does not help", answer.text)
+
+
+def complete(life, *words, meanwhile=lambda: None):
+    """Runs a restore, and then the command that completes it. Returns the last answer."""
+    answer = ask(life, *words)
+    if INCOMPLETE in answer.text:
+        meanwhile()
+        life.advice.append("restore, to complete it")
+        answer = ask(life, *next(advice for advice in answer.advice if advice[0] == "restore" and "--overwrite" in advice))
+    if INCOMPLETE in answer.text:
+        life.fail("advice does not help", answer.text)
+    return answer
 
 
 # ---- the status ------------------------------------------------------------------------------
