@@ -27,7 +27,6 @@
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
-#include <uthash.h>
 
 static const uint64_t minute_ns = UINT64_C(60) * 1000000000;
 
